@@ -43,9 +43,10 @@ _FEATURES: dict[str, dict[int, Feature]] = {
         17: Feature.RETENTION,
     },
 }
+VOTER_KINDS = ("add-controller", "remove-controller", "move-controller")
 _STALLS = ("late-timers", "full-queue")
 _KINDS: dict[tuple[str, Feature | None], tuple[str, ...]] = {
-    ("kraft", Feature.VOTER_CHANGES): ("add-controller", "remove-controller", "move-controller"),
+    ("kraft", Feature.VOTER_CHANGES): VOTER_KINDS,
     ("kraft", Feature.PARTIAL_FAILURES): (*_STALLS, "controller-exception", "log-directory-failure"),
     ("zk", Feature.PARTIAL_FAILURES): (*_STALLS, "log-directory-failure"),
     ("migration", Feature.PARTIAL_FAILURES): (*_STALLS, "controller-exception"),

@@ -109,6 +109,29 @@ def _succession_by_operator(context: Context) -> list[Fault]:
     return [cut, *(fault for beat in beats for fault in _move(beat))]
 
 
+def first_election(context: Context) -> list[Fault]:
+    """Cut each of a quorum's first leaders off at the same step of its takeover, until it has been replaced."""
+    rng, point, cuts = context.rng, context.rng.choice(context.group.takeover), list[Fault]()
+    for _ in range(rng.between(2, 5)):
+        later = context.after(*cuts)
+        duration_us = rng.between(2 * context.timeout_us, 3 * context.timeout_us)
+        cuts.append(cut_from_peers(later, at(later, point, on=context.group.member), HERE, duration_us))
+    return cuts
+
+
+def bare_majority(context: Context) -> list[Fault]:
+    """Change the voters while one is away, so that each of the others counts. One may crash as it learns of that."""
+    rng, group = context.rng, context.group
+    duration_us = rng.between(4 * context.timeout_us, 6 * context.timeout_us)
+    away = cut_from_peers(context, None, group.follower, duration_us)
+    [later] = _beats(context, context.timeout_us // 4, 1)
+    change = fault_of(later, rng.choice(("add-controller", "remove-controller")), None, group.member, duration_us)
+    later = later.after(change)
+    learns = at(later, "raft.voters-changed", rng.between(1, 3))
+    crash = fault_of(later, kind_with(later, (CRASH,)), learns, HERE, brief_us(later))
+    return [away, change, crash] if rng.chance(1, 2) else [away, change]
+
+
 def attrition(context: Context) -> list[Fault]:
     """Take away the followers one by one, and then the leader. The followers return in between, but cannot catch up."""
     rng, group = context.rng, context.group

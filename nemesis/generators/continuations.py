@@ -251,6 +251,14 @@ def repetition(context: Context, requests: Sequence[Moment]) -> list[Fault]:
     return [replace(hold, until=repeated), leaving]
 
 
+def late_commit(context: Context, commits: Sequence[Moment]) -> list[Fault]:
+    """Hold a commit until its consumer has given it up, and has had time to take part in a rebalance."""
+    commit, timing = context.rng.choice(commits), context.timing
+    rejoining_us = context.rng.between(context.timeout_us // 8, context.timeout_us)
+    duration_us = max(timing.client_session_us, timing.broker_request_timeout_us) + rejoining_us
+    return [_hold(context, Scene(commit.time_us, (commit.node,), commits), commit, duration_us)]
+
+
 def overtaking(context: Context, requests: Sequence[Moment]) -> list[Fault]:
     """Stop a node at one of its requests, and change what it has read before. It then goes on with the same work."""
     rng, group = context.rng, context.group

@@ -73,10 +73,10 @@ PROTOCOLS = {
     HandoverKind.TRANSACTION_COORDINATOR: Protocol([groups.markers, groups.producers], tactics.AT_COORDINATOR, 20),
     HandoverKind.ZOOKEEPER_LEADER: Protocol([groups.quorum], tactics.IN_QUORUM, 5, "zookeepers"),
     HandoverKind.ZOOKEEPER_SESSION: Protocol([groups.controller], tactics.AT_CONTROLLER, 2, "zookeepers"),
-    HandoverKind.VOTER_SET: Protocol([groups.quorum], tactics.IN_QUORUM, 16, "controllers"),
+    HandoverKind.VOTER_SET: Protocol([groups.quorum], tactics.AMONG_VOTERS, 16, "controllers"),
     HandoverKind.MIGRATION_STEP: Protocol([groups.migration], tactics.IN_MIGRATION, 14),
     HandoverKind.MIGRATION_TAKEOVER: Protocol([groups.migration], tactics.IN_MIGRATION, 90, "zookeepers"),
-    HandoverKind.REBALANCE: Protocol([groups.members], tactics.AT_COORDINATOR, 2),
+    HandoverKind.REBALANCE: Protocol([groups.members], tactics.IN_REBALANCE, 2),
 }
 #: The events that report a handover, by the name of their type: `F` in the class, and `f` in an event.
 _KINDS = {

@@ -29,6 +29,8 @@ from fencepost.histories.recorder import digest
 _STEP_US = 50_000
 #: A short branch ends after this many times its `settle_us`, even if its faults are not over.
 _LONGEST_SETTLES = 12
+#: It waits this many times its `settle_us` for the first of them, which may need a step that is not frequent.
+_FIRST_SETTLES = 3
 _STOPS_PROCESS = Trait.KILLS_PROCESS | Trait.SHUTS_DOWN_PROCESS
 
 
@@ -122,7 +124,7 @@ class Trunk:
         first_added = len(self.spec.faults or ())  # a position in the schedule
         settle_us = plan.settle_us
         now_us = max(fault.begin_us for fault in plan.faults)
-        end_us = now_us + settle_us
+        end_us = now_us + _FIRST_SETTLES * settle_us
         latest_us = now_us + _LONGEST_SETTLES * settle_us
         fired = 0
         while now_us < min(end_us, latest_us):
@@ -134,7 +136,7 @@ class Trunk:
                 # An added fault has just begun or still lasts, so the wait starts again.
                 begun = [plan.faults[index - first_added] for index in own[fired:]]
                 has_stopped = any(has_trait(fault.kind, _STOPS_PROCESS) for fault in begun)
-                end_us = max(end_us, now_us + settle_us + (plan.notice_us if has_stopped else 0))
+                end_us = max(end_us if fired else 0, now_us + settle_us + (plan.notice_us if has_stopped else 0))
                 fired = len(own)
         self._check()
         return not self._checkers.violated() and not self._checkers.has_crashed

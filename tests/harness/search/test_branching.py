@@ -17,6 +17,7 @@ from fencepost.harness.runs.run import begin_search_run, end_search_run, run
 from fencepost.harness.runtime import forking
 from fencepost.harness.runtime.pool import NotYet, Pool, TaskResult
 from fencepost.harness.search.branching import focus, planner
+from fencepost.harness.search.branching.aim import START_US
 from fencepost.harness.search.branching.handovers import PROTOCOLS, Handover, HandoverKind, handovers
 from fencepost.harness.search.branching.plan import Plan, later_faults
 from fencepost.harness.search.branching.rarity import COMMON_SEEDS, LAG, MOST_LAG, Rarity, last_known_seed
@@ -104,7 +105,7 @@ def test_every_branch_is_a_spec_that_can_be_read(mode, kinds):
 
     for plan in planner.Planner(spec, trace, Stream(0, "plans")).plans(80):
         check_spec(replace(spec, workload=[], faults=[*joining, *map(Fault.to_data, plan.faults)]), "the branch")
-        assert plan.begin_us >= execution.phases.faults_us
+        assert plan.begin_us >= execution.phases.faults_us or (plan.begin_us == START_US and kinds != "pause")
         added.update(fault.kind for fault in plan.faults)
     assert added == {"pause"} if kinds == "pause" else len(added) > 10
 
@@ -254,6 +255,27 @@ def test_a_tactic_reaches_a_fencing_check_that_random_faults_seldom_do(kind, tac
     spec = begin_search_run(RunSpec(0, mode, faults=[], duration_us=8_000_000, workload_kind="transactions")).spec
     plans, trunk = planner.Planner(spec, Trunk(spec).trace(), Stream(0, "plans")).plans(12), Trunk(spec)
     assert any(trunk.try_branch(plan).refusals[check] for plan in plans)
+
+
+def test_a_held_commit_arrives_with_an_old_member_epoch(monkeypatch):
+    monkeypatch.setattr(planner.Planner, "_kind_and_tactic", lambda _: (HandoverKind.REBALANCE, Tactic.LATE_COMMIT))
+    spec = begin_search_run(RunSpec(4, draws_cluster=True, consumer_properties={"group.protocol": "consumer"})).spec
+    plans, trunk = planner.Planner(spec, Trunk(spec).trace(), Stream(0, "plans")).plans(16), Trunk(spec)
+    assert any(trunk.try_branch(plan).refusals["broker.groups.consumer.groups.is_stale_epoch"] for plan in plans)
+
+
+@pytest.mark.parametrize(
+    ("bug", "kind", "tactic"),
+    [
+        ("KAFKA-20839", HandoverKind.QUORUM_LEADER, Tactic.FIRST_ELECTION),
+        ("KAFKA-16531", HandoverKind.VOTER_SET, Tactic.BARE_MAJORITY),
+    ],
+)
+def test_branches_cause_handovers_of_the_quorum_that_the_run_lacks(bug, kind, tactic, tmp_path, monkeypatch):
+    monkeypatch.setattr(planner.Planner, "_kind_and_tactic", lambda _: (kind, tactic))
+    faults = [{"kind": "pause", "at": "2900ms", "duration": "1ms", "target": "broker"}]
+    outcome = outcome_of(tmp_path, 32, replace(SMALL, bugs=(bug,), draw_from="all", faults=faults), is_remote=True)
+    assert (outcome.verdict, outcome.branches.failed) == ("invalid", 1)
 
 
 def test_a_branch_keeps_the_users_acks_and_operations():
