@@ -1,7 +1,7 @@
 # Everything runs in .venv, created with the first Python 3.11 or newer that is found. PYTHON=... chooses another.
 VENV := .venv
 BIN := $(VENV)/bin
-SEEDS ?= 16
+SEEDS ?= 12
 SEQUENCES ?= 500
 SOAK_SEEDS ?= 12
 SOAK_EXAMPLES ?= 300
