@@ -120,7 +120,7 @@ def first_election(context: Context) -> list[Fault]:
 
 
 def bare_majority(context: Context) -> list[Fault]:
-    """Change the voters while one is away, so that each of the others counts. One may crash as it learns of that."""
+    """Change the voters while one is unavailable, so that all others count. One may crash as it learns of that."""
     rng, group = context.rng, context.group
     duration_us = rng.between(4 * context.timeout_us, 6 * context.timeout_us)
     away = cut_from_peers(context, None, group.follower, duration_us)

@@ -26,12 +26,12 @@ from fencepost.nemesis.generators.steps.choices import (
     brief_us,
     crashes,
     fault_of,
+    hold_at,
     kind_with,
     leader_or_follower,
     opt_in_kinds,
 )
 from fencepost.nemesis.generators.steps.leaders import hand_over_at
-from fencepost.nemesis.kinds.traffic import HoldMessage
 from fencepost.nemesis.sequences.kraft import HERE, Target
 
 #: A trigger counts from this long before its moment, so that it still fires if shrinking moves the moment a little.
@@ -128,8 +128,7 @@ def _hit_several(context: Context, scene: Scene) -> list[Fault]:
 
 
 def _hold(context: Context, scene: Scene, message: Moment, duration_us: int) -> Fault:
-    trigger = _trigger(context, scene, message)
-    return Fault(HoldMessage.name, duration_us, at_point=trigger, target=dict(HERE), name=context.next_name)
+    return hold_at(context, _trigger(context, scene, message), duration_us)
 
 
 def _delay_message(context: Context, scene: Scene) -> list[Fault]:

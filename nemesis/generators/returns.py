@@ -5,9 +5,16 @@ from dataclasses import replace
 from fencepost.nemesis.core.events import FAULT_BEGAN, SENT
 from fencepost.nemesis.core.faults import Fault, Trigger
 from fencepost.nemesis.generators.generator import Context
-from fencepost.nemesis.generators.steps.choices import MILLISECOND_US, at, brief_us, cut_from_peers, fault_of, stop_of
+from fencepost.nemesis.generators.steps.choices import (
+    MILLISECOND_US,
+    at,
+    brief_us,
+    cut_from_peers,
+    fault_of,
+    hold_at,
+    stop_of,
+)
 from fencepost.nemesis.kinds.administration import OPERATORS_TOPICS
-from fencepost.nemesis.kinds.traffic import HoldMessage
 from fencepost.nemesis.sequences.kraft import HERE, hit_by
 
 
@@ -17,7 +24,7 @@ def relapse(context: Context) -> list[Fault]:
     first = stop_of(context, group.follower, brief_us(context))
     sent = at(context, SENT + rng.choice(group.restarting))
     context = context.after(first)
-    hold = _hold(context, sent, 3 * context.timeout_us)
+    hold = hold_at(context, sent, 3 * context.timeout_us)
     context = context.after(hold)
     target = hit_by(str(rng.choice((first, hold)).name))
     again = stop_of(context, target, brief_us(context), at(context, FAULT_BEGAN, delay_us=MILLISECOND_US))
@@ -43,9 +50,5 @@ def comeback(context: Context) -> list[Fault]:
     cut = cut_from_peers(context, at(context, group.takeover[-2], on=group.member), HERE, 4 * context.timeout_us)
     context = context.after(cut)
     sent = at(context, SENT + rng.choice(group.commands), on={**group.member, "but": cut.name})
-    hold = _hold(context, sent, rng.between(context.timeout_us // 2, context.timeout_us * 2))
+    hold = hold_at(context, sent, rng.between(context.timeout_us // 2, context.timeout_us * 2))
     return [write, replace(cut, until=Trigger(FAULT_BEGAN, after=hold.name)), hold]
-
-
-def _hold(context: Context, sent: Trigger, duration_us: int) -> Fault:
-    return Fault(HoldMessage.name, duration_us, at_point=sent, target=dict(HERE), name=context.next_name)

@@ -23,11 +23,9 @@ from fencepost.harness.simulation.spec import RunSpec, config_of
 from fencepost.harness.simulation.timing import phases
 from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.core.faults import Fault
-from fencepost.nemesis.generators.continuations import (
-    SLACK_US,
-)
+from fencepost.nemesis.generators.continuations import SLACK_US
 from fencepost.nemesis.generators.generator import Context, length_us
-from fencepost.nemesis.generators.selection import ALL, further_kinds, only_kinds
+from fencepost.nemesis.generators.selection import ALL, further_kinds, named_kinds, only_kinds
 from fencepost.nemesis.generators.swarm import by_effect
 from fencepost.nemesis.schedule.reading import fault_from_data, renamed
 
@@ -105,7 +103,7 @@ class Planner:
         # A change of a partition's leader can always be caused. Offer it if there is nothing else, and in a whole run.
         if not by_kind or self._is_whole_run:
             by_kind.setdefault(HandoverKind.PARTITION_LEADER, [])
-        if self._is_whole_run and any(kind in VOTER_KINDS for kind in self._kinds.split(",")):
+        if self._is_whole_run and any(kind in VOTER_KINDS for kind in named_kinds(self._kinds)):
             by_kind.setdefault(HandoverKind.VOTER_SET, [])
         return by_kind
 

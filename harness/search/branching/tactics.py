@@ -24,7 +24,7 @@ class Tactic(Enum):
     ATTRITION = auto()
     #: Disturb the first leaders of a new quorum, whose log is still empty.
     FIRST_ELECTION = auto()
-    #: Change the voters while one of them is away.
+    #: Change the voters while one of them is unavailable.
     BARE_MAJORITY = auto()
     #: Keep a follower away until it needs a snapshot.
     ABSENCE = auto()

@@ -185,6 +185,11 @@ def stop_of(context: Context, target: Target, duration_us: int, trigger: Trigger
     return fault_of(context, name, trigger, target, duration_us)
 
 
+def hold_at(context: Context, sent: Trigger, duration_us: int) -> Fault:
+    """Hold the message whose sending is the trigger."""
+    return Fault(HoldMessage.name, duration_us, at_point=sent, target=dict(HERE), name=context.next_name)
+
+
 def any_fault(context: Context, effects: Sequence[str], trigger: Trigger | None, target: Target) -> list[Fault]:
     """Return one fault with one of these effects, of any length."""
     name = kind_with(context, effects)

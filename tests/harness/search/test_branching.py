@@ -32,6 +32,7 @@ from fencepost.harness.simulation.spec import RunSpec
 from fencepost.harness.simulation.spec_validation import check_spec
 from fencepost.histories.errors import FencepostError
 from fencepost.histories.recorder import Recorder
+from fencepost.model.bugs.catalogue import all_bugs
 from fencepost.model.cluster.simulated_cluster import SimulatedCluster
 from fencepost.model.configuration.shape import Shape
 from fencepost.model.kernel.randomness import Stream
@@ -276,6 +277,7 @@ def test_branches_cause_handovers_of_the_quorum_that_the_run_lacks(bug, kind, ta
     faults = [{"kind": "pause", "at": "2900ms", "duration": "1ms", "target": "broker"}]
     outcome = outcome_of(tmp_path, 32, replace(SMALL, bugs=(bug,), draw_from="all", faults=faults), is_remote=True)
     assert (outcome.verdict, outcome.branches.failed) == ("invalid", 1)
+    assert any(one["rule"] in all_bugs()[bug].rules for one in outcome.violations)
 
 
 def test_a_branch_keeps_the_users_acks_and_operations():
