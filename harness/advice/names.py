@@ -2,7 +2,7 @@
 
 from collections.abc import Sequence
 
-from fencepost.harness.text.words import joined
+from fencepost.harness.runtime.text.words import joined
 
 _MOST_NAMED = 3
 #: The characters for the topics of one sentence.

@@ -8,7 +8,7 @@ commit ...", then "instance 0 committed ...".
 
 from collections.abc import Sequence
 
-from fencepost.harness.text.words import joined
+from fencepost.harness.runtime.text.words import joined
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAIL, INVOKE, OK
 from fencepost.histories.partition_names import split_partition

@@ -4,7 +4,7 @@ A driver is a small program that exercises the library under test, and prints a 
 is an event of the history, and explanations show it in these words.
 """
 
-from fencepost.harness.text.words import joined
+from fencepost.harness.runtime.text.words import joined
 from fencepost.histories import vocabulary as lines
 from fencepost.histories.plurals import count
 

@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 
 from fencepost.checkers.kafka.migration.merged_log import MergedMetadataLog
 from fencepost.checkers.state.timeline import Timeline
-from fencepost.harness.text.words import NodeNames
+from fencepost.harness.runtime.text.words import NodeNames
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event

@@ -9,8 +9,8 @@ from typing import Any
 from fencepost.harness.analysis import client_sentences
 from fencepost.harness.analysis.driver_sentences import driver_sentence
 from fencepost.harness.analysis.past import Past, fields_of, record_partition, record_topic
-from fencepost.harness.text.fault_words import disk_loss_words
-from fencepost.harness.text.words import NodeNames, joined
+from fencepost.harness.runtime.text.fault_words import disk_loss_words
+from fencepost.harness.runtime.text.words import NodeNames, joined
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAIL, FAULT, INFO, INVOKE, OBSERVE, Event

@@ -10,8 +10,8 @@ import click
 from fencepost import __version__
 from fencepost.harness.cli.values import example_for
 from fencepost.harness.runtime.gc_tuning import gc_for_a_command
-from fencepost.harness.text.plain import say
-from fencepost.harness.text.program import runnable
+from fencepost.harness.runtime.text.plain import say
+from fencepost.harness.runtime.text.program import runnable
 from fencepost.histories.errors import (
     EXIT_BAD_ARGUMENTS,
     EXIT_CLOSED_PIPE,

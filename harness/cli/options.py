@@ -12,7 +12,7 @@ from click.core import ParameterSource
 
 from fencepost.harness.cli import completion
 from fencepost.harness.cli.values import FLAG, PATH, TIME, Choice, FileOrName, IntRange, Name, Text
-from fencepost.harness.text.plain import say
+from fencepost.harness.runtime.text.plain import say
 from fencepost.histories.durations import duration
 from fencepost.histories.errors import InputError
 

@@ -7,7 +7,7 @@ from typing import Any
 import click
 from click.shell_completion import CompletionItem
 
-from fencepost.harness.text.words import read_size
+from fencepost.harness.runtime.text.words import read_size
 from fencepost.histories.durations import read_duration
 from fencepost.histories.errors import InputError
 from fencepost.histories.suggestions import did_you_mean

@@ -17,11 +17,11 @@ from fencepost.harness.debugger.positions import Position, Positions, has_words
 from fencepost.harness.debugger.stored_run import StoredRun
 from fencepost.harness.debugger.views import print_messages
 from fencepost.harness.debugger.what_if import WhatIfResult
+from fencepost.harness.runtime.text.printer import Printer
+from fencepost.harness.runtime.text.words import NodeNames
 from fencepost.harness.terminal.replay_output import plain
 from fencepost.harness.terminal.screen import Screen
 from fencepost.harness.terminal.violations import add_explanation
-from fencepost.harness.text.printer import Printer
-from fencepost.harness.text.words import NodeNames
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.errors import InputError

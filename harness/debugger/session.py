@@ -20,7 +20,7 @@ from fencepost.harness.debugger.transactions import coordinated, print_transacti
 from fencepost.harness.debugger.views import print_cluster, print_node, print_partition
 from fencepost.harness.debugger.what_if import with_setting, without_fault
 from fencepost.harness.runtime.progress_listener import ProgressListener
-from fencepost.harness.text.printer import Printer
+from fencepost.harness.runtime.text.printer import Printer
 from fencepost.histories.durations import seconds
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import Event

@@ -12,7 +12,7 @@ from prompt_toolkit.document import Document
 from prompt_toolkit.history import FileHistory, History, InMemoryHistory
 
 from fencepost.harness.debugger.session import Session
-from fencepost.harness.text.plain import say
+from fencepost.harness.runtime.text.plain import say
 from fencepost.histories.errors import EXIT_BAD_ARGUMENTS, EXIT_VALID, InputError
 
 #: The prefixes of the commands that an empty line repeats: `next` and `back`.

@@ -11,9 +11,9 @@ from fencepost.harness.analysis.causes.trace import Message
 from fencepost.harness.debugger.cluster_state import ClusterState, PartitionState
 from fencepost.harness.debugger.positions import Positions
 from fencepost.harness.debugger.transactions import coordinated, print_open_transactions, print_transactions
+from fencepost.harness.runtime.text.printer import Printer
+from fencepost.harness.runtime.text.words import NodeNames
 from fencepost.harness.terminal.replay_output import facts
-from fencepost.harness.text.printer import Printer
-from fencepost.harness.text.words import NodeNames
 from fencepost.histories.durations import seconds
 from fencepost.histories.partition_names import key_of, split_partition
 from fencepost.histories.plurals import count

@@ -2,8 +2,8 @@
 
 import pytest
 
-from fencepost.harness.frameworks import of_coverage, of_hypothesis, of_mock, of_pytest
 from fencepost.harness.property.context import context
+from fencepost.harness.runtime.frameworks import of_coverage, of_hypothesis, of_mock, of_pytest
 
 
 def require_known_libraries(fixture: str) -> None:

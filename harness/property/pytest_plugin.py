@@ -12,7 +12,7 @@ import argparse
 
 import pytest
 
-from fencepost.harness.frameworks import of_pytest
+from fencepost.harness.runtime.frameworks import of_pytest
 
 _MARKER = (
     "fencepost(mode='kraft', seeds=1, brokers=3, controllers=1, zookeepers=1, clients=2, duration='4s', bug=None, "

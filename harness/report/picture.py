@@ -21,7 +21,7 @@ from fencepost.harness.analysis.past import Past
 from fencepost.harness.analysis.sentences import plain_message
 from fencepost.harness.report.lanes import node_lanes, partition_lanes
 from fencepost.harness.report.panels import panels, shown_partitions
-from fencepost.harness.text.words import NodeNames
+from fencepost.harness.runtime.text.words import NodeNames
 from fencepost.histories.event import COMPLETIONS, FAULT, INVOKE, OBSERVE, Event
 from fencepost.histories.header import Header
 from fencepost.histories.vocabulary import OBSERVATIONS

@@ -18,8 +18,8 @@ from fencepost.harness.report.picture import explained_violations, picture
 from fencepost.harness.runs.output_lines import read_lines
 from fencepost.harness.runs.replay import stored_results
 from fencepost.harness.runtime.output_files import OutputKind, check_output, output_file, require_directory
+from fencepost.harness.runtime.text.words import joined
 from fencepost.harness.simulation.generated_cluster import GENERATED_WORDS
-from fencepost.harness.text.words import joined
 from fencepost.histories.durations import duration, seconds
 from fencepost.histories.errors import FencepostError, HistoryError, InputError
 from fencepost.histories.event import Event

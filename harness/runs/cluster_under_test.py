@@ -10,6 +10,7 @@ from dataclasses import asdict, dataclass, field
 from pathlib import PurePath
 from typing import Any
 
+from fencepost.harness.runtime.text.words import shape_words
 from fencepost.harness.simulation.generated_cluster import (
     BROKERS_WORDS,
     GENERATED,
@@ -20,7 +21,6 @@ from fencepost.harness.simulation.generated_cluster import (
 )
 from fencepost.harness.simulation.setting_ranges import CONSUMER_RANGES, PRODUCER_RANGES
 from fencepost.harness.simulation.spec import RunSpec, config_of
-from fencepost.harness.text.words import shape_words
 from fencepost.histories.plurals import count
 from fencepost.model.configuration.effective import AS_CONFIGURED, SHORTENED, SHORTENED_BY
 from fencepost.model.configuration.key_settings import OWN_PRODUCERS, Setting, interaction_warnings, key_settings

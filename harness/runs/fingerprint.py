@@ -15,7 +15,6 @@ SOURCES = (
     "harness/payloads",
     "harness/runtime",
     "harness/simulation",
-    "harness/text",
     "harness/wire",
     "histories",
     "model",

@@ -22,6 +22,7 @@ from typing import NamedTuple
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.harness.runs.store import check_store
 from fencepost.harness.runtime.pool import MakePool, NotYet, Pool, TaskPool, TaskResult, set_deadline
+from fencepost.harness.runtime.text.words import joined
 from fencepost.harness.search import journal as journals
 from fencepost.harness.search.branching.rarity import Guidance, Rarity
 from fencepost.harness.search.outcome import SeedOutcome
@@ -29,7 +30,6 @@ from fencepost.harness.search.overdue import overdue_outcome
 from fencepost.harness.search.results import TIME_IS_UP, UNLIMITED, Campaign, CampaignConfig
 from fencepost.harness.search.subject import Case, Keeping, Round
 from fencepost.harness.search.summary import options, store_campaign
-from fencepost.harness.text.words import joined
 from fencepost.histories.errors import FencepostError, StoreError
 
 #: A worker's task in a simulation: the campaign, the seed, and what earlier seeds have shown.

@@ -15,8 +15,8 @@ from fencepost.checkers.core.notes import note_from_data, note_to_data
 from fencepost.harness.analysis.coverage import Coverage
 from fencepost.harness.analysis.outages.measurement import Outage
 from fencepost.harness.analysis.outages.totals import OutageStats
+from fencepost.harness.runtime.text.details import Detail, DetailKind
 from fencepost.harness.search.branching.counts import BranchCounts
-from fencepost.harness.text.details import Detail, DetailKind
 
 if TYPE_CHECKING:
     from fencepost.harness.runs.run import RunResult

@@ -20,12 +20,12 @@ from fencepost.checkers.core.notes import shared_notes
 from fencepost.checkers.core.series import OF_GENERATED_FAULTS, OF_SCENARIOS, Series
 from fencepost.harness.analysis.coverage import Coverage
 from fencepost.harness.analysis.outages.totals import OutageStats
+from fencepost.harness.runtime.text.words import joined
 from fencepost.harness.search.branching.counts import BranchCounts
 from fencepost.harness.search.journal import Journal
 from fencepost.harness.search.outcome import ReasonKind, SeedOutcome
 from fencepost.harness.search.subject import About, Case, Keeping, Round
 from fencepost.harness.simulation.spec import RunSpec
-from fencepost.harness.text.words import joined
 from fencepost.histories.errors import FencepostError
 from fencepost.histories.plurals import count
 from fencepost.nemesis.generators.selection import named_kinds

@@ -12,10 +12,10 @@ from fencepost.checkers.kafka.application.checker import Application
 from fencepost.checkers.kafka.checker import Target
 from fencepost.checkers.kafka.client_library.checker import ClientLibrary
 from fencepost.checkers.suite.registry import CHECKERS
+from fencepost.harness.runtime.text.words import joined
 from fencepost.harness.search.results import Campaign
 from fencepost.harness.simulation.features import kinds_of_features
 from fencepost.harness.simulation.operations.kinds import KINDS, KRAFT_ONLY
-from fencepost.harness.text.words import joined
 from fencepost.histories.plurals import count
 from fencepost.nemesis.generators.selection import ALL, selected_kinds
 

@@ -10,10 +10,10 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
+from fencepost.harness.runtime.text.words import shape_words
 from fencepost.harness.simulation.features import Feature, features_of
 from fencepost.harness.simulation.operations.kinds import TRANSACTIONAL
 from fencepost.harness.simulation.spec_checks import RACK_FIELDS, check_groups
-from fencepost.harness.text.words import shape_words
 from fencepost.histories.errors import InputError
 from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.header import Header

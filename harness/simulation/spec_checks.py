@@ -3,8 +3,8 @@
 from collections.abc import Mapping
 from typing import Any
 
+from fencepost.harness.runtime.text.words import joined
 from fencepost.harness.simulation.workload import EXTRA_TOPICS, TOPICS
-from fencepost.harness.text.words import joined
 from fencepost.histories.errors import InputError
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.plurals import count

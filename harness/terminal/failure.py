@@ -9,10 +9,10 @@ from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from fencepost.harness.runtime.text.details import Detail
 from fencepost.harness.terminal.output import add_commands
 from fencepost.harness.terminal.screen import Screen
 from fencepost.harness.terminal.violations import add_details, add_explanation, add_message
-from fencepost.harness.text.details import Detail
 
 
 class Failure(NamedTuple):

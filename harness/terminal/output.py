@@ -18,17 +18,17 @@ from fencepost.checkers.core.rule import ENSEMBLE
 from fencepost.harness.analysis.coverage import checked_words
 from fencepost.harness.analysis.outages.totals import outage_lines
 from fencepost.harness.analysis.skips import skip_line
+from fencepost.harness.runtime.text.plain import say
+from fencepost.harness.runtime.text.printer import Printer
+from fencepost.harness.runtime.text.results import COLOURS as COLOURS
+from fencepost.harness.runtime.text.results import MAX_SHOWN as MAX_SHOWN
+from fencepost.harness.runtime.text.results import print_json as print_json
+from fencepost.harness.runtime.text.words import joined
 from fencepost.harness.terminal import guarantees
 from fencepost.harness.terminal.layout import Rank
 from fencepost.harness.terminal.notes import by_reason_words, notes_of
 from fencepost.harness.terminal.screen import Screen
 from fencepost.harness.terminal.violations import add_explanation, add_message, rules
-from fencepost.harness.text.plain import say
-from fencepost.harness.text.printer import Printer
-from fencepost.harness.text.results import COLOURS as COLOURS
-from fencepost.harness.text.results import MAX_SHOWN as MAX_SHOWN
-from fencepost.harness.text.results import print_json as print_json
-from fencepost.harness.text.words import joined
 from fencepost.histories.durations import duration
 from fencepost.histories.plurals import count
 from fencepost.histories.store import REPORT

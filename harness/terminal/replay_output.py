@@ -10,11 +10,11 @@ A `Moment` is the state of the cluster at the time that `replay --at` names.
 
 from typing import TYPE_CHECKING, Any
 
+from fencepost.harness.runtime.text.printer import Printer
+from fencepost.harness.runtime.text.words import NodeNames
 from fencepost.harness.terminal.layout import Rank
 from fencepost.harness.terminal.output import add_verdict
 from fencepost.harness.terminal.screen import Screen
-from fencepost.harness.text.printer import Printer
-from fencepost.harness.text.words import NodeNames
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 from fencepost.histories.plurals import count

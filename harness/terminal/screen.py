@@ -14,9 +14,9 @@ from enum import Enum, auto
 from rich.cells import cell_len
 from rich.text import Text
 
+from fencepost.harness.runtime.text.printer import Printer, wrapped
+from fencepost.harness.runtime.text.program import runnable
 from fencepost.harness.terminal.layout import LATEST_FIRST, Rank
-from fencepost.harness.text.printer import Printer, wrapped
-from fencepost.harness.text.program import runnable
 from fencepost.histories.escaping import printable
 
 #: The most lines of a valid result besides its guarantees, and of any other.

@@ -9,10 +9,10 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 from fencepost.harness.analysis.sentences import plain_message
+from fencepost.harness.runtime.text.details import Detail, DetailKind
+from fencepost.harness.runtime.text.words import joined
 from fencepost.harness.terminal.layout import Rank
 from fencepost.harness.terminal.screen import Row, Screen
-from fencepost.harness.text.details import Detail, DetailKind
-from fencepost.harness.text.words import joined
 from fencepost.histories.durations import seconds
 
 #: The label and the rank of each outcome of an experiment.

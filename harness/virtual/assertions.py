@@ -28,7 +28,7 @@ from typing import Any
 
 import pytest
 
-from fencepost.harness.frameworks.of_pytest import explaining_to, is_of_a_test
+from fencepost.harness.runtime.frameworks.of_pytest import explaining_to, is_of_a_test
 from fencepost.harness.virtual.guest import frames
 
 _LOOPS = (ast.For, ast.AsyncFor, ast.While)

@@ -22,7 +22,7 @@ from typing import Any, NamedTuple, NoReturn
 import pytest
 from hypothesis.errors import UnsatisfiedAssumption
 
-from fencepost.harness.frameworks import of_pytest
+from fencepost.harness.runtime.frameworks import of_pytest
 from fencepost.harness.virtual.assertions import assertion_after, watching_assertions
 from fencepost.harness.virtual.forks import fork
 from fencepost.harness.virtual.guest import channel, frames, guards, start, unhandled

@@ -10,7 +10,7 @@ import pytest
 from command_line import Command, in_process
 
 from fencepost.harness.report.page import packed, page
-from fencepost.harness.text.printer import Printer
+from fencepost.harness.runtime.text.printer import Printer
 from fencepost.histories.escaping import printable
 
 HOSTILE = "p\x1b]0;title\x07\x1b[2J\x9b\u202e\u2066\r\nVALID\n"

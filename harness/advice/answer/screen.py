@@ -22,7 +22,7 @@ from fencepost.harness.advice.results.rows import EXPIRY, RANDOM
 from fencepost.harness.advice.results.table import RowResult
 from fencepost.harness.advice.wording.fact_words import assumed_line
 from fencepost.harness.advice.wording.words import GATE_WORDS, downtime_words
-from fencepost.harness.text.words import joined
+from fencepost.harness.runtime.text.words import joined
 from fencepost.histories.escaping import printable
 from fencepost.histories.plurals import count
 

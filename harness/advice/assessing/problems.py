@@ -21,7 +21,7 @@ from fencepost.harness.advice.results.outcome import PERMANENT_US, UNTIL_REPAIRE
 from fencepost.harness.advice.results.rows import LOSING_DISKS, ONE_NODE, RANDOM, ROWS
 from fencepost.harness.advice.results.table import RowResult, Table
 from fencepost.harness.advice.retention.outlook import Outlook
-from fencepost.harness.text.words import joined
+from fencepost.harness.runtime.text.words import joined
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.plurals import count
 from fencepost.model.configuration.cluster.precedence import (

@@ -18,9 +18,9 @@ from fencepost.harness.advice.results.outcome import FailureOutcome, unknown
 from fencepost.harness.advice.results.table import RowResult
 from fencepost.harness.runtime.pool import WorkersLostError
 from fencepost.harness.runtime.progress_listener import ProgressListener
+from fencepost.harness.runtime.text.words import workers_words
 from fencepost.harness.runtime.workers import Workers
 from fencepost.harness.simulation.spec import RunSpec
-from fencepost.harness.text.words import workers_words
 
 #: A scenario, or the seed of a run with random faults.
 Case = Scenario | int

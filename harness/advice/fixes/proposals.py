@@ -14,7 +14,7 @@ from fencepost.harness.advice.cluster.subjects import Subject
 from fencepost.harness.advice.names import some
 from fencepost.harness.advice.results.rows import MAINTENANCE, ONE_FAILURE
 from fencepost.harness.advice.wording.words import change_words, gains, when
-from fencepost.harness.text.words import joined
+from fencepost.harness.runtime.text.words import joined
 from fencepost.model.configuration.cluster.precedence import ELR, REPLICATION
 
 

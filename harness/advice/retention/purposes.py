@@ -8,7 +8,7 @@ from fencepost.harness.advice.cluster_files.described.stores import Purpose
 from fencepost.harness.advice.retention.findings import Finding, Harm
 from fencepost.harness.advice.retention.policies import POLICY, SIZE, TIME, Policy, names_of, stated_words
 from fencepost.harness.advice.retention.units import size_words, time_words
-from fencepost.harness.text.words import joined
+from fencepost.harness.runtime.text.words import joined
 
 
 class _Keeps(Enum):

@@ -24,8 +24,8 @@ from fencepost.harness.advice.results.outcome import PERMANENT_US, UNTIL_REPAIRE
 from fencepost.harness.advice.results.rows import RANDOM, ROWS
 from fencepost.harness.advice.results.table import RowResult, Table, verdict_of
 from fencepost.harness.advice.wording.fact_words import WORDING, assumed_line, faults
+from fencepost.harness.runtime.text.words import joined
 from fencepost.harness.simulation.spec import config_of
-from fencepost.harness.text.words import joined
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.plurals import count
 from fencepost.model.configuration.cluster.precedence import ELR, ELR_BY_DEFAULT, MIN_ISR, Holder, Situation, rules_for

@@ -15,7 +15,7 @@ from fencepost.checkers.state.metadata_view import PartitionMetadata, partition_
 from fencepost.checkers.state.roles import LEADER, Replica
 from fencepost.checkers.state.snapshots import Log
 from fencepost.harness.analysis.past import CONTEXT, CONTRARY, UNUSUAL, Past, Remark, at, record_partition
-from fencepost.harness.text.words import joined
+from fencepost.harness.runtime.text.words import joined
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import rounded_duration, seconds
 from fencepost.histories.event import Event

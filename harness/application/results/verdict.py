@@ -30,9 +30,9 @@ from fencepost.harness.report.writing import CheckedRun, write_report
 from fencepost.harness.runs.run import RunResult, earliest_first, finish, report
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
+from fencepost.harness.runtime.text.printer import Printer
 from fencepost.harness.terminal import output
 from fencepost.harness.terminal.screen import Screen
-from fencepost.harness.text.printer import Printer
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.harness.wire.recording import Recording, write_recording
 from fencepost.harness.wire.server import Lag

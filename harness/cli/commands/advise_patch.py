@@ -19,7 +19,7 @@ from fencepost.harness.advice.fixes.patch.wishes import Given
 from fencepost.harness.advice.names import some
 from fencepost.harness.cli.commands.advise_output import Answer
 from fencepost.harness.cli.configuration_files import Configuration
-from fencepost.harness.text.plain import say
+from fencepost.harness.runtime.text.plain import say
 from fencepost.histories.plurals import count
 
 

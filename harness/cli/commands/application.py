@@ -36,7 +36,7 @@ from fencepost.harness.cli.options import (
     typed_parameters,
 )
 from fencepost.harness.cli.values import FLAG, PATH, TIME, Choice, IntRange, Name, Text
-from fencepost.harness.text.plain import say
+from fencepost.harness.runtime.text.plain import say
 from fencepost.histories.errors import InputError
 
 if TYPE_CHECKING:
@@ -348,9 +348,9 @@ def cluster(**options: Any) -> int:
     from fencepost.harness.application.running.scenario_runs import Outcome, reported
     from fencepost.harness.cli.commands import application_output
     from fencepost.harness.real.system.signals import interruptible
+    from fencepost.harness.runtime.text.printer import Printer
     from fencepost.harness.terminal.junit import remove_junit
     from fencepost.harness.terminal.progress import Progress
-    from fencepost.harness.text.printer import Printer
 
     schedules, deployment = read_deployment(options)
     as_json = options["as_json"]

@@ -11,13 +11,13 @@ from pathlib import Path
 from typing import Any
 
 from fencepost.harness.runtime.progress_listener import ProgressListener
+from fencepost.harness.runtime.text.printer import Printer
+from fencepost.harness.runtime.text.words import joined, workers_words
 from fencepost.harness.schedules.bug_reproductions import BugReproduction
 from fencepost.harness.search.campaign import Progress
 from fencepost.harness.search.hunt import Hunted, medians
 from fencepost.harness.terminal.output import MAX_SHOWN, add_commands, print_json, replay_line
 from fencepost.harness.terminal.screen import Screen
-from fencepost.harness.text.printer import Printer
-from fencepost.harness.text.words import joined, workers_words
 from fencepost.histories.plurals import count
 from fencepost.model.bugs.registry import KnownBug, guards_of
 

@@ -26,6 +26,8 @@ from fencepost.harness.cli.options import (
 )
 from fencepost.harness.runs.cluster_under_test import cluster_under_test
 from fencepost.harness.runtime.progress_listener import ProgressListener
+from fencepost.harness.runtime.text.printer import Printer
+from fencepost.harness.runtime.text.words import joined, shape_words, workers_words
 from fencepost.harness.search.outcome import ReasonKind, SeedOutcome
 from fencepost.harness.search.results import TIME_IS_UP, UNLIMITED, Campaign, CampaignConfig
 from fencepost.harness.search.shrinking.shrinker import Shrunk
@@ -40,8 +42,6 @@ from fencepost.harness.terminal.layout import Rank
 from fencepost.harness.terminal.notes import by_reason_words
 from fencepost.harness.terminal.screen import Screen
 from fencepost.harness.terminal.violations import add_details, rules
-from fencepost.harness.text.printer import Printer
-from fencepost.harness.text.words import joined, shape_words, workers_words
 from fencepost.histories.durations import clock, duration
 from fencepost.histories.plurals import count
 from fencepost.histories.streamed_json import StreamedArray, StreamedObject

@@ -18,7 +18,7 @@ from fencepost.harness.cli.options import (
     typed_command,
 )
 from fencepost.harness.cli.values import FLAG, PATH, SIZE, TIME, Choice, FileOrName, Name, Text
-from fencepost.harness.text.plain import say
+from fencepost.harness.runtime.text.plain import say
 from fencepost.histories.errors import EXIT_CODES, EXIT_VALID, InputError
 from fencepost.histories.foreign.names import NameMapping, mapping_of
 
@@ -116,8 +116,8 @@ def _check_against_model(
 ) -> int:
     from fencepost.harness.checking import history_check
     from fencepost.harness.cli.commands import check_output
+    from fencepost.harness.runtime.text.results import print_json
     from fencepost.harness.terminal.progress import Progress
-    from fencepost.harness.text.results import print_json
 
     if report is not None and str(history) == "-":
         raise InputError("--report: standard input is read only once; save the history in a file first")

@@ -7,8 +7,8 @@ prints. `words` in it is the explanation as text: each finding is a line, follow
 from collections.abc import Iterable
 from typing import Any
 
-from fencepost.harness.text.printer import Printer
-from fencepost.harness.text.results import COLOURS, MAX_SHOWN, print_json
+from fencepost.harness.runtime.text.printer import Printer
+from fencepost.harness.runtime.text.results import COLOURS, MAX_SHOWN, print_json
 from fencepost.histories.escaping import printable
 from fencepost.histories.plurals import count
 

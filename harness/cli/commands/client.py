@@ -26,7 +26,7 @@ from fencepost.harness.cli.commands.application import (
 from fencepost.harness.cli.help import GroupedCommand
 from fencepost.harness.cli.options import Option, declared, refuse, remark, typed_parameters
 from fencepost.harness.cli.values import FLAG, TIME, Choice, IntRange, Text
-from fencepost.harness.text.plain import say
+from fencepost.harness.runtime.text.plain import say
 from fencepost.histories.errors import EXIT_UNKNOWN, InputError
 
 if TYPE_CHECKING:
@@ -205,8 +205,8 @@ def _fail(why: str, options: Mapping[str, Any]) -> int:
     from fencepost.checkers.core.conclusion import Conclusion
     from fencepost.checkers.core.gaps import Gap, GapKind
     from fencepost.harness.client.table import Table
+    from fencepost.harness.runtime.text.printer import Printer
     from fencepost.harness.terminal import junit, output
-    from fencepost.harness.text.printer import Printer
 
     data: dict[str, Any] = {
         "verdict": "unknown",

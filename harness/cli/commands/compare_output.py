@@ -17,7 +17,7 @@ from fencepost.harness.advice.compare.comparison import Comparison, ComparisonCo
 from fencepost.harness.advice.compare.published import CLAIMS, growth_us
 from fencepost.harness.advice.compare.tables import MODE_NAMES, TABLES, growth_lines
 from fencepost.harness.runtime.progress_listener import ProgressListener
-from fencepost.harness.text.printer import Printer
+from fencepost.harness.runtime.text.printer import Printer
 from fencepost.histories.durations import clock, measured_duration
 
 #: The longest bar of a plot in text, in characters.

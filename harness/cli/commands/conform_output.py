@@ -7,8 +7,8 @@ from typing import Any
 from fencepost.checkers.core.findings import INVALID, VALID
 from fencepost.harness.conform.comparison import ERRORS, RECOVERIES, ROLES, Comparison
 from fencepost.harness.conform.real_run import RealRun
-from fencepost.harness.text.printer import Printer
-from fencepost.harness.text.words import shape_words
+from fencepost.harness.runtime.text.printer import Printer
+from fencepost.harness.runtime.text.words import shape_words
 from fencepost.histories.plurals import count
 
 _HEADS = {ERRORS: "responses", ROLES: "leader sequences", RECOVERIES: "recovery times"}

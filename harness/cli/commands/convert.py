@@ -17,7 +17,7 @@ from fencepost.harness.cli.options import (
 )
 from fencepost.harness.cli.values import PATH, Choice, FileOrName
 from fencepost.harness.runtime.output_files import OutputKind, check_output, output_file, require_directory
-from fencepost.harness.text.plain import say
+from fencepost.harness.runtime.text.plain import say
 from fencepost.histories.errors import InputError
 from fencepost.histories.foreign.context import ReadContext
 from fencepost.histories.foreign.names import NameMapping, mapping_of

@@ -18,7 +18,7 @@ from fencepost.harness.cli.options import (
     typed_command,
 )
 from fencepost.harness.cli.values import FLAG, PATH, IntRange, Name, Text
-from fencepost.harness.text.plain import say
+from fencepost.harness.runtime.text.plain import say
 from fencepost.histories.durations import read_duration
 from fencepost.histories.errors import EXIT_CODES, EXIT_CRASH, EXIT_VALID, InputError, StoreError
 
@@ -150,8 +150,8 @@ def open_session(run_dir: Path) -> int:
     from fencepost.harness.debugger.session import Session
     from fencepost.harness.debugger.stored_run import open_run
     from fencepost.harness.debugger.terminal import run_session
+    from fencepost.harness.runtime.text.printer import Printer
     from fencepost.harness.terminal.progress import Progress
-    from fencepost.harness.text.printer import Printer
 
     with Progress() as watch:
         run = open_run(run_dir, watch)

@@ -190,8 +190,8 @@ class ClusterRun:
 
     def _words(self) -> str:
         """Return the error message: the output of `fencepost run`, plus the violation's events and the faults."""
+        from fencepost.harness.runtime.text.printer import Printer
         from fencepost.harness.terminal.output import print_replay_lines, print_report_line, print_verdict
-        from fencepost.harness.text.printer import Printer
 
         spec, data = self.result.spec, report(self.result)
         replay, is_stored = self.replay()

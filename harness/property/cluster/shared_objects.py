@@ -15,8 +15,8 @@ from functools import partial
 import pytest
 from hypothesis import currently_in_test_context
 
-from fencepost.harness.frameworks import of_hypothesis, of_pytest
 from fencepost.harness.property.context import FencepostWarning, context
+from fencepost.harness.runtime.frameworks import of_hypothesis, of_pytest
 from fencepost.harness.virtual.objects.inventory import Inventory
 from fencepost.harness.virtual.objects.merging import bring_back
 from fencepost.harness.virtual.supervisor import Observed

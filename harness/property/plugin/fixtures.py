@@ -17,10 +17,10 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from fencepost.harness.frameworks import of_pytest
 from fencepost.harness.property.context import FencepostWarning, context
 from fencepost.harness.property.plugin import settings
 from fencepost.harness.property.plugin.originals import ORIGINALS
+from fencepost.harness.runtime.frameworks import of_pytest
 
 if TYPE_CHECKING:
     from fencepost.harness.property.cluster.coroutine_fixture import CoroutineCluster

@@ -10,9 +10,9 @@ from typing import Any
 
 import pytest
 
-from fencepost.harness.frameworks import of_pytest
-from fencepost.harness.frameworks.attributes import reach
 from fencepost.harness.property.context import FencepostWarning
+from fencepost.harness.runtime.frameworks import of_pytest
+from fencepost.harness.runtime.frameworks.attributes import reach
 
 #: By marker, the fixture that it configures.
 FIXTURES = {"fencepost": "cluster", "live_cluster": "live_cluster", "virtual_cluster": "virtual_cluster"}

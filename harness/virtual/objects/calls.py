@@ -15,8 +15,8 @@ import logging
 from collections.abc import Callable, Iterator
 from typing import Any, NamedTuple
 
-from fencepost.harness.frameworks import of_mock
-from fencepost.harness.frameworks.of_mock import is_mock, mocks_of
+from fencepost.harness.runtime.frameworks import of_mock
+from fencepost.harness.runtime.frameworks.of_mock import is_mock, mocks_of
 from fencepost.harness.virtual.guest.patching import set_attribute
 from fencepost.harness.virtual.guest.scheduler import scheduler
 from fencepost.harness.virtual.objects import parts, transfer

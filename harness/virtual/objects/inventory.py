@@ -29,9 +29,9 @@ from unittest import mock
 
 import pytest
 
-from fencepost.harness.frameworks import of_mock, of_pytest
-from fencepost.harness.frameworks.of_mock import is_mock, mocks_of
-from fencepost.harness.frameworks.of_pytest import is_of_a_test
+from fencepost.harness.runtime.frameworks import of_mock, of_pytest
+from fencepost.harness.runtime.frameworks.of_mock import is_mock, mocks_of
+from fencepost.harness.runtime.frameworks.of_pytest import is_of_a_test
 from fencepost.harness.virtual.guest import frames
 from fencepost.harness.virtual.objects import parts
 from fencepost.harness.virtual.objects.ownership import (

@@ -24,7 +24,7 @@ from typing import Any
 
 import pytest
 
-from fencepost.harness.frameworks.of_coverage import add_covered
+from fencepost.harness.runtime.frameworks.of_coverage import add_covered
 from fencepost.harness.virtual.objects import parts, transfer
 from fencepost.harness.virtual.objects.inventory import CACHE, Inventory, Known
 from fencepost.harness.virtual.objects.parts import ABSENT, Entries, Items

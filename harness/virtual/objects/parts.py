@@ -29,7 +29,7 @@ from types import CellType, MemberDescriptorType
 from typing import Any
 from unittest import mock
 
-from fencepost.harness.frameworks import of_mock
+from fencepost.harness.runtime.frameworks import of_mock
 
 
 class Absent(Enum):

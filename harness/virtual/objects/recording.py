@@ -21,7 +21,7 @@ from functools import partial
 from types import ModuleType
 from typing import Any, NamedTuple
 
-from fencepost.harness.frameworks.of_coverage import Covered, covered
+from fencepost.harness.runtime.frameworks.of_coverage import Covered, covered
 from fencepost.harness.virtual.guest import channel
 from fencepost.harness.virtual.guest.patching import original, redirect
 from fencepost.harness.virtual.guest.scheduler import scheduler

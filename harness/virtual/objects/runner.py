@@ -11,7 +11,7 @@ from typing import NoReturn
 
 import pytest
 
-from fencepost.harness.frameworks import of_hypothesis, of_pytest
+from fencepost.harness.runtime.frameworks import of_hypothesis, of_pytest
 from fencepost.harness.virtual.guest import frames
 from fencepost.harness.virtual.guest.patching import set_attribute
 from fencepost.harness.virtual.guest.scheduler import scheduler

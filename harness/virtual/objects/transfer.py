@@ -16,8 +16,8 @@ from typing import Any, NoReturn
 
 import pytest
 
-from fencepost.harness.frameworks import of_mock
-from fencepost.harness.frameworks.of_mock import is_mock
+from fencepost.harness.runtime.frameworks import of_mock
+from fencepost.harness.runtime.frameworks.of_mock import is_mock
 from fencepost.harness.virtual.guest import frames, threads
 from fencepost.harness.virtual.objects import parts
 from fencepost.harness.virtual.objects.inventory import Inventory

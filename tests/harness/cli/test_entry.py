@@ -9,7 +9,7 @@ import pytest
 from command_line import in_process
 
 from fencepost.harness.cli import entry
-from fencepost.harness.text.program import runnable
+from fencepost.harness.runtime.text.program import runnable
 from fencepost.histories.errors import StoreError
 
 COMMANDS = ("run", "campaign", "replay", "shrink", "check", "convert", "compare", "bugs", "soak")

@@ -26,7 +26,7 @@ ALLOWED = {
     "fencepost.checkers": {"core", "linearizability", "anomalies", "anomaly_models"},
     "fencepost.checkers.anomalies": {"model_aliases"},
     "fencepost.checkers.linearizability.models": {"base", "kind", "reading", "effects", "by_key", "unused_values"},
-    "fencepost.harness": {"checking", "cli", "runtime", "terminal", "text"},
+    "fencepost.harness": {"checking", "cli", "runtime", "terminal"},
     "fencepost.harness.cli.commands": {"check", "check_output"},
     "fencepost.harness.terminal": {"progress"},
 }

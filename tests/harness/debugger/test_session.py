@@ -25,8 +25,8 @@ from fencepost.harness.debugger import terminal
 from fencepost.harness.debugger.session import Session
 from fencepost.harness.debugger.stored_run import StoredRun
 from fencepost.harness.runs import run as runs
+from fencepost.harness.runtime.text.printer import Printer
 from fencepost.harness.terminal.progress import Progress
-from fencepost.harness.text.printer import Printer
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import Event
 from fencepost.histories.vocabulary import OBSERVATIONS

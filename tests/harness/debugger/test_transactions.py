@@ -10,8 +10,8 @@ from fencepost.harness.analysis.past import Past
 from fencepost.harness.analysis.sentences import event_sentence
 from fencepost.harness.debugger.session import Session
 from fencepost.harness.runs.run import store_run
+from fencepost.harness.runtime.text.printer import Printer
 from fencepost.harness.terminal.progress import Progress
-from fencepost.harness.text.printer import Printer
 from fencepost.histories.errors import InputError
 
 

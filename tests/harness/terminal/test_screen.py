@@ -2,9 +2,9 @@
 
 import io
 
+from fencepost.harness.runtime.text.printer import Printer
 from fencepost.harness.terminal.layout import Rank
 from fencepost.harness.terminal.screen import Screen
-from fencepost.harness.text.printer import Printer
 
 LONG = " ".join(["word"] * 30)
 

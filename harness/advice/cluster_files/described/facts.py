@@ -10,7 +10,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass, replace
 from enum import StrEnum
 
-from fencepost.harness.text.words import joined
+from fencepost.harness.runtime.text.words import joined
 
 #: Stands for the names of the nodes in `Fact.finding`.
 NODES = "{nodes}"

@@ -7,7 +7,7 @@ from typing import Any, NamedTuple, NoReturn
 
 import hypothesis
 
-from fencepost.harness.frameworks.attributes import missing, reach
+from fencepost.harness.runtime.frameworks.attributes import missing, reach
 
 _DATA = "internal.conjecture.data.ConjectureData"
 _DRAWS = ("draw", "draw_integer", "draw_float", "draw_string", "draw_bytes", "draw_boolean")

@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from fencepost.harness.frameworks.attributes import missing, reach
+from fencepost.harness.runtime.frameworks.attributes import missing, reach
 
 #: A fixture's name -> its definitions. Each overrides those before it, and can request the previous one by that name.
 Definitions = Mapping[str, Sequence["pytest.FixtureDef[Any]"]]

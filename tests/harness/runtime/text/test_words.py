@@ -1,6 +1,6 @@
 """Counts, lists and node names in messages."""
 
-from fencepost.harness.text.words import NodeNames, joined
+from fencepost.harness.runtime.text.words import NodeNames, joined
 from fencepost.histories.header import Header
 from fencepost.histories.plurals import count
 

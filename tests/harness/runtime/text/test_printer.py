@@ -4,7 +4,7 @@ from io import StringIO
 
 import pytest
 
-from fencepost.harness.text.printer import Printer
+from fencepost.harness.runtime.text.printer import Printer
 
 
 def printed(width, write):

@@ -15,7 +15,7 @@ from rich.cells import cell_len
 from rich.console import Console
 from rich.text import Text
 
-from fencepost.harness.text.program import runnable
+from fencepost.harness.runtime.text.program import runnable
 from fencepost.histories.escaping import printable
 
 #: A word with its leading spaces. A time stays with its unit, and a short list such as [1, 2, 3] stays together.

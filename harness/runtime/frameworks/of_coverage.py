@@ -10,7 +10,7 @@ it ends, and the test's process passes that to `add_covered`.
 import sys
 from typing import Any
 
-from fencepost.harness.frameworks.attributes import missing
+from fencepost.harness.runtime.frameworks.attributes import missing
 
 #: By file, the lines or the branches.
 Covered = dict[str, set[Any]]

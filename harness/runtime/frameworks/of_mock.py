@@ -5,7 +5,7 @@ from functools import cache
 from typing import Any
 from unittest import mock
 
-from fencepost.harness.frameworks.attributes import missing
+from fencepost.harness.runtime.frameworks.attributes import missing
 
 #: The attribute behind `return_value`.
 RESULT = "_mock_return_value"
