@@ -11,7 +11,7 @@ from statistics import median
 
 from fencepost.harness.runs.explanation import explain
 from fencepost.harness.runs.run import run
-from fencepost.harness.schedules.bug_reproductions import bug_reproduction
+from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction
 from fencepost.model.bugs.catalogue import all_bugs
 
 #: Explaining should never take longer.

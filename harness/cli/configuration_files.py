@@ -22,7 +22,7 @@ from fencepost.harness.advice.cluster_files.reading.clients import read_client
 from fencepost.harness.advice.cluster_files.reading.combined import read_cluster_files
 from fencepost.harness.advice.cluster_files.reading.forms import Form, recognize
 from fencepost.harness.cli.options import CLUSTER_FILES
-from fencepost.harness.schedules.schedule_file import GivenSchedule, mode_for
+from fencepost.harness.simulation.schedules.schedule_file import GivenSchedule, mode_for
 from fencepost.harness.simulation.spec_checks import check_shape
 from fencepost.histories.errors import InputError
 from fencepost.histories.suggestions import nearest

@@ -23,14 +23,14 @@ from fencepost.harness.cli.configuration_files import (
 from fencepost.harness.cli.option_effects import bug_notes, check_effects
 from fencepost.harness.cli.options import CLUSTER_FILES, DEFAULT_CLIENTS, remark
 from fencepost.harness.runs.cluster_under_test import ClusterUnderTest
-from fencepost.harness.schedules.schedule_file import (
+from fencepost.harness.simulation.schedules.schedule_file import (
     GivenSchedule,
     given_schedule,
     is_spec,
     own_fields,
     with_own_workload,
 )
-from fencepost.harness.schedules.stored_schedule import (
+from fencepost.harness.simulation.schedules.stored_schedule import (
     another_run,
     is_generated,
     with_generated_faults,

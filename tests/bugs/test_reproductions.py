@@ -10,7 +10,7 @@ from locations import ROOT
 from violation_subjects import concerns
 
 from fencepost.harness.runs.run import RunResult, run
-from fencepost.harness.schedules.bug_reproductions import FOLDER, bug_reproduction
+from fencepost.harness.simulation.schedules.bug_reproductions import FOLDER, bug_reproduction
 from fencepost.model.bugs.catalogue import all_bugs
 from fencepost.model.bugs.registry import guards_of
 

@@ -7,7 +7,7 @@ from dataclasses import replace
 from locations import ROOT
 
 from fencepost.harness.runs.run import run
-from fencepost.harness.schedules.schedule_file import asked, read_schedule
+from fencepost.harness.simulation.schedules.schedule_file import asked, read_schedule
 from fencepost.harness.simulation.spec import RunSpec, with_required_quorum
 
 PAGE = (ROOT / "docs" / "how-to" / "change-the-voters.md").read_text(encoding="utf-8")

@@ -33,8 +33,8 @@ from fencepost.harness.property.cluster import deployments, marker
 from fencepost.harness.property.cluster.coroutine_fixture import CoroutineCluster
 from fencepost.harness.property.cluster.fixture import ClusterUnderTest
 from fencepost.harness.property.plugin import fixtures, settings
-from fencepost.harness.schedules.schedule_file import asked
 from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.simulation.schedules.schedule_file import asked
 from fencepost.harness.simulation.spec import RunSpec
 
 RELEASED = ROOT / "tests" / "compatibility" / "released.json"

@@ -3,7 +3,13 @@
 from dataclasses import replace
 from typing import Any
 
-from fencepost.harness.schedules.schedule_file import asked, examples, mode_for, read_schedule, with_own_workload
+from fencepost.harness.simulation.schedules.schedule_file import (
+    asked,
+    examples,
+    mode_for,
+    read_schedule,
+    with_own_workload,
+)
 from fencepost.harness.simulation.spec import RunSpec, config_of, with_required_quorum
 from fencepost.harness.simulation.timing import phases
 from fencepost.harness.simulation.workload import sent_as_configured

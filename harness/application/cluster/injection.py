@@ -22,8 +22,8 @@ from fencepost.harness.application.deployment.scenarios import SCENARIOS, Aim, L
 from fencepost.harness.application.processes.cluster_server import ClusterServer
 from fencepost.harness.application.results.missed_faults import unknown_partition
 from fencepost.harness.application.results.profile import timeouts_us_of
-from fencepost.harness.schedules.schedule_file import asked
-from fencepost.harness.schedules.stored_schedule import is_generated
+from fencepost.harness.simulation.schedules.schedule_file import asked
+from fencepost.harness.simulation.schedules.stored_schedule import is_generated
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.histories.errors import InputError
 from fencepost.histories.fault_traits import Trait, has_trait

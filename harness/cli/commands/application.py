@@ -44,7 +44,7 @@ if TYPE_CHECKING:
     from fencepost.harness.application.deployment.description import Deployment
     from fencepost.harness.application.running.plan import Plan
     from fencepost.harness.cli.commands.application_campaign import Extras
-    from fencepost.harness.schedules.schedule_file import GivenSchedule
+    from fencepost.harness.simulation.schedules.schedule_file import GivenSchedule
 
 CLUSTER = (
     Option("--topic topics", Text("NAME[:PARTITIONS[:REPLICAS]]"), "Create this topic first.", multiple=True),
@@ -463,7 +463,7 @@ def _read_arguments(options: dict[str, Any]) -> tuple[list[Schedule], dict[str, 
 
 def _schedules(text: str, mode: str | None) -> tuple[list[Schedule], str | None]:
     """Return the schedules of one `--schedule`, and the mode, which a file may fix. Raises InputError."""
-    from fencepost.harness.schedules.schedule_file import examples, given_schedule, mode_for, own_mode
+    from fencepost.harness.simulation.schedules.schedule_file import examples, given_schedule, mode_for, own_mode
     from fencepost.histories.suggestions import did_you_mean
 
     names = list(SCENARIOS) if text == "all" else text.split(",")
@@ -484,7 +484,7 @@ def _schedules(text: str, mode: str | None) -> tuple[list[Schedule], str | None]
 def _from_their_start(given: "GivenSchedule") -> list[dict[str, Any]]:
     """Return the faults. A stored run of an application counts their times from the start of its cluster."""
     from fencepost.harness.runs.replay import stored_results
-    from fencepost.harness.schedules.schedule_file import is_spec
+    from fencepost.harness.simulation.schedules.schedule_file import is_spec
     from fencepost.histories.store import RESULTS
 
     directory = Path(given.source).parent

@@ -51,7 +51,7 @@ def show(bug_id: str, as_json: bool) -> int:
     replaces, the rules that catch it, and the command that reproduces it.
     """
     from fencepost.harness.cli.commands import bug_output
-    from fencepost.harness.schedules.bug_reproductions import bug_reproduction
+    from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction
     from fencepost.harness.terminal import output
 
     bug = _known(bug_id)
@@ -74,7 +74,7 @@ def replay_bug(bug_id: str, without: bool, store: Path, verbose: bool, as_json: 
     """
     from fencepost.harness.cli.commands.runs import run_and_print
     from fencepost.harness.cli.run_spec import RunOptions
-    from fencepost.harness.schedules.bug_reproductions import bug_reproduction
+    from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction
 
     reproduction = bug_reproduction(_known(bug_id).bug_id)
     spec = reproduction.run_without_bug if without else reproduction.run

@@ -97,7 +97,7 @@ def _points() -> list[dict[str, Any]]:
 
 
 def _examples() -> list[dict[str, Any]]:
-    from fencepost.harness.schedules.schedule_file import examples
+    from fencepost.harness.simulation.schedules.schedule_file import examples
     from fencepost.histories.store import read_json
 
     found = {name: read_json(path) for name, path in examples().items()}

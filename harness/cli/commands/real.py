@@ -122,7 +122,7 @@ def request_of(options: dict[str, Any]) -> "Request":
     """Return what the options of `REAL_RUN` ask of a run. Raises InputError."""
     from fencepost.harness.real.run.course import requested
     from fencepost.harness.runs.store import check_store
-    from fencepost.harness.schedules.schedule_file import given_schedule
+    from fencepost.harness.simulation.schedules.schedule_file import given_schedule
 
     check_store(options["store"])
     if options["schedule"] is not None and options["faults"] != "all":

@@ -122,7 +122,7 @@ def _managed(options: dict[str, Any]) -> "partial[Any]":
     from fencepost.harness.real.java.class_paths import release_of
     from fencepost.harness.real.kafka.connection.codecs import require_codec
     from fencepost.harness.real.kafka.managed.target import KafkaTarget
-    from fencepost.harness.schedules.schedule_file import given_schedule
+    from fencepost.harness.simulation.schedules.schedule_file import given_schedule
 
     refuse(("command_config", *COMMANDS), "use it with --bootstrap-server")
     description, schedule = describe_cluster(options), options["schedule"]

@@ -9,7 +9,7 @@ from dataclasses import replace
 from typing import Any
 
 from fencepost.harness.property.strategies.faults import GeneratedTarget
-from fencepost.harness.schedules.schedule_file import asked, mode_for, read_schedule
+from fencepost.harness.simulation.schedules.schedule_file import asked, mode_for, read_schedule
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.harness.simulation.spec_validation import check_faults, check_spec
 from fencepost.histories.errors import InputError

@@ -24,7 +24,7 @@ from fencepost.harness.real.system.signals import deferred, interruptible
 from fencepost.harness.report.writing import report_failure
 from fencepost.harness.runs.run import report, store_run
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS
-from fencepost.harness.schedules.schedule_file import GivenSchedule, is_spec, own_duration_us
+from fencepost.harness.simulation.schedules.schedule_file import GivenSchedule, is_spec, own_duration_us
 from fencepost.harness.simulation.spec import DEFAULT_DURATION_US
 from fencepost.harness.simulation.spec_validation import check_duration, check_faults
 from fencepost.harness.terminal.output import warn_unstored

@@ -10,7 +10,7 @@ from fencepost.harness.cli.commands import real
 from fencepost.harness.cli.commands.real_kafka import kafka
 from fencepost.harness.cli.entry import cli
 from fencepost.harness.real.run.course import requested
-from fencepost.harness.schedules.schedule_file import examples, given_schedule
+from fencepost.harness.simulation.schedules.schedule_file import examples, given_schedule
 from fencepost.histories.errors import InputError
 
 SHARED = [

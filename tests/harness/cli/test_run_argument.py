@@ -10,7 +10,7 @@ from command_line import Command, in_process
 
 from fencepost.harness.cli.entry import cli
 from fencepost.harness.runs.store import latest_run, stored_runs
-from fencepost.harness.schedules.schedule_file import examples, given_schedule, mode_for
+from fencepost.harness.simulation.schedules.schedule_file import examples, given_schedule, mode_for
 from fencepost.histories.errors import InputError
 from fencepost.histories.store import read_json
 

@@ -21,7 +21,7 @@ from fencepost.harness.analysis.causes import Causes
 from fencepost.harness.runs import explanation
 from fencepost.harness.runs.explanation import explain
 from fencepost.harness.runs.run import RunResult, report, run, run_seeking
-from fencepost.harness.schedules.bug_reproductions import bug_reproduction
+from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction
 from fencepost.model.bugs.catalogue import all_bugs
 
 pytestmark = pytest.mark.explains

@@ -8,9 +8,9 @@ from steady_workload import with_steady_workload
 
 from fencepost.checkers.suite.checker_set import CheckerSet
 from fencepost.harness.runs.run import run, run_seeking
-from fencepost.harness.schedules.bug_reproductions import bug_reproduction
 from fencepost.harness.search.campaign import run_seed
 from fencepost.harness.search.results import CampaignConfig
+from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction
 from fencepost.harness.simulation.spec import RunSpec
 
 RULE = "StaleLeaderBoundedTime"

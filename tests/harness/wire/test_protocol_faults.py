@@ -16,8 +16,8 @@ from fencepost.checkers.suite.checker_set import run_checkers
 from fencepost.checkers.suite.conclusion import conclude
 from fencepost.harness.application.deployment.arguments import typed_fault
 from fencepost.harness.debugger.checkpoints import deep_recursion
-from fencepost.harness.schedules.schedule_file import asked
 from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.simulation.schedules.schedule_file import asked
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.harness.wire.broker.census import Sender
 from fencepost.harness.wire.error_cases import ErrorClass, error_cases, possible_cases

@@ -5,7 +5,7 @@ from wire_cluster import WireCluster, assert_valid
 from wire_exchanges.records import produced
 from wire_messages import batch
 
-from fencepost.harness.schedules.schedule_file import read_schedule
+from fencepost.harness.simulation.schedules.schedule_file import read_schedule
 from fencepost.harness.wire.codec.compression import NAMED_CODECS, compress, decompress
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.harness.wire.spec import Topic, wire_spec

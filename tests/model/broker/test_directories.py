@@ -7,8 +7,8 @@ import pytest
 from steady_workload import with_steady_workload
 
 from fencepost.harness.runs.run import run
-from fencepost.harness.schedules.schedule_file import asked, read_schedule
 from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.simulation.schedules.schedule_file import asked, read_schedule
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.harness.simulation.spec_validation import check_spec
 from fencepost.harness.simulation.workload import topic_creations

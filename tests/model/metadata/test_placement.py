@@ -10,8 +10,8 @@ from fake_cluster import FakeCluster
 
 from fencepost.harness.runs.cluster_under_test import cluster_under_test
 from fencepost.harness.runs.run import run
-from fencepost.harness.schedules.schedule_file import asked, read_schedule
 from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.simulation.schedules.schedule_file import asked, read_schedule
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.harness.simulation.spec_reading import spec_from_data
 from fencepost.harness.simulation.spec_validation import check_spec

@@ -10,7 +10,7 @@ from fake_cluster import FakeCluster
 
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.suite.checker_set import run_checkers
-from fencepost.harness.schedules.schedule_file import asked
+from fencepost.harness.simulation.schedules.schedule_file import asked
 from fencepost.histories.recorder import Recorder
 from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.schedule.injector import Injector

@@ -12,7 +12,7 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.transaction_losses import Subject
 from fencepost.harness.runs import known_flaws
 from fencepost.harness.runs.run import run
-from fencepost.harness.schedules.bug_reproductions import bug_reproduction
+from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction
 
 
 @pytest.mark.parametrize(("bug_id", "is_named"), [("KAFKA-17754", True), ("KAFKA-6119", False)])

@@ -12,7 +12,7 @@ from fencepost.harness.advice.cluster.subjects import Subject
 from fencepost.harness.advice.fixes.order import safe_order
 from fencepost.harness.advice.fixes.proposals import Proposal
 from fencepost.harness.runs.run import run
-from fencepost.harness.schedules.bug_reproductions import FOLDER, reproduction_from_data
+from fencepost.harness.simulation.schedules.bug_reproductions import FOLDER, reproduction_from_data
 
 MINIMUM = "min.insync.replicas"
 RAISE, LOWER = Change(MINIMUM, "2", "1"), Change(MINIMUM, "2", "3")

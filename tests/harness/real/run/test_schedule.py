@@ -8,7 +8,7 @@ import pytest
 
 from fencepost.harness.real.run.course import requested
 from fencepost.harness.real.run.schedule import kinds_for, random_schedule
-from fencepost.harness.schedules.schedule_file import given_schedule
+from fencepost.harness.simulation.schedules.schedule_file import given_schedule
 from fencepost.histories.errors import InputError
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.fields import FaultError

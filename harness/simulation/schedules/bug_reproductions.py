@@ -15,7 +15,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
-from fencepost.harness.schedules.schedule_file import asked, read_schedule, read_workload
+from fencepost.harness.simulation.schedules.schedule_file import asked, read_schedule, read_workload
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.harness.simulation.spec_reading import spec_from_data
 from fencepost.histories.durations import read_duration

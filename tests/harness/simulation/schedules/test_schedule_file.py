@@ -7,7 +7,12 @@ from typing import Any
 import pytest
 from locations import ROOT
 
-from fencepost.harness.schedules.schedule_file import check_field_names, read_schedule, read_workload, with_own_workload
+from fencepost.harness.simulation.schedules.schedule_file import (
+    check_field_names,
+    read_schedule,
+    read_workload,
+    with_own_workload,
+)
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.errors import InputError
 from fencepost.nemesis.schedule.reading import schedule_from_data
@@ -87,7 +92,7 @@ def test_an_unreadable_schedule_is_refused_in_one_line(fault: dict[str, Any], me
 
 
 @pytest.mark.parametrize(
-    "path", sorted((ROOT / "harness" / "schedules" / "examples").glob("*.json")), ids=lambda path: path.stem
+    "path", sorted((ROOT / "harness/simulation/schedules/examples").glob("*.json")), ids=lambda path: path.stem
 )
 def test_the_examples_can_be_read(path: Path) -> None:
     assert schedule_from_data(read_schedule(json.loads(path.read_text()), path.name), path.name)
