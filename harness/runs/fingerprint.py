@@ -12,7 +12,6 @@ import fencepost
 
 #: The folders that are hashed, relative to the package: the simulation, the wire protocol and all that they import.
 SOURCES = (
-    "harness/payloads",
     "harness/runtime",
     "harness/simulation",
     "harness/wire",

@@ -2,7 +2,7 @@
 
 From the inside out:
 
-- `codec`: bytes to messages and back.
+- `codec`: bytes to messages and back. `payloads` reads the keys and values of records.
 - `security`: TLS and passwords, which are taken out of the bytes before these become inputs.
 - `broker`: a request inside a simulated broker. `requests` declares each one, and translates it for the model.
 - `gateway`: the applications' hosts. Each real connection is one connection of the simulated network.

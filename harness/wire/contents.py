@@ -13,11 +13,11 @@ from dataclasses import dataclass, field
 from hashlib import blake2b
 from typing import Any, NamedTuple
 
-from fencepost.harness.payloads.ids import WHOLE_KEY, IdPlace, read_place
-from fencepost.harness.payloads.schemas import KnownSchemas, PayloadError
 from fencepost.harness.wire.cluster_view import ClusterView
 from fencepost.harness.wire.codec.batches import ClientRecord, InvalidRecordsError, read_bodies, read_records
 from fencepost.harness.wire.codec.compression import DecompressionError, TooLargeError
+from fencepost.harness.wire.payloads.ids import WHOLE_KEY, IdPlace, read_place
+from fencepost.harness.wire.payloads.schemas import KnownSchemas, PayloadError
 from fencepost.histories.event import INVOKE, Event
 from fencepost.histories.partition_names import topic_of
 from fencepost.histories.vocabulary import AppProduce

@@ -18,7 +18,6 @@ from dataclasses import replace
 from functools import partial
 from typing import Any, Self
 
-from fencepost.harness.payloads.schemas import KnownSchemas
 from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.simulation.spec import asked_in_header, config_of, with_required_quorum
 from fencepost.harness.simulation.spec_validation import check_spec
@@ -35,6 +34,7 @@ from fencepost.harness.wire.codec.batches import ClientRecord, read_records
 from fencepost.harness.wire.contents import observe_contents, observe_deletions
 from fencepost.harness.wire.dependency_calls import DependencyCalls
 from fencepost.harness.wire.gateway import ApplicationHost, Gateway
+from fencepost.harness.wire.payloads.schemas import KnownSchemas
 from fencepost.harness.wire.recording import INPUT_BYTES, Input, Kind, Recording
 from fencepost.harness.wire.spec import WireSpec
 from fencepost.harness.wire.start import start_services

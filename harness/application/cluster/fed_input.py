@@ -25,9 +25,9 @@ from fencepost.harness.application.deployment.templates import Template
 from fencepost.harness.application.processes.command import placeholders_in
 from fencepost.harness.application.processes.output_tail import last_lines
 from fencepost.harness.application.registry.client import Registry
-from fencepost.harness.payloads.ids import IdPlace, read_place
-from fencepost.harness.payloads.schemas import Format, PayloadError
 from fencepost.harness.wire.codec.batches import ClientRecord
+from fencepost.harness.wire.payloads.ids import IdPlace, read_place
+from fencepost.harness.wire.payloads.schemas import Format, PayloadError
 from fencepost.histories.errors import InputError
 
 #: The ids of each feed begin at a multiple of this, so that they differ from those of a setup and of other feeds.

@@ -18,7 +18,7 @@ from fencepost.harness.application.cluster.request_sender import RequestSender
 from fencepost.harness.application.cluster.topic_access import Writer
 from fencepost.harness.application.deployment.feeds import Feed
 from fencepost.harness.application.processes.cluster_server import ClusterServer
-from fencepost.harness.payloads.schemas import PayloadError
+from fencepost.harness.wire.payloads.schemas import PayloadError
 from fencepost.harness.wire.server import WireServer
 from fencepost.histories.errors import InputError
 

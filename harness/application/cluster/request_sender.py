@@ -21,10 +21,10 @@ from fencepost.harness.application.deployment.addresses import Address
 from fencepost.harness.application.deployment.course import Course
 from fencepost.harness.application.deployment.feeds import Endpoint, Feed
 from fencepost.harness.application.deployment.http_requests import NoResponseError, advice_for, response_to, whole_body
-from fencepost.harness.payloads.ids import id_in
-from fencepost.harness.payloads.json_text import from_json
-from fencepost.harness.payloads.schemas import PayloadError
 from fencepost.harness.runtime.clock import Clock
+from fencepost.harness.wire.payloads.ids import id_in
+from fencepost.harness.wire.payloads.json_text import from_json
+from fencepost.harness.wire.payloads.schemas import PayloadError
 from fencepost.histories.plurals import count
 
 #: So many requests are under way at once.

@@ -18,10 +18,10 @@ from typing import Any
 
 from fencepost.checkers.kafka.application.checker import ALLOWANCES
 from fencepost.harness.application.deployment.description import Deployment, Expectations, Pipeline
-from fencepost.harness.payloads.coding import normalized
-from fencepost.harness.payloads.ids import read_place
 from fencepost.harness.simulation.spec_checks import check_shape
 from fencepost.harness.wire.contents import ContentSpec
+from fencepost.harness.wire.payloads.coding import normalized
+from fencepost.harness.wire.payloads.ids import read_place
 from fencepost.harness.wire.spec import WIRE_PROPERTIES, Topic, WireSpec, wire_spec
 from fencepost.histories.durations import read_duration
 from fencepost.histories.errors import InputError

@@ -13,9 +13,9 @@ from dataclasses import dataclass, field
 from fencepost.harness.application.deployment.addresses import Address
 from fencepost.harness.application.deployment.samples import Samples
 from fencepost.harness.application.deployment.templates import Template
-from fencepost.harness.payloads.coding import Encoder
-from fencepost.harness.payloads.ids import IdPlace
 from fencepost.harness.runtime.shell import ShellCommand
+from fencepost.harness.wire.payloads.coding import Encoder
+from fencepost.harness.wire.payloads.ids import IdPlace
 from fencepost.histories.errors import InputError
 from fencepost.nemesis.core.targets import is_topic
 

@@ -14,8 +14,8 @@ from contextlib import suppress
 from itertools import islice
 
 from fencepost.harness.application.deployment.samples import Sample, Samples
-from fencepost.harness.payloads.json_text import from_json, members, unquoted
-from fencepost.harness.payloads.schemas import PayloadError
+from fencepost.harness.wire.payloads.json_text import from_json, members, unquoted
+from fencepost.harness.wire.payloads.schemas import PayloadError
 from fencepost.histories.errors import InputError
 from fencepost.histories.plurals import count
 

@@ -12,9 +12,9 @@ from dataclasses import dataclass, replace
 from typing import Self
 
 from fencepost.harness.application.deployment.templates import uuid_of, with_ids
-from fencepost.harness.payloads.ids import IdPlace
-from fencepost.harness.payloads.json_text import members, span_of, unquoted
-from fencepost.harness.payloads.schemas import PayloadError
+from fencepost.harness.wire.payloads.ids import IdPlace
+from fencepost.harness.wire.payloads.json_text import members, span_of, unquoted
+from fencepost.harness.wire.payloads.schemas import PayloadError
 
 _UUID = re.compile(r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}", re.IGNORECASE)
 #: So many samples show which parts of a record repeat its id.

@@ -7,7 +7,7 @@ import uuid
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from fencepost.harness.payloads.json_text import span_of, unquoted
+from fencepost.harness.wire.payloads.json_text import span_of, unquoted
 from fencepost.histories.errors import InputError
 
 _OWN = r"(?P<name>id|uuid|time_ms)|id\s*+%\s*+(?P<modulus>[1-9][0-9]{0,8})"

@@ -6,8 +6,8 @@ from pathlib import Path
 
 from fencepost.harness.application.deployment import file_values as values
 from fencepost.harness.application.deployment.file_values import Convert, inside, read_keys
-from fencepost.harness.payloads.coding import normalized
-from fencepost.harness.payloads.schemas import Format, PayloadError, Schema
+from fencepost.harness.wire.payloads.coding import normalized
+from fencepost.harness.wire.payloads.schemas import Format, PayloadError, Schema
 from fencepost.histories.errors import InputError
 
 MOST_NESTED, _MOST_FILES = 100, 500
@@ -58,7 +58,7 @@ def _read_schema(path: Path, message: str, folder: Path) -> Schema:
         raise InputError("only a .proto file has messages to choose from; remove # and the name after it")
     try:
         if kind is Format.PROTOBUF:
-            from fencepost.harness.payloads.protobuf import indexes_of
+            from fencepost.harness.wire.payloads.protobuf import indexes_of
 
             roots = [path.parent, *(one for one in path.parents if one.is_relative_to(folder))]
             indexes_of(schema := replace(_with_imports(path, roots, {}), message=message))
@@ -71,7 +71,7 @@ def _read_schema(path: Path, message: str, folder: Path) -> Schema:
 
 def _with_imports(path: Path, roots: list[Path], read: dict[str, Schema], depth: int = 0) -> Schema:
     """Read a file of Protobuf. `read` has the imports so far, because several files may share one."""
-    from fencepost.harness.payloads.protobuf import imports_in
+    from fencepost.harness.wire.payloads.protobuf import imports_in
 
     if depth > MOST_NESTED:
         raise InputError(f"its imports form a cycle, or are nested more than {MOST_NESTED} deep")

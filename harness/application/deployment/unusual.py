@@ -9,8 +9,8 @@ import hashlib
 from collections.abc import Iterable
 from enum import StrEnum
 
-from fencepost.harness.payloads import framing
 from fencepost.harness.wire.codec.batches import ClientRecord
+from fencepost.harness.wire.payloads import framing
 from fencepost.histories.errors import InputError
 from fencepost.histories.suggestions import did_you_mean
 

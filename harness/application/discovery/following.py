@@ -8,10 +8,10 @@ from typing import NamedTuple
 
 from fencepost.harness.application.deployment.dead_letters import USUAL_NAME
 from fencepost.harness.application.deployment.description import Pipeline
-from fencepost.harness.payloads.coding import decode
-from fencepost.harness.payloads.ids import as_text
-from fencepost.harness.payloads.schemas import Format, KnownSchemas, PayloadError
 from fencepost.harness.wire.codec.batches import ClientRecord
+from fencepost.harness.wire.payloads.coding import decode
+from fencepost.harness.wire.payloads.ids import as_text
+from fencepost.harness.wire.payloads.schemas import Format, KnownSchemas, PayloadError
 
 #: A place, as `--key` names it or as a query -> what each record has there.
 Places = Mapping[str, Sequence[str]]

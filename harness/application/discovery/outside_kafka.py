@@ -11,8 +11,8 @@ from fencepost.harness.application.deployment.feeds import Feed
 from fencepost.harness.application.deployment.http_requests import NoResponseError, advice_for, response_to, whole_body
 from fencepost.harness.application.discovery.following import Places, common_places, fields_of
 from fencepost.harness.application.processes.command import placeholders_in
-from fencepost.harness.payloads.json_text import from_json
-from fencepost.harness.payloads.schemas import PayloadError
+from fencepost.harness.wire.payloads.json_text import from_json
+from fencepost.harness.wire.payloads.schemas import PayloadError
 from fencepost.harness.wire.server import WireServer
 
 #: The place of the id that the feed itself gives to a request.

@@ -12,8 +12,8 @@ from fencepost.harness.application.deployment.feeds import Feed
 from fencepost.harness.application.deployment.file_values import inside, read_text
 from fencepost.harness.application.deployment.templates import Template
 from fencepost.harness.application.discovery.following import fields_of
-from fencepost.harness.payloads.json_text import from_json, span_of, unquoted
-from fencepost.harness.payloads.schemas import PayloadError
+from fencepost.harness.wire.payloads.json_text import from_json, span_of, unquoted
+from fencepost.harness.wire.payloads.schemas import PayloadError
 from fencepost.histories.errors import InputError
 
 _ID_NAME = re.compile(r"(?:(?:^|[._-])(?i:(?:uu)?id|number|key)|[a-z]I[dD])$")

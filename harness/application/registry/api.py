@@ -20,8 +20,8 @@ from fencepost.harness.application.registry.subjects import (
     Subjects,
     Version,
 )
-from fencepost.harness.payloads.coding import normalized
-from fencepost.harness.payloads.schemas import Format, PayloadError
+from fencepost.harness.wire.payloads.coding import normalized
+from fencepost.harness.wire.payloads.schemas import Format, PayloadError
 
 #: Schemas are always normalized, answers are verbose, and an id is the same under every subject.
 _ALWAYS_MET = ("normalize", "verbose", "subject", "force")

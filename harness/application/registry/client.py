@@ -22,8 +22,8 @@ from fencepost.harness.application.deployment.topic_schemas import MOST_NESTED, 
 from fencepost.harness.application.processes.command import SCHEMA_REGISTRY
 from fencepost.harness.application.registry.api import RegistryApi
 from fencepost.harness.application.registry.server import CONTENT_TYPE, RegistryServer
-from fencepost.harness.payloads.coding import Encoder, normalized
-from fencepost.harness.payloads.schemas import Format, PayloadError, Schema
+from fencepost.harness.wire.payloads.coding import Encoder, normalized
+from fencepost.harness.wire.payloads.schemas import Format, PayloadError, Schema
 from fencepost.histories.errors import InputError
 
 _TIMEOUT_S = 10

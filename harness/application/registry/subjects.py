@@ -11,8 +11,8 @@ from dataclasses import dataclass
 from enum import IntEnum
 from typing import NamedTuple
 
-from fencepost.harness.payloads.coding import normalized
-from fencepost.harness.payloads.schemas import Format, PayloadError, Schema
+from fencepost.harness.wire.payloads.coding import normalized
+from fencepost.harness.wire.payloads.schemas import Format, PayloadError, Schema
 
 MOST_VERSIONS = 10_000
 _LARGEST_ID = 2**31 - 1
@@ -166,7 +166,7 @@ class Subjects:
         except PayloadError as error:
             doubt = str(error)
         if kind is Format.AVRO:
-            from fencepost.harness.payloads import avro_evolution
+            from fencepost.harness.wire.payloads import avro_evolution
 
             try:
                 canonical = avro_evolution.canonical(schema)
@@ -216,7 +216,7 @@ class Subjects:
         if reader.format is not writer.format:
             return "it has another schema type"
         if reader.format is Format.AVRO:
-            from fencepost.harness.payloads import avro_evolution
+            from fencepost.harness.wire.payloads import avro_evolution
 
             with suppress(PayloadError):
                 return avro_evolution.why_unreadable(reader, writer)

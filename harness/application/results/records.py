@@ -15,9 +15,9 @@ from fencepost.checkers.kafka.application.pipelines.baseline import by_key
 from fencepost.checkers.kafka.application.pipelines.sides import IDS
 from fencepost.checkers.kafka.application.rules import KEY_ORDER
 from fencepost.harness.application.deployment.course import Course, Outputs
-from fencepost.harness.payloads.ids import WHOLE_KEY
 from fencepost.harness.wire.contents import UNREADABLE, ContentSpec
 from fencepost.harness.wire.execution import WireExecution
+from fencepost.harness.wire.payloads.ids import WHOLE_KEY
 from fencepost.histories.partition_names import topic_of
 from fencepost.histories.vocabulary import AppProduce
 

@@ -2,9 +2,9 @@
 
 from collections.abc import Sequence
 
-from fencepost.harness.payloads.schemas import KnownSchemas
 from fencepost.harness.wire.codec.batches import ClientRecord
 from fencepost.harness.wire.contents import ContentSpec
+from fencepost.harness.wire.payloads.schemas import KnownSchemas
 from fencepost.nemesis.kinds.protocol import ActiveFault
 
 #: A retry may have a new time in its value. A record whose size differs by more was shortened or replaced.

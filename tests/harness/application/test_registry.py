@@ -29,9 +29,9 @@ from fencepost.harness.application.deployment.http_requests import Request, read
 from fencepost.harness.application.deployment.topic_schemas import read_schemas
 from fencepost.harness.application.registry.client import Registry
 from fencepost.harness.cli.options import typed_command
-from fencepost.harness.payloads.ids import read_place
-from fencepost.harness.payloads.schemas import KnownSchemas
 from fencepost.harness.wire.execution import WireExecution
+from fencepost.harness.wire.payloads.ids import read_place
+from fencepost.harness.wire.payloads.schemas import KnownSchemas
 from fencepost.harness.wire.recording import read_recording
 from fencepost.histories.errors import InputError
 

@@ -8,7 +8,7 @@ import io
 import uuid
 from collections.abc import Sequence
 
-from fencepost.harness.payloads.schemas import PayloadError
+from fencepost.harness.wire.payloads.schemas import PayloadError
 
 _ID_BYTES, _GUID_BYTES = 4, 16
 _MOST_NESTED = 100

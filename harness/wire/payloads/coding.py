@@ -10,9 +10,9 @@ The libraries of Avro and Protobuf are loaded only when a record needs them.
 import json
 from dataclasses import dataclass, replace
 
-from fencepost.harness.payloads import framing
-from fencepost.harness.payloads.json_text import from_json
-from fencepost.harness.payloads.schemas import Format, KnownSchemas, PayloadError, Schema
+from fencepost.harness.wire.payloads import framing
+from fencepost.harness.wire.payloads.json_text import from_json
+from fencepost.harness.wire.payloads.schemas import Format, KnownSchemas, PayloadError, Schema
 
 
 def decode(data: bytes, expected: Format, subject: str, schemas: KnownSchemas) -> object:
@@ -30,10 +30,10 @@ def decode(data: bytes, expected: Format, subject: str, schemas: KnownSchemas) -
     if schema.format is not expected:
         raise PayloadError(f"its schema is {schema.format.lower()}, not {expected.lower()}")
     if expected is Format.AVRO:
-        from fencepost.harness.payloads import avro
+        from fencepost.harness.wire.payloads import avro
 
         return avro.decode(schema, body, is_framed=key != subject)
-    from fencepost.harness.payloads import protobuf
+    from fencepost.harness.wire.payloads import protobuf
 
     indexes, body = (protobuf.indexes_of(schema), body) if key == subject else framing.read_indexes(body)
     return protobuf.decode(schema, indexes, body)
@@ -45,11 +45,11 @@ def normalized(schema: Schema) -> Schema:
     All references are direct in that form, so each is stored once.
     """
     if schema.format is Format.PROTOBUF:
-        from fencepost.harness.payloads import protobuf
+        from fencepost.harness.wire.payloads import protobuf
 
         return protobuf.compiled(schema)
     if schema.format is Format.AVRO:
-        from fencepost.harness.payloads import avro
+        from fencepost.harness.wire.payloads import avro
 
         avro.parsed(schema)
     references = tuple((name, replace(one, references=())) for name, one in schema.all_references().items())
@@ -72,10 +72,10 @@ class Encoder:
         if self.schema.format is Format.JSON:
             return head + text.encode()
         if self.schema.format is Format.AVRO:
-            from fencepost.harness.payloads import avro
+            from fencepost.harness.wire.payloads import avro
 
             return head + avro.encode(self.schema, text, is_framed=bool(head))
-        from fencepost.harness.payloads import protobuf
+        from fencepost.harness.wire.payloads import protobuf
 
         if head:
             head += framing.written_indexes(protobuf.indexes_of(self.schema))

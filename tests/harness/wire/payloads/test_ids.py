@@ -5,9 +5,9 @@ import json
 import pytest
 
 from fencepost.harness.application.cluster.topic_access import new_record
-from fencepost.harness.payloads.coding import Encoder
-from fencepost.harness.payloads.ids import read_place
-from fencepost.harness.payloads.schemas import Format, KnownSchemas, PayloadError, Schema
+from fencepost.harness.wire.payloads.coding import Encoder
+from fencepost.harness.wire.payloads.ids import read_place
+from fencepost.harness.wire.payloads.schemas import Format, KnownSchemas, PayloadError, Schema
 
 FRAME, UUID = b"\0\0\0\0\1", "6f1c2b9e-5d0a-4c3b-8e7f-0123456789ab"
 PROTO = Schema(Format.PROTOBUF, 'syntax = "proto3"; message A { int64 n = 1; string s = 2; }')

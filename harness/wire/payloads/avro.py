@@ -12,8 +12,8 @@ from typing import Any, NamedTuple
 import fastavro
 from fastavro.read import LOGICAL_READERS
 
-from fencepost.harness.payloads.json_text import WrittenNumber, from_json
-from fencepost.harness.payloads.schemas import PayloadError, Schema
+from fencepost.harness.wire.payloads.json_text import WrittenNumber, from_json
+from fencepost.harness.wire.payloads.schemas import PayloadError, Schema
 
 #: Stands for `logicalType` where a library must not act on that.
 MEANING = "fencepost.logicalType"

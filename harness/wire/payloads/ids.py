@@ -12,9 +12,9 @@ from decimal import Decimal
 from functools import lru_cache
 from typing import Protocol
 
-from fencepost.harness.payloads.coding import decode
-from fencepost.harness.payloads.json_text import WrittenNumber
-from fencepost.harness.payloads.schemas import Format, KnownSchemas, PayloadError, Wrapper
+from fencepost.harness.wire.payloads.coding import decode
+from fencepost.harness.wire.payloads.json_text import WrittenNumber
+from fencepost.harness.wire.payloads.schemas import Format, KnownSchemas, PayloadError, Wrapper
 from fencepost.histories.errors import InputError
 
 PLACES = "key, value, header:NAME, json:FIELD, avro:FIELD or protobuf:FIELD"

@@ -20,8 +20,8 @@ from google.protobuf import descriptor_pool, message_factory
 from google.protobuf.descriptor_pb2 import FileDescriptorProto
 
 from fencepost.harness.application.registry.client import Registry
-from fencepost.harness.payloads.coding import Encoder, decode
-from fencepost.harness.payloads.schemas import Format, KnownSchemas, Schema
+from fencepost.harness.wire.payloads.coding import Encoder, decode
+from fencepost.harness.wire.payloads.schemas import Format, KnownSchemas, Schema
 
 
 class Example(NamedTuple):

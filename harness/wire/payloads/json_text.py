@@ -5,7 +5,7 @@ import re
 from collections.abc import Iterator
 from typing import Self
 
-from fencepost.harness.payloads.schemas import PayloadError
+from fencepost.harness.wire.payloads.schemas import PayloadError
 
 _SEPARATORS = re.compile(r"[\s,:]*")
 _DECODER = json.JSONDecoder()

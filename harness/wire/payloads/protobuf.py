@@ -22,7 +22,7 @@ from functools import lru_cache
 from pathlib import Path
 from typing import Any
 
-from fencepost.harness.payloads.schemas import Format, PayloadError, Schema, Wrapper
+from fencepost.harness.wire.payloads.schemas import Format, PayloadError, Schema, Wrapper
 
 _INSTALL = "install Fencepost with the extra `protobuf`"
 try:

@@ -11,8 +11,8 @@ from avro.compatibility import ReaderWriterCompatibilityChecker, SchemaCompatibi
 from avro.name import Name, Names
 from avro.schema import make_avsc_object
 
-from fencepost.harness.payloads.avro import MEANING
-from fencepost.harness.payloads.schemas import PayloadError, Schema
+from fencepost.harness.wire.payloads.avro import MEANING
+from fencepost.harness.wire.payloads.schemas import PayloadError, Schema
 
 
 def why_unreadable(reader: Schema, writer: Schema) -> str | None:
