@@ -71,11 +71,11 @@ soak-examples: $(VENV)/.installed-dev
 	  $(BIN)/python -m pytest -q -n auto --dist loadfile tests/checkers/linearizability/test_agreement.py \
 	  tests/checkers/linearizability/test_near_linear.py tests/checkers/linearizability/test_compiled.py \
 	  tests/checkers/linearizability/test_check.py tests/checkers/anomalies/transactions/test_cycles.py \
-	  tests/harness/checking/test_columnar.py \
+	  tests/harness/results/checking/test_columnar.py \
 	  tests/checkers/test_anomaly_models.py tests/checkers/anomalies/test_weak_consistency.py \
 	  tests/checkers/anomalies/transactions/test_exact.py tests/project/test_documents_property.py \
 	  tests/harness/advice/failures/test_guarantees.py tests/harness/advice/cluster/test_facts.py \
-	  tests/harness/analysis/test_outages_against_clients.py
+	  tests/harness/results/analysis/test_outages_against_clients.py
 	$(BIN)/python tests/support/isolation_axioms.py $$(($(SOAK_EXAMPLES) / 20 + 15))
 
 soak-tests: $(VENV)/.installed-dev $(BIN)/uv

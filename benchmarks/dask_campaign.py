@@ -19,7 +19,7 @@ from dataclasses import replace
 from functools import cache
 from pathlib import Path
 
-from fencepost.harness.runs.fingerprint import code_version
+from fencepost.harness.results.runs.fingerprint import code_version
 from fencepost.harness.runtime.dask_cluster import LOCAL, DaskCluster
 from fencepost.harness.runtime.pool import MakePool, Pool
 from fencepost.harness.search.branching.rarity import Guidance

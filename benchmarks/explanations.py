@@ -9,8 +9,8 @@ import argparse
 import time
 from statistics import median
 
-from fencepost.harness.runs.explanation import explain
-from fencepost.harness.runs.run import run
+from fencepost.harness.results.runs.explanation import explain
+from fencepost.harness.results.runs.run import run
 from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction
 from fencepost.model.bugs.catalogue import all_bugs
 

@@ -14,7 +14,7 @@ import time
 from collections.abc import Callable, Sequence
 from heapq import heappop, heappush
 
-from fencepost.harness.runs.run import run
+from fencepost.harness.results.runs.run import run
 from fencepost.harness.simulation.spec import RunSpec
 
 _PENDING_EVENTS = 1_000

@@ -13,7 +13,7 @@ from benchmarks.mutants.mutations import Mutant
 from benchmarks.mutants.patching import LoadedCode
 from benchmarks.mutants.processes import Finished, limit_cpu, run_forked
 from fencepost.checkers.core.series import OF_GENERATED_FAULTS, is_by_chance
-from fencepost.harness.runs.run import RunResult, run_seeking
+from fencepost.harness.results.runs.run import RunResult, run_seeking
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.event import Event
 from fencepost.histories.recorder import event_line

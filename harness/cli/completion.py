@@ -35,7 +35,7 @@ def schedules(context: click.Context) -> Iterable[str]:
 
 def contracts(context: click.Context) -> Iterable[str]:
     """Return the values of --model."""
-    from fencepost.harness.checking.models import model_descriptions
+    from fencepost.harness.results.checking.models import model_descriptions
 
     return [name for name, _ in model_descriptions()]
 
@@ -43,7 +43,7 @@ def contracts(context: click.Context) -> Iterable[str]:
 def contract_options(context: click.Context) -> Iterable[str]:
     """Return the options of the chosen model."""
     from fencepost.checkers.linearizability.models import MODELS
-    from fencepost.harness.checking.models import anomaly_models, negative_answers_of
+    from fencepost.harness.results.checking.models import anomaly_models, negative_answers_of
     from fencepost.histories.interpretation.negative_answers import OPTION
 
     name = str(context.params.get("model"))
@@ -56,7 +56,7 @@ def contract_options(context: click.Context) -> Iterable[str]:
 
 def levels(context: click.Context) -> Iterable[str]:
     """Return the isolation levels."""
-    from fencepost.harness.checking.models import isolation_levels
+    from fencepost.harness.results.checking.models import isolation_levels
 
     return isolation_levels()
 
@@ -78,15 +78,15 @@ def topic_properties(context: click.Context) -> Iterable[str]:
 
 def run_directories(context: click.Context) -> Iterable[str]:
     """Return the stored runs, newest first."""
-    from fencepost.harness.runs.store import stored_runs
+    from fencepost.harness.results.runs.store import stored_runs
 
     return [str(run) for run in stored_runs(_store(context))]
 
 
 def broken_rules(context: click.Context) -> Iterable[str]:
     """Return the rules that the chosen run violated."""
-    from fencepost.harness.runs.replay import stored_results
-    from fencepost.harness.runs.store import latest_run
+    from fencepost.harness.results.runs.replay import stored_results
+    from fencepost.harness.results.runs.store import latest_run
 
     with contextlib.suppress(InputError):
         results = stored_results(context.params.get("run_dir") or latest_run(_store(context)))

@@ -214,7 +214,7 @@ def pools(dask: str | None, jobs: int) -> Iterator["MakePool"]:
     In the block, SIGTERM and SIGHUP act as Ctrl-C, so a CI job that is cancelled still gets its results.
     """
     from fencepost.harness.real.system.signals import interruptible
-    from fencepost.harness.runs.fingerprint import code_version
+    from fencepost.harness.results.runs.fingerprint import code_version
     from fencepost.harness.runtime.pool import Pool
 
     with interruptible():
@@ -232,7 +232,7 @@ def pools(dask: str | None, jobs: int) -> Iterator["MakePool"]:
 
 def _checked_junit(context: click.Context, _: click.Parameter, path: Path | None) -> Path | None:
     if path is not None and not context.resilient_parsing:
-        from fencepost.harness.terminal.junit import check_junit
+        from fencepost.harness.results.terminal.junit import check_junit
 
         check_junit(path)
     return path
@@ -259,7 +259,7 @@ HISTORY_FORMAT = (
 
 def chosen_run(given: Path | None, store: Path) -> Path:
     """Return the given run, or else the store's latest, whose name is printed on stderr. Raises InputError."""
-    from fencepost.harness.runs.store import latest_run
+    from fencepost.harness.results.runs.store import latest_run
 
     if given is None:
         remark(f"the latest run is {(given := latest_run(store))}")

@@ -22,7 +22,7 @@ from fencepost.harness.cli.configuration_files import (
 )
 from fencepost.harness.cli.option_effects import bug_notes, check_effects
 from fencepost.harness.cli.options import CLUSTER_FILES, DEFAULT_CLIENTS, remark
-from fencepost.harness.runs.cluster_under_test import ClusterUnderTest
+from fencepost.harness.results.runs.cluster_under_test import ClusterUnderTest
 from fencepost.harness.simulation.schedules.schedule_file import (
     GivenSchedule,
     given_schedule,

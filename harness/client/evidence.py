@@ -16,11 +16,11 @@ from typing import Any, NamedTuple
 
 from fencepost.checkers.kafka.client_library.facts import INPUT, OUTPUT, TOPICS, ClientFacts
 from fencepost.checkers.kafka.client_library.rules import FAILS_OVER, GUARANTEES, RECOVERS, RETRIES, SURVIVES
-from fencepost.harness.analysis.causes import Step
-from fencepost.harness.analysis.past import Past
-from fencepost.harness.analysis.sentences import event_sentence
 from fencepost.harness.client.transcript import CLOSED, Exchange
-from fencepost.harness.runs.run import step_fields
+from fencepost.harness.results.analysis.causes import Step
+from fencepost.harness.results.analysis.past import Past
+from fencepost.harness.results.analysis.sentences import event_sentence
+from fencepost.harness.results.runs.run import step_fields
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAULT, INVOKE, OK, Event
 from fencepost.histories.header import Header

@@ -31,9 +31,9 @@ from fencepost.harness.client.jobs import Job, for_case, jobs_of
 from fencepost.harness.client.protocol import Library, Translator
 from fencepost.harness.client.table import Table, outcomes_of
 from fencepost.harness.client.transcript import Exchange, Transcript
+from fencepost.harness.results.terminal.screen import Screen
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
 from fencepost.harness.runtime.progress_listener import ProgressListener
-from fencepost.harness.terminal.screen import Screen
 from fencepost.harness.wire.error_cases import ErrorClass
 from fencepost.harness.wire.generated_faults import kafka_errors
 from fencepost.histories.durations import duration

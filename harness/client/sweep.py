@@ -16,12 +16,12 @@ from fencepost.harness.application.sweep.cases import Case
 from fencepost.harness.application.sweep.cells import Cell, State
 from fencepost.harness.application.sweep.grid import Grid
 from fencepost.harness.client.cases import cases_of
+from fencepost.harness.results.terminal.layout import Rank
+from fencepost.harness.results.terminal.screen import Screen
 from fencepost.harness.search import subject as subjects
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign
 from fencepost.harness.search.subject import About, Keeping, Round
-from fencepost.harness.terminal.layout import Rank
-from fencepost.harness.terminal.screen import Screen
 from fencepost.histories.errors import InputError
 from fencepost.histories.plurals import count
 from fencepost.histories.suggestions import did_you_mean

@@ -13,9 +13,9 @@ from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.client_library.checker import ClientLibrary
 from fencepost.checkers.kafka.client_library.facts import ClientFacts
 from fencepost.checkers.kafka.client_library.rules import GUARANTEES
-from fencepost.harness.runs.run import RunResult
-from fencepost.harness.terminal.layout import Rank
-from fencepost.harness.terminal.screen import Screen
+from fencepost.harness.results.runs.run import RunResult
+from fencepost.harness.results.terminal.layout import Rank
+from fencepost.harness.results.terminal.screen import Screen
 from fencepost.histories.plurals import count
 
 HELD, VIOLATED, NOT_CHECKED, NOT_APPLICABLE = "held", "violated", "not-checked", "not-applicable"

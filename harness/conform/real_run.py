@@ -17,10 +17,10 @@ from typing import Any
 
 from fencepost.checkers.kafka.run.gaps import is_recovery_checked
 from fencepost.checkers.state.timeline import CONTROLLER, ENSEMBLE, Timeline
-from fencepost.harness.analysis.past import fields_of
 from fencepost.harness.conform.facts import Roles, holder_at, roles_in
 from fencepost.harness.real.kafka.managed.target import CLIENTS, known
 from fencepost.harness.real.zookeeper.ensemble import CONFIGURATION
+from fencepost.harness.results.analysis.past import fields_of
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.harness.simulation.spec_validation import check_faults, check_spec
 from fencepost.harness.simulation.workload import TOPICS, Operations, membership

@@ -11,9 +11,9 @@ from typing import Any
 
 from fencepost.checkers.core.claims import Claim, Claims
 from fencepost.checkers.core.decision import VALID
+from fencepost.harness.results.terminal import guarantees
+from fencepost.harness.results.terminal.screen import Screen
 from fencepost.harness.runtime.text.printer import Printer
-from fencepost.harness.terminal import guarantees
-from fencepost.harness.terminal.screen import Screen
 from fencepost.histories.plurals import count
 
 

@@ -18,7 +18,7 @@ from fencepost.harness.real.kafka.managed.target import KafkaTarget
 from fencepost.harness.real_application.execution import RealExecution, RelayServer
 from fencepost.harness.real_application.servers import RealServers
 from fencepost.harness.real_application.stand_ins import why_needs_model
-from fencepost.harness.runs.program_files import digest_of
+from fencepost.harness.results.runs.program_files import digest_of
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.wire.spec import WireSpec
 

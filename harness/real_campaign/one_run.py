@@ -31,10 +31,10 @@ from fencepost.harness.real.run.course import Request, Target, real_run
 from fencepost.harness.real.run.execution import RealRunResult
 from fencepost.harness.real.run.redaction import redacted
 from fencepost.harness.real.system import linux, namespaces
-from fencepost.harness.report.writing import SHRUNK
+from fencepost.harness.results.report.writing import SHRUNK
+from fencepost.harness.results.terminal.notes import checker_notes
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.overdue import overdue_outcome
-from fencepost.harness.terminal.notes import checker_notes
 from fencepost.histories.errors import FencepostError
 
 #: More than the servers' start, an upgrade's last steps and the recovery take together.

@@ -11,7 +11,7 @@ from hashlib import sha256
 
 from fencepost.checkers.core.decision import INVALID, UNKNOWN, VALID
 from fencepost.harness.real_campaign.one_run import Job, perform
-from fencepost.harness.runs.program_files import digest_of
+from fencepost.harness.results.runs.program_files import digest_of
 from fencepost.harness.runtime.pool import ending_cleanly
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import CampaignConfig, Subject

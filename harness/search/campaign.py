@@ -20,7 +20,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from fencepost.checkers.core.gaps import Gap, GapKind
-from fencepost.harness.runs.store import check_store
+from fencepost.harness.results.runs.store import check_store
 from fencepost.harness.runtime.pool import MakePool, NotYet, Pool, TaskPool, TaskResult, set_deadline
 from fencepost.harness.runtime.text.words import joined
 from fencepost.harness.search import journal as journals

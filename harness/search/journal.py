@@ -20,7 +20,7 @@ from pathlib import Path
 from typing import IO, Any
 
 from fencepost.checkers.core.gaps import GapKind
-from fencepost.harness.runs.fingerprint import code_version
+from fencepost.harness.results.runs.fingerprint import code_version
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.subject import Keeping
 

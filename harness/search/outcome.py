@@ -12,14 +12,14 @@ from typing import TYPE_CHECKING, Any
 from fencepost.checkers.core.claims import Claim, ClaimKind
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.notes import note_from_data, note_to_data
-from fencepost.harness.analysis.coverage import Coverage
-from fencepost.harness.analysis.outages.measurement import Outage
-from fencepost.harness.analysis.outages.totals import OutageStats
+from fencepost.harness.results.analysis.coverage import Coverage
+from fencepost.harness.results.analysis.outages.measurement import Outage
+from fencepost.harness.results.analysis.outages.totals import OutageStats
 from fencepost.harness.runtime.text.details import Detail, DetailKind
 from fencepost.harness.search.branching.counts import BranchCounts
 
 if TYPE_CHECKING:
-    from fencepost.harness.runs.run import RunResult
+    from fencepost.harness.results.runs.run import RunResult
     from fencepost.harness.simulation.spec import RunSpec
 
 #: The kind of a gap, and that of the claim which it leaves open.

@@ -18,8 +18,8 @@ from fencepost.checkers.core.conclusion import Conclusion
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.notes import shared_notes
 from fencepost.checkers.core.series import OF_GENERATED_FAULTS, OF_SCENARIOS, Series
-from fencepost.harness.analysis.coverage import Coverage
-from fencepost.harness.analysis.outages.totals import OutageStats
+from fencepost.harness.results.analysis.coverage import Coverage
+from fencepost.harness.results.analysis.outages.totals import OutageStats
 from fencepost.harness.runtime.text.words import joined
 from fencepost.harness.search.branching.counts import BranchCounts
 from fencepost.harness.search.journal import Journal

@@ -14,15 +14,15 @@ import os
 import time
 from dataclasses import replace
 
-from fencepost.harness.report.writing import report_failure
-from fencepost.harness.runs.run import RunResult, begin_search_run, end_search_run, report, store_run
+from fencepost.harness.results.report.writing import report_failure
+from fencepost.harness.results.runs.run import RunResult, begin_search_run, end_search_run, report, store_run
+from fencepost.harness.results.terminal.notes import checker_notes
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
 from fencepost.harness.search.branching.explorer import Explored, Explorer, worths
 from fencepost.harness.search.branching.rarity import Guidance
 from fencepost.harness.search.branching.trace import Tracer
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import CampaignConfig
-from fencepost.harness.terminal.notes import checker_notes
 from fencepost.histories.errors import StoreError
 
 

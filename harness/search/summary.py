@@ -7,7 +7,7 @@ repetition that ended earlier, because it has fewer results.
 from pathlib import Path
 from typing import Any
 
-from fencepost.harness.runs.fingerprint import written_by
+from fencepost.harness.results.runs.fingerprint import written_by
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign, CampaignConfig
 from fencepost.histories.errors import InputError

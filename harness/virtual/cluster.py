@@ -19,7 +19,7 @@ from fencepost.harness.application.cluster.live_cluster import DeployedCluster
 from fencepost.harness.application.deployment.description import Deployment
 from fencepost.harness.application.processes.command import Command
 from fencepost.harness.application.results.verdict import ApplicationResult
-from fencepost.harness.runs.output_lines import write_lines
+from fencepost.harness.results.runs.output_lines import write_lines
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.virtual.forks import serving_copy
 from fencepost.harness.virtual.preparation import Prepared

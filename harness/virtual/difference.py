@@ -17,8 +17,8 @@ from typing import TypeVar
 
 from fencepost.harness.application.processes.output_tail import without_secrets
 from fencepost.harness.application.results.verdict import ApplicationResult
-from fencepost.harness.runs.output_lines import MOST_LINES, Line, read_lines
-from fencepost.harness.runs.replay import first_difference, stored_results
+from fencepost.harness.results.runs.output_lines import MOST_LINES, Line, read_lines
+from fencepost.harness.results.runs.replay import first_difference, stored_results
 from fencepost.harness.wire.recording import Input, Kind, read_recording
 from fencepost.histories.durations import duration, seconds
 from fencepost.histories.event import Event

@@ -23,7 +23,7 @@ from fencepost.harness.application.processes.output_tail import (
     without_passwords,
 )
 from fencepost.harness.application.processes.stack_dumps import PROBE
-from fencepost.harness.runs.output_lines import MOST_LINES, Line
+from fencepost.harness.results.runs.output_lines import MOST_LINES, Line
 from fencepost.harness.virtual.guest import channel
 from fencepost.harness.virtual.guest.unsupported import Unsupported
 from fencepost.harness.virtual.launch import Invocation, Launch, why_not_python

@@ -26,10 +26,10 @@ PYTEST_DONT_REWRITE
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
-    from fencepost.harness.debugger.cluster_state import ClusterState, PartitionState
-    from fencepost.harness.debugger.stored_run import StoredRun, open_run
-    from fencepost.harness.checking.history_check import HistoryResult, check_history
-    from fencepost.harness.runs.run import RunResult, run, store_run
+    from fencepost.harness.results.debugger.cluster_state import ClusterState, PartitionState
+    from fencepost.harness.results.debugger.stored_run import StoredRun, open_run
+    from fencepost.harness.results.checking.history_check import HistoryResult, check_history
+    from fencepost.harness.results.runs.run import RunResult, run, store_run
     from fencepost.harness.simulation.spec import RunSpec
     from fencepost.harness.simulation.spec_reading import spec_from_data
     from fencepost.histories.errors import FencepostError
@@ -44,12 +44,12 @@ __all__ = [
 ]
 
 _HOMES = {
-    "ClusterState": "harness.debugger.cluster_state", "Event": "histories.event",
+    "ClusterState": "harness.results.debugger.cluster_state", "Event": "histories.event",
     "FencepostError": "histories.errors", "History": "histories.history",
-    "PartitionState": "harness.debugger.cluster_state", "RunResult": "harness.runs.run", "RunSpec": "harness.simulation.spec",
-    "Shape": "model.configuration.shape", "StoredRun": "harness.debugger.stored_run", "open_run": "harness.debugger.stored_run",
-    "read_history": "histories.history", "run": "harness.runs.run", "spec_from_data": "harness.simulation.spec_reading",
-    "store_run": "harness.runs.run", "HistoryResult": "harness.checking.history_check", "check_history": "harness.checking.history_check",
+    "PartitionState": "harness.results.debugger.cluster_state", "RunResult": "harness.results.runs.run", "RunSpec": "harness.simulation.spec",
+    "Shape": "model.configuration.shape", "StoredRun": "harness.results.debugger.stored_run", "open_run": "harness.results.debugger.stored_run",
+    "read_history": "histories.history", "run": "harness.results.runs.run", "spec_from_data": "harness.simulation.spec_reading",
+    "store_run": "harness.results.runs.run", "HistoryResult": "harness.results.checking.history_check", "check_history": "harness.results.checking.history_check",
 }
 
 

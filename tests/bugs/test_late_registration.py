@@ -7,7 +7,7 @@ from functools import cache
 
 from steady_workload import example_spec
 
-from fencepost.harness.runs.run import RunResult, run
+from fencepost.harness.results.runs.run import RunResult, run
 from fencepost.histories.event import Event
 from fencepost.model.bugs.catalogue import all_bugs
 

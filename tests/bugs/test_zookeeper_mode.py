@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 from steady_workload import with_steady_workload
 
-from fencepost.harness.runs.run import run, run_until_broken
+from fencepost.harness.results.runs.run import run, run_until_broken
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.model.bugs.catalogue import all_bugs
 

@@ -12,7 +12,7 @@ from power_loss import SMALL_SPEC
 from fencepost.harness.advice.compare import plot
 from fencepost.harness.property.cluster.fixture import ClusterFailure, ClusterRun
 from fencepost.harness.property.context import context
-from fencepost.harness.runs import run as runs
+from fencepost.harness.results.runs import run as runs
 from fencepost.harness.search import campaign as campaigns
 from fencepost.harness.search.hunt import _hunted
 from fencepost.harness.search.results import Campaign, CampaignConfig

@@ -6,7 +6,7 @@ from dataclasses import replace
 
 from locations import ROOT
 
-from fencepost.harness.runs.run import run
+from fencepost.harness.results.runs.run import run
 from fencepost.harness.simulation.schedules.schedule_file import asked, read_schedule
 from fencepost.harness.simulation.spec import RunSpec, with_required_quorum
 

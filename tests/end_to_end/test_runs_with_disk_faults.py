@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from fencepost.harness.runs.run import run
+from fencepost.harness.results.runs.run import run
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.event import FAULT
 from fencepost.nemesis.kinds import KINDS

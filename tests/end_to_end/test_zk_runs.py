@@ -11,7 +11,7 @@ import pytest
 from steady_workload import example_spec, with_steady_workload
 
 from fencepost.checkers.suite.checker_set import run_checkers
-from fencepost.harness.runs.run import run
+from fencepost.harness.results.runs.run import run
 from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.harness.simulation.spec_reading import spec_from_data

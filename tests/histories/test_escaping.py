@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 from command_line import Command, in_process
 
-from fencepost.harness.report.page import packed, page
+from fencepost.harness.results.report.page import packed, page
 from fencepost.harness.runtime.text.printer import Printer
 from fencepost.histories.escaping import printable
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from fencepost.harness.checking.models import MODEL_SYNONYMS, model_descriptions
+from fencepost.harness.results.checking.models import MODEL_SYNONYMS, model_descriptions
 from fencepost.histories.suggestions import did_you_mean, nearest
 from fencepost.nemesis.core.aliases import KIND_ALIASES, ROLE_ALIASES
 from fencepost.nemesis.core.targets import ROLES

@@ -10,7 +10,7 @@ import pytest
 from fencepost.harness.cli import entry
 from fencepost.harness.cli.options import BOOTSTRAP_SERVER, COMMAND_CONFIG, SIMULATED_RUN, declared
 from fencepost.harness.cli.run_spec import RunOptions, build_spec
-from fencepost.harness.terminal import progress
+from fencepost.harness.results.terminal import progress
 
 #: Takes arguments; gives the exit code, stdout and stderr.
 Command = Callable[..., tuple[int, str, str]]

@@ -8,9 +8,9 @@ import time
 from dataclasses import replace
 
 from fencepost.checkers.core.claims import Checks, Claim, ClaimKind, Count
-from fencepost.harness.analysis.coverage import Coverage
-from fencepost.harness.analysis.outages.measurement import Outage
-from fencepost.harness.analysis.outages.totals import OutageStats
+from fencepost.harness.results.analysis.coverage import Coverage
+from fencepost.harness.results.analysis.outages.measurement import Outage
+from fencepost.harness.results.analysis.outages.totals import OutageStats
 from fencepost.harness.runtime.pool import set_deadline
 from fencepost.harness.search.campaign import Item
 from fencepost.harness.search.outcome import SeedOutcome

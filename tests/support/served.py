@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Sequence
 from typing import Any
 
-from fencepost.harness.analysis.outages.measurement import (
+from fencepost.harness.results.analysis.outages.measurement import (
     CONTROLLER,
     COORDINATOR,
     LEADER,

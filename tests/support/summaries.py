@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from typing import Any
 
-from fencepost.harness.analysis.causes import Causes
+from fencepost.harness.results.analysis.causes import Causes
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
 from fencepost.histories.recorder import Recorder

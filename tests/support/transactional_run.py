@@ -4,7 +4,7 @@ from functools import cache
 from typing import Any
 
 from fencepost.harness.property.strategies.operations import framed
-from fencepost.harness.runs.run import RunResult, run
+from fencepost.harness.results.runs.run import RunResult, run
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.model.configuration.shape import Shape
 

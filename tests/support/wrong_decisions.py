@@ -6,8 +6,8 @@ from contextlib import ExitStack, suppress
 from typing import Any, NamedTuple
 from unittest.mock import patch
 
-from fencepost.harness.runs.replay import first_difference
-from fencepost.harness.runs.run import check_events, violations_of
+from fencepost.harness.results.runs.replay import first_difference
+from fencepost.harness.results.runs.run import check_events, violations_of
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS
 from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.simulation.spec import RunSpec

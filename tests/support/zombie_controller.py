@@ -3,7 +3,7 @@
 from pathlib import Path
 from typing import Any
 
-from fencepost.harness.runs import run as runs
+from fencepost.harness.results.runs import run as runs
 from fencepost.harness.simulation.schedules.schedule_file import examples, read_schedule
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.store import read_json

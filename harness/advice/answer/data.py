@@ -20,7 +20,7 @@ from fencepost.harness.advice.results.rows import ROWS
 from fencepost.harness.advice.results.table import RowResult, Table
 from fencepost.harness.advice.retention.policies import SIZE, TIME
 from fencepost.harness.advice.wording.consumers import offsets_retention_ms
-from fencepost.harness.analysis.outages.totals import OutageStats
+from fencepost.harness.results.analysis.outages.totals import OutageStats
 
 _LOSSES = {
     DataLoss.KEPT: "kept",

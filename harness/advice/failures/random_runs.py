@@ -20,7 +20,7 @@ from fencepost.harness.advice.cluster.layout import layout_of
 from fencepost.harness.advice.cluster.subjects import Subject
 from fencepost.harness.advice.failures.scenario_run import reduced
 from fencepost.harness.advice.results.outcome import NOTHING_ACKNOWLEDGED, DataLoss, FailureOutcome
-from fencepost.harness.runs.run import RunResult, run
+from fencepost.harness.results.runs.run import RunResult, run
 from fencepost.harness.simulation.spec import RunSpec, config_of
 from fencepost.histories.event import FAULT, OK
 from fencepost.histories.fault_traits import TRAITS, Trait, has_trait

@@ -24,7 +24,7 @@ from fencepost.harness.advice.results.outcome import (
     worse_of,
 )
 from fencepost.harness.advice.results.rows import PAUSE_MINUTES
-from fencepost.harness.debugger.checkpoints import deep_recursion
+from fencepost.harness.results.debugger.checkpoints import deep_recursion
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
 from fencepost.harness.simulation.spec import RunSpec, config_of
 from fencepost.model.configuration.shape import Shape

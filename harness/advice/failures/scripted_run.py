@@ -54,8 +54,8 @@ from fencepost.harness.advice.results.outcome import (
     DataLoss,
     FailureOutcome,
 )
-from fencepost.harness.analysis.outages.measurement import Outage, outages
-from fencepost.harness.analysis.outages.totals import OutageStats
+from fencepost.harness.results.analysis.outages.measurement import Outage, outages
+from fencepost.harness.results.analysis.outages.totals import OutageStats
 from fencepost.harness.simulation.recovered import has_recovered
 from fencepost.harness.simulation.spec import RunSpec, config_of
 from fencepost.harness.simulation.workload import GROUPS

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field, replace
 from enum import IntEnum
 
 from fencepost.checkers.core.decision import Evidence
-from fencepost.harness.analysis.outages.totals import OutageStats
+from fencepost.harness.results.analysis.outages.totals import OutageStats
 from fencepost.harness.simulation.spec import RunSpec
 
 #: Markers for downtimes that no timeout ends. They exceed every real downtime, so `max` gives the worst.

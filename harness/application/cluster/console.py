@@ -12,7 +12,7 @@ from collections.abc import Callable
 from fencepost.harness.application.cluster.live_cluster import LiveCluster
 from fencepost.harness.application.deployment.arguments import SYNTAX
 from fencepost.harness.application.deployment.scenarios import SCENARIOS
-from fencepost.harness.debugger.cluster_state import ClusterState
+from fencepost.harness.results.debugger.cluster_state import ClusterState
 from fencepost.harness.runtime.text.printer import Printer
 from fencepost.histories.errors import InputError
 from fencepost.nemesis.kinds import KINDS

@@ -9,9 +9,9 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 from fencepost.harness.application.deployment.course import Confirmation, Durations
+from fencepost.harness.results.terminal.layout import Rank
+from fencepost.harness.results.terminal.screen import Screen
 from fencepost.harness.runtime.text.words import joined
-from fencepost.harness.terminal.layout import Rank
-from fencepost.harness.terminal.screen import Screen
 from fencepost.histories.durations import rough_duration
 from fencepost.histories.plurals import count
 

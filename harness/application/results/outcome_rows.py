@@ -5,8 +5,8 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 from fencepost.checkers.core.outcomes import Outcome, OutcomeCount
-from fencepost.harness.terminal.layout import Rank
-from fencepost.harness.terminal.screen import Screen
+from fencepost.harness.results.terminal.layout import Rank
+from fencepost.harness.results.terminal.screen import Screen
 
 
 def add_outcomes(screen: Screen, runs: Iterable[Mapping[str, Any]]) -> None:

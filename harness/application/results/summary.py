@@ -13,14 +13,14 @@ from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.gaps import GapKind
 from fencepost.checkers.kafka.application.checker import Application
 from fencepost.checkers.suite.conclusion import OWN_CHECKERS
-from fencepost.harness.analysis.coverage import checked_words
 from fencepost.harness.application.results.durations import add_durations, confirmation_lines
 from fencepost.harness.application.results.outcome_rows import add_outcomes
+from fencepost.harness.results.analysis.coverage import checked_words
+from fencepost.harness.results.terminal import guarantees, output
+from fencepost.harness.results.terminal.layout import Rank
+from fencepost.harness.results.terminal.screen import Screen
+from fencepost.harness.results.terminal.violations import add_details
 from fencepost.harness.runtime.text.details import Detail, DetailKind
-from fencepost.harness.terminal import guarantees, output
-from fencepost.harness.terminal.layout import Rank
-from fencepost.harness.terminal.screen import Screen
-from fencepost.harness.terminal.violations import add_details
 from fencepost.histories.plurals import count
 
 #: The fields of `application` that `totals_words` adds up, each with its name for `checked_words`.

@@ -26,13 +26,13 @@ from fencepost.harness.application.results.missed_processes import process_notes
 from fencepost.harness.application.results.python_terms import in_python_terms
 from fencepost.harness.application.results.records import disagreement, keys_of, outputs_of
 from fencepost.harness.application.results.story import nearest_error, story_data
-from fencepost.harness.report.writing import CheckedRun, write_report
-from fencepost.harness.runs.run import RunResult, earliest_first, finish, report
+from fencepost.harness.results.report.writing import CheckedRun, write_report
+from fencepost.harness.results.runs.run import RunResult, earliest_first, finish, report
+from fencepost.harness.results.terminal import output
+from fencepost.harness.results.terminal.screen import Screen
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.runtime.text.printer import Printer
-from fencepost.harness.terminal import output
-from fencepost.harness.terminal.screen import Screen
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.harness.wire.recording import Recording, write_recording
 from fencepost.harness.wire.server import Lag

@@ -15,10 +15,10 @@ from fencepost.harness.application.deployment.course import Confirmation, Durati
 from fencepost.harness.application.deployment.description import Deployment
 from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.application.running.plan import Plan, Run, Time
+from fencepost.harness.results.terminal.violations import rules
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.runtime.text.plain import say
 from fencepost.harness.runtime.text.words import joined
-from fencepost.harness.terminal.violations import rules
 
 
 def confirmed(

@@ -16,7 +16,7 @@ from fencepost.harness.application.deployment.description import Deployment
 from fencepost.harness.application.processes.output_tail import secrets_of
 from fencepost.harness.application.processes.probe.sitecustomize import READ_FILES
 from fencepost.harness.application.running.plan import Plan
-from fencepost.harness.runs.program_files import MOST_FILES, ProgramFiles
+from fencepost.harness.results.runs.program_files import MOST_FILES, ProgramFiles
 from fencepost.harness.runtime.shell import ShellCommand
 
 #: These start a program whose files are elsewhere.

@@ -28,7 +28,7 @@ from fencepost.harness.application.shrinking.exact_shrinking import (
     near_violation,
     with_fewer_instances,
 )
-from fencepost.harness.report.writing import SHRUNK
+from fencepost.harness.results.report.writing import SHRUNK
 from fencepost.harness.runtime.pool import ending_cleanly
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.runtime.workers import Workers

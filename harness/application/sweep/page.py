@@ -14,9 +14,9 @@ from fencepost.harness.application.sweep import words
 from fencepost.harness.application.sweep.cases import COLUMNS
 from fencepost.harness.application.sweep.cells import Cell
 from fencepost.harness.application.sweep.grid import Grid
-from fencepost.harness.report.page import page
+from fencepost.harness.results.report.page import page
+from fencepost.harness.results.terminal.output import report_file
 from fencepost.harness.runtime.output_files import OutputKind, output_file
-from fencepost.harness.terminal.output import report_file
 
 _TITLE = "Fencepost sweep"
 #: An existing file is overwritten only if it matches this pattern.

@@ -134,11 +134,11 @@ def _advise_failures(options: dict[str, Any], jobs: int, form: str) -> int:
     from fencepost.harness.cli.commands import advise_output, advise_patch, shrink_output
     from fencepost.harness.cli.configuration_files import named
     from fencepost.harness.cli.run_spec import build_spec
-    from fencepost.harness.runs.cluster_under_test import cluster_under_test
-    from fencepost.harness.runs.store import check_store
-    from fencepost.harness.terminal import output
-    from fencepost.harness.terminal.junit import remove_junit, write_junit
-    from fencepost.harness.terminal.progress import Progress
+    from fencepost.harness.results.runs.cluster_under_test import cluster_under_test
+    from fencepost.harness.results.runs.store import check_store
+    from fencepost.harness.results.terminal import output
+    from fencepost.harness.results.terminal.junit import remove_junit, write_junit
+    from fencepost.harness.results.terminal.progress import Progress
     from fencepost.model.configuration.effective import SHORTENED_BY
 
     plan = _plan(options, jobs, form)

@@ -30,14 +30,14 @@ from fencepost.harness.cli.options import (
     typed_command,
 )
 from fencepost.harness.cli.run_spec import RunOptions
-from fencepost.harness.runs.cluster_under_test import ClusterUnderTest
+from fencepost.harness.results.runs.cluster_under_test import ClusterUnderTest
+from fencepost.harness.results.terminal import output
+from fencepost.harness.results.terminal.junit import Case
 from fencepost.harness.runtime.text.fault_words import scheduled_fault_words
 from fencepost.harness.runtime.text.plain import say
 from fencepost.harness.runtime.text.printer import Printer
 from fencepost.harness.runtime.text.program import runnable
 from fencepost.harness.runtime.text.words import joined
-from fencepost.harness.terminal import output
-from fencepost.harness.terminal.junit import Case
 from fencepost.histories.plurals import count
 from fencepost.model.configuration.checked import (
     AboutDefaultReplicas,

@@ -348,9 +348,9 @@ def cluster(**options: Any) -> int:
     from fencepost.harness.application.running.scenario_runs import Outcome, reported
     from fencepost.harness.cli.commands import application_output
     from fencepost.harness.real.system.signals import interruptible
+    from fencepost.harness.results.terminal.junit import remove_junit
+    from fencepost.harness.results.terminal.progress import Progress
     from fencepost.harness.runtime.text.printer import Printer
-    from fencepost.harness.terminal.junit import remove_junit
-    from fencepost.harness.terminal.progress import Progress
 
     schedules, deployment = read_deployment(options)
     as_json = options["as_json"]
@@ -425,7 +425,7 @@ def _read_arguments(options: dict[str, Any]) -> tuple[list[Schedule], dict[str, 
         shape_of,
         simulated_release,
     )
-    from fencepost.harness.runs.store import check_store
+    from fencepost.harness.results.runs.store import check_store
 
     if options["topic_config"] and not options["topics"]:
         raise InputError("--topic-config: it applies to the topics of --topic; give one, or use --broker-property")
@@ -483,7 +483,7 @@ def _schedules(text: str, mode: str | None) -> tuple[list[Schedule], str | None]
 
 def _from_their_start(given: "GivenSchedule") -> list[dict[str, Any]]:
     """Return the faults. A stored run of an application counts their times from the start of its cluster."""
-    from fencepost.harness.runs.replay import stored_results
+    from fencepost.harness.results.runs.replay import stored_results
     from fencepost.harness.simulation.schedules.schedule_file import is_spec
     from fencepost.histories.store import RESULTS
 

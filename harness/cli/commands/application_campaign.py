@@ -29,14 +29,14 @@ from fencepost.harness.cli.commands import application_output, campaign_output
 from fencepost.harness.cli.commands.campaigns import campaign_config, run_with_progress
 from fencepost.harness.cli.commands.ending import Results, conclude
 from fencepost.harness.cli.options import refuse, remark
+from fencepost.harness.results.terminal.failure import Failure
+from fencepost.harness.results.terminal.junit import Case, remove_junit
+from fencepost.harness.results.terminal.layout import Rank
+from fencepost.harness.results.terminal.progress import Progress
+from fencepost.harness.results.terminal.screen import Screen
 from fencepost.harness.runtime.text.plain import say
 from fencepost.harness.search.campaign import available_cpus
 from fencepost.harness.search.results import UNLIMITED, Campaign
-from fencepost.harness.terminal.failure import Failure
-from fencepost.harness.terminal.junit import Case, remove_junit
-from fencepost.harness.terminal.layout import Rank
-from fencepost.harness.terminal.progress import Progress
-from fencepost.harness.terminal.screen import Screen
 from fencepost.histories.durations import clock
 from fencepost.histories.errors import InputError
 from fencepost.histories.plurals import count

@@ -32,11 +32,11 @@ from fencepost.harness.cli.commands.application_file import file_of, options_in
 from fencepost.harness.cli.options import typed_parameters
 from fencepost.harness.cli.values import TIME
 from fencepost.harness.real.system.signals import interruptible
+from fencepost.harness.results.terminal import output
+from fencepost.harness.results.terminal.layout import Rank
+from fencepost.harness.results.terminal.progress import Progress
+from fencepost.harness.results.terminal.screen import Screen
 from fencepost.harness.runtime.text.plain import say
-from fencepost.harness.terminal import output
-from fencepost.harness.terminal.layout import Rank
-from fencepost.harness.terminal.progress import Progress
-from fencepost.harness.terminal.screen import Screen
 from fencepost.harness.wire.server import LOOPBACK
 from fencepost.histories.durations import duration
 from fencepost.histories.errors import EXIT_UNKNOWN, EXIT_VALID, InputError

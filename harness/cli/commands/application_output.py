@@ -26,15 +26,15 @@ from fencepost.harness.application.running.plan import Plan
 from fencepost.harness.application.running.scenario_runs import NOT_APPLICABLE, NOT_RUN, Outcome, combine
 from fencepost.harness.application.shrinking.reduction import Attempt, reduce_failure
 from fencepost.harness.cli.commands import ending
-from fencepost.harness.runs.replay import stored_results
+from fencepost.harness.results.runs.replay import stored_results
+from fencepost.harness.results.terminal import guarantees, junit, output
+from fencepost.harness.results.terminal.layout import Rank
+from fencepost.harness.results.terminal.progress import Progress
+from fencepost.harness.results.terminal.screen import Screen
+from fencepost.harness.results.terminal.violations import rules
 from fencepost.harness.runtime.text.fault_words import scheduled_fault_words
 from fencepost.harness.runtime.text.printer import Printer
 from fencepost.harness.search.results import Campaign
-from fencepost.harness.terminal import guarantees, junit, output
-from fencepost.harness.terminal.layout import Rank
-from fencepost.harness.terminal.progress import Progress
-from fencepost.harness.terminal.screen import Screen
-from fencepost.harness.terminal.violations import rules
 from fencepost.histories.durations import clock, rounded_duration
 from fencepost.histories.errors import InputError
 from fencepost.histories.plurals import count

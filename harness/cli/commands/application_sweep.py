@@ -35,11 +35,11 @@ from fencepost.harness.cli.commands import application_campaign, application_out
 from fencepost.harness.cli.commands.campaigns import run_cases
 from fencepost.harness.cli.commands.ending import Results, conclude
 from fencepost.harness.cli.options import refuse, typed_command
+from fencepost.harness.results.terminal import junit, output
+from fencepost.harness.results.terminal.layout import Rank
+from fencepost.harness.results.terminal.screen import Screen
+from fencepost.harness.results.terminal.violations import add_details
 from fencepost.harness.search.results import Campaign
-from fencepost.harness.terminal import junit, output
-from fencepost.harness.terminal.layout import Rank
-from fencepost.harness.terminal.screen import Screen
-from fencepost.harness.terminal.violations import add_details
 from fencepost.histories.durations import clock
 from fencepost.histories.errors import FencepostError
 from fencepost.histories.plurals import count

@@ -10,14 +10,14 @@ from dataclasses import asdict
 from pathlib import Path
 from typing import Any
 
+from fencepost.harness.results.terminal.output import MAX_SHOWN, add_commands, print_json, replay_line
+from fencepost.harness.results.terminal.screen import Screen
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.runtime.text.printer import Printer
 from fencepost.harness.runtime.text.words import joined, workers_words
 from fencepost.harness.search.campaign import Progress
 from fencepost.harness.search.hunt import Hunted, medians
 from fencepost.harness.simulation.schedules.bug_reproductions import BugReproduction
-from fencepost.harness.terminal.output import MAX_SHOWN, add_commands, print_json, replay_line
-from fencepost.harness.terminal.screen import Screen
 from fencepost.histories.plurals import count
 from fencepost.model.bugs.registry import KnownBug, guards_of
 

@@ -51,8 +51,8 @@ def show(bug_id: str, as_json: bool) -> int:
     replaces, the rules that catch it, and the command that reproduces it.
     """
     from fencepost.harness.cli.commands import bug_output
+    from fencepost.harness.results.terminal import output
     from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction
-    from fencepost.harness.terminal import output
 
     bug = _known(bug_id)
     data = bug_output.bug_data(bug, bug_reproduction(bug.bug_id))
@@ -106,10 +106,10 @@ def _known(bug_id: str) -> "KnownBug":
 def hunt(ids: tuple[str, ...], mode: str | None, budget: int, jobs: int, store: Path, **options: Any) -> int:
     """Run the default campaign against each bug until it is found, then shrink the failure."""
     from fencepost.harness.cli.commands import bug_output, shrink_output
-    from fencepost.harness.runs.store import check_store
+    from fencepost.harness.results.runs.store import check_store
+    from fencepost.harness.results.terminal import output
+    from fencepost.harness.results.terminal.progress import Progress
     from fencepost.harness.search import hunt as hunts
-    from fencepost.harness.terminal import output
-    from fencepost.harness.terminal.progress import Progress
     from fencepost.model.bugs.catalogue import all_bugs, find_bug
 
     known = all_bugs()

@@ -15,8 +15,6 @@ from pathlib import Path
 from typing import Any
 
 from fencepost.checkers.core.gaps import GapKind
-from fencepost.harness.analysis.coverage import checked_words, coverage_words, never_reached
-from fencepost.harness.analysis.skips import skip_counts
 from fencepost.harness.cli import options as shared
 from fencepost.harness.cli.commands import shrink_output
 from fencepost.harness.cli.option_effects import missing_faults, with_missing_faults
@@ -24,7 +22,15 @@ from fencepost.harness.cli.options import (
     typed_command,
     typed_options,
 )
-from fencepost.harness.runs.cluster_under_test import cluster_under_test
+from fencepost.harness.results.analysis.coverage import checked_words, coverage_words, never_reached
+from fencepost.harness.results.analysis.skips import skip_counts
+from fencepost.harness.results.runs.cluster_under_test import cluster_under_test
+from fencepost.harness.results.terminal import guarantees, junit, output
+from fencepost.harness.results.terminal.failure import Failure
+from fencepost.harness.results.terminal.layout import Rank
+from fencepost.harness.results.terminal.notes import by_reason_words
+from fencepost.harness.results.terminal.screen import Screen
+from fencepost.harness.results.terminal.violations import add_details, rules
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.runtime.text.printer import Printer
 from fencepost.harness.runtime.text.words import joined, shape_words, workers_words
@@ -36,12 +42,6 @@ from fencepost.harness.search.subject import Round
 from fencepost.harness.search.untested import possible_faults, untested
 from fencepost.harness.simulation.generated_cluster import BROKERS_WORDS
 from fencepost.harness.simulation.spec import TRANSACTIONS
-from fencepost.harness.terminal import guarantees, junit, output
-from fencepost.harness.terminal.failure import Failure
-from fencepost.harness.terminal.layout import Rank
-from fencepost.harness.terminal.notes import by_reason_words
-from fencepost.harness.terminal.screen import Screen
-from fencepost.harness.terminal.violations import add_details, rules
 from fencepost.histories.durations import clock, duration
 from fencepost.histories.plurals import count
 from fencepost.histories.streamed_json import StreamedArray, StreamedObject

@@ -50,12 +50,12 @@ def campaign(as_json: bool, junit: Path | None, **options: Any) -> int:
     from fencepost.harness.cli.commands import campaign_output, shrink_output
     from fencepost.harness.cli.run_spec import build_spec
     from fencepost.harness.real.system.signals import interruptible
-    from fencepost.harness.runs.cluster_under_test import cluster_under_test
+    from fencepost.harness.results.runs.cluster_under_test import cluster_under_test
+    from fencepost.harness.results.terminal import output
+    from fencepost.harness.results.terminal.junit import write_junit
+    from fencepost.harness.results.terminal.progress import Progress
     from fencepost.harness.search.branching.rarity import default_plain_seeds
     from fencepost.harness.search.shrinking import shrink_failures
-    from fencepost.harness.terminal import output
-    from fencepost.harness.terminal.junit import write_junit
-    from fencepost.harness.terminal.progress import Progress
     from fencepost.model.bugs.catalogue import all_bugs
 
     # The spec of the first seed, with notes and caveats for the user about the settings that were given.
@@ -108,7 +108,7 @@ def campaign_config(
     seeds: None for as many as fit.
     Raises InputError.
     """
-    from fencepost.harness.runs.store import check_store
+    from fencepost.harness.results.runs.store import check_store
     from fencepost.harness.search.results import UNLIMITED, CampaignConfig
 
     if options["time_limit"] == 0:
@@ -127,10 +127,10 @@ def run_with_progress(
     is_here: the cases run in this process. They show their own progress, and remove the old --junit.
     """
     from fencepost.harness.cli.commands.campaign_output import progress_callback
+    from fencepost.harness.results.terminal.junit import remove_junit
+    from fencepost.harness.results.terminal.progress import Progress
     from fencepost.harness.runtime.pool import ThisProcess
     from fencepost.harness.search.campaign import run_campaign
-    from fencepost.harness.terminal.junit import remove_junit
-    from fencepost.harness.terminal.progress import Progress
 
     with pools(options["dask"], config.jobs) as make_pool, Progress(hidden=is_here) as watch:
         # An old report must not pass for the result of this campaign.
@@ -166,12 +166,12 @@ def run_cases(subject: "Subject", options: dict[str, Any], is_here: bool = False
 def soak(mode: str, seeds: int, duration: int, jobs: int, ledger: Path, store: Path, **options: Any) -> int:
     """Run seeds that were never run before, and record the results in a log."""
     from fencepost.harness.cli.commands import campaign_output
+    from fencepost.harness.results.terminal import output
+    from fencepost.harness.results.terminal.progress import Progress
     from fencepost.harness.search import soak as soaks
     from fencepost.harness.search.results import CampaignConfig
     from fencepost.harness.simulation.spec import RunSpec
     from fencepost.harness.simulation.spec_validation import check_duration
-    from fencepost.harness.terminal import output
-    from fencepost.harness.terminal.progress import Progress
 
     check_duration(duration, "--duration")
     # The ledger is the log, with a line for each batch of seeds. `torn` locates a line that was only partly written.

@@ -65,7 +65,7 @@ def check(history: Path | None, report: Path | None, as_json: bool, junit: Path 
             raise InputError("--junit: cannot be used with --models, which checks nothing")
         return _list(as_json)
     if report is not None:
-        from fencepost.harness.report.writing import check_report
+        from fencepost.harness.results.report.writing import check_report
 
         check_report(report, "--report")
     if options["model"] is not None:
@@ -84,11 +84,11 @@ def check(history: Path | None, report: Path | None, as_json: bool, junit: Path 
 def _recheck(
     history: Path, no_excuses: bool, report: Path | None, as_json: bool, verbose: bool, junit: Path | None
 ) -> int:
-    from fencepost.harness.report.writing import read_with_results, write_report
-    from fencepost.harness.runs import recheck
-    from fencepost.harness.terminal import output
-    from fencepost.harness.terminal.junit import case_of, remove_junit, write_junit
-    from fencepost.harness.terminal.progress import Progress
+    from fencepost.harness.results.report.writing import read_with_results, write_report
+    from fencepost.harness.results.runs import recheck
+    from fencepost.harness.results.terminal import output
+    from fencepost.harness.results.terminal.junit import case_of, remove_junit, write_junit
+    from fencepost.harness.results.terminal.progress import Progress
     from fencepost.histories.formats import RUN, format_of
 
     found = format_of(history)
@@ -114,10 +114,10 @@ def _recheck(
 def _check_against_model(
     history: Path, options: dict[str, Any], report: Path | None, as_json: bool, junit: Path | None
 ) -> int:
-    from fencepost.harness.checking import history_check
     from fencepost.harness.cli.commands import check_output
+    from fencepost.harness.results.checking import history_check
+    from fencepost.harness.results.terminal.progress import Progress
     from fencepost.harness.runtime.text.results import print_json
-    from fencepost.harness.terminal.progress import Progress
 
     if report is not None and str(history) == "-":
         raise InputError("--report: standard input is read only once; save the history in a file first")
@@ -159,13 +159,13 @@ def _check_against_model(
 
 def _remove_junit(junit: Path | None) -> None:
     if junit is not None:  # the module imports Kafka's checkers
-        from fencepost.harness.terminal.junit import remove_junit
+        from fencepost.harness.results.terminal.junit import remove_junit
 
         remove_junit(junit)
 
 
 def _write_junit(junit: Path, history: Path, data: dict[str, Any]) -> None:
-    from fencepost.harness.terminal.junit import Case, write_junit
+    from fencepost.harness.results.terminal.junit import Case, write_junit
 
     lines = (*(data["words"].splitlines() or data["evidence"]["gaps"]), *data["notes"], f"replay: {typed_command()}")
     write_junit(
@@ -178,10 +178,10 @@ def _write_junit(junit: Path, history: Path, data: dict[str, Any]) -> None:
 def _write_report(
     report: Path, history: Path, options: dict[str, Any], names: NameMapping, data: dict[str, Any]
 ) -> None:
-    from fencepost.harness.checking.check import lines_as_checked
-    from fencepost.harness.checking.request import CheckRequest
-    from fencepost.harness.report.history_report import write_history_report
-    from fencepost.harness.terminal.progress import Progress
+    from fencepost.harness.results.checking.check import lines_as_checked
+    from fencepost.harness.results.checking.request import CheckRequest
+    from fencepost.harness.results.report.history_report import write_history_report
+    from fencepost.harness.results.terminal.progress import Progress
 
     with Progress() as watch:
         watch.begin(f"writing the report of {history}")
@@ -207,8 +207,8 @@ def _initial(text: str | None) -> Any:
 
 
 def _list(as_json: bool) -> int:
-    from fencepost.harness.checking.models import model_descriptions
     from fencepost.harness.cli.commands import check_output
+    from fencepost.harness.results.checking.models import model_descriptions
 
     check_output.print_models(model_descriptions(), as_json)
     return EXIT_VALID

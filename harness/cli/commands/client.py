@@ -32,8 +32,8 @@ from fencepost.histories.errors import EXIT_UNKNOWN, InputError
 if TYPE_CHECKING:
     from fencepost.checkers.kafka.client_library.rules import Role
     from fencepost.harness.client.protocol import Library
+    from fencepost.harness.results.terminal.screen import Screen
     from fencepost.harness.search.results import Campaign
-    from fencepost.harness.terminal.screen import Screen
 
 LIBRARIES = ("kafka-python", "aiokafka", "confluent-kafka")
 _TIME_LIMIT_US = 300_000_000
@@ -205,8 +205,8 @@ def _fail(why: str, options: Mapping[str, Any]) -> int:
     from fencepost.checkers.core.conclusion import Conclusion
     from fencepost.checkers.core.gaps import Gap, GapKind
     from fencepost.harness.client.table import Table
+    from fencepost.harness.results.terminal import junit, output
     from fencepost.harness.runtime.text.printer import Printer
-    from fencepost.harness.terminal import junit, output
 
     data: dict[str, Any] = {
         "verdict": "unknown",

@@ -53,8 +53,8 @@ def compare(partitions: tuple[int, ...], what: tuple[str, ...], plot: Path | Non
     from fencepost.harness.advice.compare import comparison as comparisons
     from fencepost.harness.advice.compare import plot as plots
     from fencepost.harness.cli.commands import compare_output
-    from fencepost.harness.terminal import output
-    from fencepost.harness.terminal.progress import Progress
+    from fencepost.harness.results.terminal import output
+    from fencepost.harness.results.terminal.progress import Progress
     from fencepost.model.configuration.releases import named_release
 
     if plot is not None:

@@ -30,8 +30,8 @@ def conform(run_dir: Path | None, store: Path, seeds: int, jobs: int, as_json: b
     from fencepost.harness.conform.facts import facts
     from fencepost.harness.conform.real_run import read_real_run
     from fencepost.harness.conform.simulation import simulate
-    from fencepost.harness.terminal import output
-    from fencepost.harness.terminal.progress import Progress
+    from fencepost.harness.results.terminal import output
+    from fencepost.harness.results.terminal.progress import Progress
 
     run_dir = chosen_run(run_dir, store)
     real = read_real_run(run_dir)

@@ -60,7 +60,7 @@ def convert(
         if field or function:
             raise InputError(f"--to {to}: --field and --function are for --to edn and --to jsonl; leave them out")
         return _write_for_viewer(history, to, output)
-    from fencepost.harness.terminal.progress import Progress
+    from fencepost.harness.results.terminal.progress import Progress
     from fencepost.histories.formats import read_operations, write_edn, write_json_lines
     from fencepost.histories.formats.in_order import as_in_jepsen, in_order
     from fencepost.histories.pairing import has_only_session_order
@@ -93,10 +93,10 @@ def convert(
 
 
 def _write_for_viewer(history: Path, to: str, output: Path | None) -> int:
-    from fencepost.harness.report.perfetto import write_perfetto
-    from fencepost.harness.report.shiviz import write_shiviz
-    from fencepost.harness.report.writing import read_with_results
-    from fencepost.harness.terminal.progress import Progress
+    from fencepost.harness.results.report.perfetto import write_perfetto
+    from fencepost.harness.results.report.shiviz import write_shiviz
+    from fencepost.harness.results.report.writing import read_with_results
+    from fencepost.harness.results.terminal.progress import Progress
     from fencepost.histories.formats import RUN, format_of
 
     if str(history) == "-" or format_of(history) not in (RUN, None):

@@ -4,9 +4,9 @@ from collections.abc import Callable, Iterable, Mapping
 from typing import Any, NamedTuple
 
 from fencepost.checkers.core.conclusion import Conclusion
+from fencepost.harness.results.terminal import guarantees, junit, output
+from fencepost.harness.results.terminal.screen import Screen
 from fencepost.harness.search.results import Campaign
-from fencepost.harness.terminal import guarantees, junit, output
-from fencepost.harness.terminal.screen import Screen
 from fencepost.histories.errors import EXIT_CODES
 
 

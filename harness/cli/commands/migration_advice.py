@@ -23,12 +23,12 @@ from fencepost.harness.cli.options import (
     typed_command,
 )
 from fencepost.harness.cli.run_spec import RunOptions
-from fencepost.harness.runs.cluster_under_test import cluster_under_test
+from fencepost.harness.results.runs.cluster_under_test import cluster_under_test
+from fencepost.harness.results.terminal import output
+from fencepost.harness.results.terminal.junit import Case, remove_junit, write_junit
+from fencepost.harness.results.terminal.progress import Progress
 from fencepost.harness.runtime.text.plain import say
 from fencepost.harness.runtime.text.printer import Printer
-from fencepost.harness.terminal import output
-from fencepost.harness.terminal.junit import Case, remove_junit, write_junit
-from fencepost.harness.terminal.progress import Progress
 from fencepost.histories.durations import measured_duration
 from fencepost.histories.errors import EXIT_INVALID, EXIT_VALID, InputError
 from fencepost.model.configuration.migration import PROTOCOL_VERSION

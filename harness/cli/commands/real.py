@@ -32,7 +32,7 @@ if TYPE_CHECKING:
     from fencepost.harness.real.run.cluster import RealCluster
     from fencepost.harness.real.run.course import Request, Target
     from fencepost.harness.real.run.spec import RealRunSpec
-    from fencepost.harness.terminal.screen import Screen
+    from fencepost.harness.results.terminal.screen import Screen
 
 #: The options that hold the user's commands. These may hold tokens, so stored runs have the placeholder instead.
 COMMANDS = ("kill", "stop", "start", "pause", "resume")
@@ -121,7 +121,7 @@ def require_packages(*packages: str) -> None:
 def request_of(options: dict[str, Any]) -> "Request":
     """Return what the options of `REAL_RUN` ask of a run. Raises InputError."""
     from fencepost.harness.real.run.course import requested
-    from fencepost.harness.runs.store import check_store
+    from fencepost.harness.results.runs.store import check_store
     from fencepost.harness.simulation.schedules.schedule_file import given_schedule
 
     check_store(options["store"])
@@ -139,9 +139,9 @@ def run_and_report(target: "Target", options: dict[str, Any]) -> int:
     """
     from fencepost.harness.real.run.course import real_run
     from fencepost.harness.real.run.phases import phases_in
-    from fencepost.harness.terminal import output
-    from fencepost.harness.terminal.junit import case_of, remove_junit, write_junit
-    from fencepost.harness.terminal.screen import Screen
+    from fencepost.harness.results.terminal import output
+    from fencepost.harness.results.terminal.junit import case_of, remove_junit, write_junit
+    from fencepost.harness.results.terminal.screen import Screen
 
     request = request_of(options)
     remove_junit(options["junit"])

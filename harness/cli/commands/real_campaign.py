@@ -20,10 +20,10 @@ from fencepost.harness.real.system.signals import interruptible
 from fencepost.harness.real_campaign.one_run import Job
 from fencepost.harness.real_campaign.shrinking import Shrinking
 from fencepost.harness.real_campaign.subject import RealSubject
+from fencepost.harness.results.terminal.layout import Rank
+from fencepost.harness.results.terminal.progress import Progress
+from fencepost.harness.results.terminal.screen import Screen
 from fencepost.harness.search.results import Campaign
-from fencepost.harness.terminal.layout import Rank
-from fencepost.harness.terminal.progress import Progress
-from fencepost.harness.terminal.screen import Screen
 from fencepost.histories.durations import clock
 from fencepost.histories.errors import FencepostError
 

@@ -49,15 +49,15 @@ def run(seed: int | None, **options: Any) -> int:
 
 def run_and_print(asked: "RunOptions", store: Path, as_json: bool, verbose: bool, junit: Path | None = None) -> int:
     """Run and store the spec, print the verdict, and return the exit code. Raises InputError if it cannot be run."""
-    from fencepost.harness.report.writing import report_failure
-    from fencepost.harness.runs import run as runs
-    from fencepost.harness.runs.cluster_under_test import cluster_under_test
-    from fencepost.harness.runs.explanation import explain
-    from fencepost.harness.runs.store import check_store
+    from fencepost.harness.results.report.writing import report_failure
+    from fencepost.harness.results.runs import run as runs
+    from fencepost.harness.results.runs.cluster_under_test import cluster_under_test
+    from fencepost.harness.results.runs.explanation import explain
+    from fencepost.harness.results.runs.store import check_store
+    from fencepost.harness.results.terminal import output
+    from fencepost.harness.results.terminal.junit import case_of, remove_junit, write_junit
+    from fencepost.harness.results.terminal.progress import Progress
     from fencepost.harness.simulation.generated_cluster import with_generated_cluster
-    from fencepost.harness.terminal import output
-    from fencepost.harness.terminal.junit import case_of, remove_junit, write_junit
-    from fencepost.harness.terminal.progress import Progress
 
     spec, not_modelled = asked.spec, asked.not_modelled
     check_store(store)
@@ -107,9 +107,9 @@ def replay(run_dir: Path | None, store: Path, at: str | None, interactive: bool,
     run_dir = chosen_run(run_dir, store)
     if interactive:
         return open_session(run_dir)
-    from fencepost.harness.runs import replay as replays
-    from fencepost.harness.terminal import output, replay_output
-    from fencepost.harness.terminal.progress import Progress
+    from fencepost.harness.results.runs import replay as replays
+    from fencepost.harness.results.terminal import output, replay_output
+    from fencepost.harness.results.terminal.progress import Progress
 
     if options["pdb"] or options["runs_application"] or (at is None and replays.is_virtual(run_dir)):
         from fencepost.harness.cli.commands.virtual_runs import replay_application
@@ -147,11 +147,11 @@ def debug(run_dir: Path | None, store: Path) -> int:
 
 def open_session(run_dir: Path) -> int:
     """Open the debugger on a stored run. Return the exit code."""
-    from fencepost.harness.debugger.session import Session
-    from fencepost.harness.debugger.stored_run import open_run
-    from fencepost.harness.debugger.terminal import run_session
+    from fencepost.harness.results.debugger.session import Session
+    from fencepost.harness.results.debugger.stored_run import open_run
+    from fencepost.harness.results.debugger.terminal import run_session
+    from fencepost.harness.results.terminal.progress import Progress
     from fencepost.harness.runtime.text.printer import Printer
-    from fencepost.harness.terminal.progress import Progress
 
     with Progress() as watch:
         run = open_run(run_dir, watch)
@@ -175,8 +175,8 @@ def report(run_dir: Path | None, store: Path, output: Path | None) -> int:
     needs no network, so you can share it.
     """
     run_dir = chosen_run(run_dir, store)
-    from fencepost.harness.report.writing import check_report, stored_run, write_report
-    from fencepost.harness.terminal.progress import Progress
+    from fencepost.harness.results.report.writing import check_report, stored_run, write_report
+    from fencepost.harness.results.terminal.progress import Progress
 
     if output is not None:
         check_report(output, "--output")
@@ -199,11 +199,11 @@ def shrink(
 ) -> int:
     """Find the smallest run that still breaks the rule: fewer faults, operations, nodes, less time."""
     from fencepost.harness.cli.commands import shrink_output
-    from fencepost.harness.runs.replay import is_virtual
-    from fencepost.harness.runs.store import check_store
+    from fencepost.harness.results.runs.replay import is_virtual
+    from fencepost.harness.results.runs.store import check_store
+    from fencepost.harness.results.terminal import output
+    from fencepost.harness.results.terminal.progress import Progress
     from fencepost.harness.search.shrinking import shrink_run
-    from fencepost.harness.terminal import output
-    from fencepost.harness.terminal.progress import Progress
 
     run_dir = chosen_run(run_dir, store or shared.DEFAULT_STORE)
     if store is None:
@@ -242,7 +242,7 @@ def serve(store: Path, host: str, port: int) -> int:
     """
     if not store.is_dir():
         raise InputError(f"{store}: there is no such store; create one with `fencepost run`, or name another")
-    from fencepost.harness.report.store_server import StoreServer
+    from fencepost.harness.results.report.store_server import StoreServer
 
     try:
         server = StoreServer(store, host, port)

@@ -8,15 +8,15 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any
 
-from fencepost.harness.runs.run import report
+from fencepost.harness.results.runs.run import report
+from fencepost.harness.results.terminal import output
+from fencepost.harness.results.terminal.failure import Failure
+from fencepost.harness.results.terminal.layout import Rank
+from fencepost.harness.results.terminal.screen import Screen
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.runtime.text.fault_words import scheduled_fault_words
 from fencepost.harness.runtime.text.words import shape_words
 from fencepost.harness.search.shrinking.shrinker import Shrinker, Shrunk, Size
-from fencepost.harness.terminal import output
-from fencepost.harness.terminal.failure import Failure
-from fencepost.harness.terminal.layout import Rank
-from fencepost.harness.terminal.screen import Screen
 from fencepost.histories.durations import clock, duration, rounded_duration
 from fencepost.histories.plurals import count
 

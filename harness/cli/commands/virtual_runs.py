@@ -27,11 +27,11 @@ from fencepost.harness.application.shrinking.reduction import Attempt, reduce_fa
 from fencepost.harness.cli.commands.application_output import add_reduced, shrunk_data
 from fencepost.harness.cli.options import remark
 from fencepost.harness.real.system.signals import interruptible
-from fencepost.harness.runs import replay as replays
+from fencepost.harness.results.runs import replay as replays
+from fencepost.harness.results.terminal import output, replay_output
+from fencepost.harness.results.terminal.progress import Progress
+from fencepost.harness.results.terminal.screen import Screen
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS
-from fencepost.harness.terminal import output, replay_output
-from fencepost.harness.terminal.progress import Progress
-from fencepost.harness.terminal.screen import Screen
 from fencepost.harness.virtual.stored_command import StoredCommand, read_command
 from fencepost.harness.virtual.supervisor import LeftDebugger
 from fencepost.harness.virtual.virtual_time import VirtualTime

@@ -12,9 +12,9 @@ from typing import TYPE_CHECKING, Any
 from hypothesis import currently_in_test_context
 
 from fencepost.harness.property.context import context
-from fencepost.harness.report.writing import report_failure
-from fencepost.harness.runs.explanation import explain
-from fencepost.harness.runs.run import RunResult, report, store_run
+from fencepost.harness.results.report.writing import report_failure
+from fencepost.harness.results.runs.explanation import explain
+from fencepost.harness.results.runs.run import RunResult, report, store_run
 from fencepost.harness.runtime.frameworks.of_hypothesis import current_example, is_final
 
 if TYPE_CHECKING:

@@ -22,7 +22,6 @@ from fencepost.checkers.core.gaps import GapKind
 from fencepost.checkers.core.notes import Note, NoteKind
 from fencepost.checkers.core.series import is_by_chance
 from fencepost.checkers.kafka.run.requested_faults import NO_FAULT_INJECTED, injected_faults
-from fencepost.harness.analysis.skips import skip_line, skipped_faults
 from fencepost.harness.property.cluster.failed_runs import store_failed_run
 from fencepost.harness.property.cluster.given_faults import Faults, check_written, read_faults
 from fencepost.harness.property.cluster.marker import read_properties
@@ -31,10 +30,11 @@ from fencepost.harness.property.examples import defer, desire, note_run, note_te
 from fencepost.harness.property.strategies.faults import GeneratedFaults
 from fencepost.harness.property.strategies.operations import framed
 from fencepost.harness.property.untraced import untraced
-from fencepost.harness.runs.run import RunResult, report, run
+from fencepost.harness.results.analysis.skips import skip_line, skipped_faults
+from fencepost.harness.results.runs.run import RunResult, report, run
+from fencepost.harness.results.terminal.notes import checker_notes, expected_losses
 from fencepost.harness.simulation.operations.reading import read_written
 from fencepost.harness.simulation.spec import TRANSACTIONS, RunSpec, uses_transactions, with_required_quorum
-from fencepost.harness.terminal.notes import checker_notes, expected_losses
 from fencepost.histories.errors import InputError, StoreError
 from fencepost.histories.event import Event
 from fencepost.histories.plurals import count
@@ -177,7 +177,7 @@ class ClusterRun:
 
     def kept(self) -> str:
         """Store the run, and return the command that replays it. Raises StoreError."""
-        from fencepost.harness.terminal.output import replay_line
+        from fencepost.harness.results.terminal.output import replay_line
 
         return replay_line(str(store_failed_run(self.result, self.test)))
 
@@ -190,8 +190,8 @@ class ClusterRun:
 
     def _words(self) -> str:
         """Return the error message: the output of `fencepost run`, plus the violation's events and the faults."""
+        from fencepost.harness.results.terminal.output import print_replay_lines, print_report_line, print_verdict
         from fencepost.harness.runtime.text.printer import Printer
-        from fencepost.harness.terminal.output import print_replay_lines, print_report_line, print_verdict
 
         spec, data = self.result.spec, report(self.result)
         replay, is_stored = self.replay()

@@ -43,7 +43,7 @@ from fencepost.harness.property.examples import expect, note_tested, warn_of
 from fencepost.harness.property.strategies.faults import fault_at, later, mild_faults
 from fencepost.harness.property.strategies.operations import check_topics, framed_from
 from fencepost.harness.property.untraced import untraced
-from fencepost.harness.runs.run import injects_no_fault
+from fencepost.harness.results.runs.run import injects_no_fault
 from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.simulation.operations.kinds import KINDS
 from fencepost.harness.simulation.operations.reading import read_written

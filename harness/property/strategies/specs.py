@@ -13,7 +13,7 @@ from fencepost.harness.property.defaults import DURATION, SHAPE, TOPICS
 from fencepost.harness.property.strategies.faults import schedules
 from fencepost.harness.property.strategies.operations import framed, workloads
 from fencepost.harness.property.untraced import untraced
-from fencepost.harness.runs.run import injects_no_fault
+from fencepost.harness.results.runs.run import injects_no_fault
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.durations import read_duration
 from fencepost.model.configuration.shape import Shape

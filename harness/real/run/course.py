@@ -21,14 +21,14 @@ from fencepost.harness.real.run.schedule import kinds_for
 from fencepost.harness.real.run.spec import RealRunSpec
 from fencepost.harness.real.run.wall_clock import WallClock
 from fencepost.harness.real.system.signals import deferred, interruptible
-from fencepost.harness.report.writing import report_failure
-from fencepost.harness.runs.run import report, store_run
+from fencepost.harness.results.report.writing import report_failure
+from fencepost.harness.results.runs.run import report, store_run
+from fencepost.harness.results.terminal.output import warn_unstored
+from fencepost.harness.results.terminal.progress import Progress
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS
 from fencepost.harness.simulation.schedules.schedule_file import GivenSchedule, is_spec, own_duration_us
 from fencepost.harness.simulation.spec import DEFAULT_DURATION_US
 from fencepost.harness.simulation.spec_validation import check_duration, check_faults
-from fencepost.harness.terminal.output import warn_unstored
-from fencepost.harness.terminal.progress import Progress
 from fencepost.histories.errors import FencepostError, InputError, StoreError
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header

@@ -8,8 +8,8 @@ from collections import Counter
 from dataclasses import dataclass, field
 from typing import Any
 
-from fencepost.harness.analysis.past import ROUTINE
-from fencepost.harness.analysis.states import states
+from fencepost.harness.results.analysis.past import ROUTINE
+from fencepost.harness.results.analysis.states import states
 from fencepost.harness.search.branching.handovers import Handover, handovers
 from fencepost.harness.search.branching.rarity import state_ids
 from fencepost.harness.simulation.execution import Execution

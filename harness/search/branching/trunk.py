@@ -16,7 +16,7 @@ from typing import Self
 from fencepost.checkers.core.decision import VALID
 from fencepost.checkers.suite.checker_set import CheckerSet
 from fencepost.checkers.suite.conclusion import conclude
-from fencepost.harness.runs.run import begin_search_run, drive
+from fencepost.harness.results.runs.run import begin_search_run, drive
 from fencepost.harness.runtime import forking
 from fencepost.harness.search.branching.handovers import HandoverKind
 from fencepost.harness.search.branching.plan import Plan

@@ -11,10 +11,10 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-from fencepost.harness.report.writing import SHRUNK, report_failure, stored_run, write_report
-from fencepost.harness.runs.explanation import explain
-from fencepost.harness.runs.replay import SAME, SINCE, model_of, stored_results, stored_spec
-from fencepost.harness.runs.run import report, run, store_run
+from fencepost.harness.results.report.writing import SHRUNK, report_failure, stored_run, write_report
+from fencepost.harness.results.runs.explanation import explain
+from fencepost.harness.results.runs.replay import SAME, SINCE, model_of, stored_results, stored_spec
+from fencepost.harness.results.runs.run import report, run, store_run
 from fencepost.harness.search.results import Campaign
 from fencepost.harness.search.shrinking.passes import shrink
 from fencepost.harness.search.shrinking.shrinker import CandidateRunner, Shrinker, Shrunk, begin

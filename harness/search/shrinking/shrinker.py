@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterable, Iterator
 from dataclasses import asdict, dataclass, field, replace
 from typing import Any
 
-from fencepost.harness.runs.run import RunResult, run_until_broken
+from fencepost.harness.results.runs.run import RunResult, run_until_broken
 from fencepost.harness.runtime.workers import Workers
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.harness.simulation.spec_validation import check_spec

@@ -7,7 +7,7 @@ from written_history import WrittenHistory
 from fencepost.checkers.kafka.black_box.exits import Exits
 from fencepost.checkers.kafka.black_box.returns import Returns
 from fencepost.checkers.kafka.black_box.stalls import Stalls
-from fencepost.harness.terminal.notes import checker_notes
+from fencepost.harness.results.terminal.notes import checker_notes
 
 S = 1_000_000
 KEY = "orders-0"

@@ -19,8 +19,8 @@ from fencepost.checkers.kafka.run.requested_faults import NO_FAULT_INJECTED
 from fencepost.checkers.suite.checker_set import CheckerSet
 from fencepost.checkers.suite.conclusion import conclude
 from fencepost.checkers.suite.requested import with_claims
-from fencepost.harness.analysis.coverage import Coverage
-from fencepost.harness.runs.run import run as simulate
+from fencepost.harness.results.analysis.coverage import Coverage
+from fencepost.harness.results.runs.run import run as simulate
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign, CampaignConfig
 from fencepost.harness.simulation.spec import RunSpec

@@ -12,7 +12,7 @@ import pytest
 from sabotage import Run, verdict
 from soak_cases import soak_after
 
-from fencepost.harness.runs.run import run
+from fencepost.harness.results.runs.run import run
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAIL, OK

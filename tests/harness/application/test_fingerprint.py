@@ -14,7 +14,7 @@ from fencepost.harness.application.processes.stack_dumps import with_probe
 from fencepost.harness.application.running import real_time
 from fencepost.harness.application.running.fingerprint import Fingerprint, Reads, noting_reads
 from fencepost.harness.application.running.plan import Plan
-from fencepost.harness.runs import program_files
+from fencepost.harness.results.runs import program_files
 
 FILES = {
     "app/fencepost.toml": """

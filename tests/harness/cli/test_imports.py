@@ -26,9 +26,10 @@ ALLOWED = {
     "fencepost.checkers": {"core", "linearizability", "anomalies", "anomaly_models"},
     "fencepost.checkers.anomalies": {"model_aliases"},
     "fencepost.checkers.linearizability.models": {"base", "kind", "reading", "effects", "by_key", "unused_values"},
-    "fencepost.harness": {"checking", "cli", "runtime", "terminal"},
+    "fencepost.harness": {"cli", "results", "runtime"},
+    "fencepost.harness.results": {"checking", "terminal"},
     "fencepost.harness.cli.commands": {"check", "check_output"},
-    "fencepost.harness.terminal": {"progress"},
+    "fencepost.harness.results.terminal": {"progress"},
 }
 OTHER_READERS = {f"fencepost.histories.formats.{name}" for name in ("intervals", "edn_history", "run_history")}
 

@@ -14,7 +14,7 @@ from fencepost.harness.property.cluster.fixture import ClusterFailure, ClusterUn
 from fencepost.harness.property.cluster.marker import specs_of
 from fencepost.harness.property.context import context
 from fencepost.harness.property.strategies import specs as spec_strategies
-from fencepost.harness.runs.run import run
+from fencepost.harness.results.runs.run import run
 from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.simulation.operations.reading import read_operations
 from fencepost.harness.simulation.spec import MODES, RunSpec
@@ -230,7 +230,7 @@ def test_without_the_plugin_hypothesis_fails_the_test(monkeypatch: pytest.Monkey
 TESTS = """
 import pytest
 from hypothesis import Phase, example, given, settings, strategies as st
-from fencepost.harness.runs import run
+from fencepost.harness.results.runs import run
 from fencepost.strategies import Fault, Trigger, scenarios, schedules, triggers
 from fencepost.testing import *
 

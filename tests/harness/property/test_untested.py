@@ -8,7 +8,7 @@ import pytest
 from plugged_pytest import run_pytest
 
 from fencepost.harness.property.cluster.fixture import ClusterUnderTest
-from fencepost.harness.runs.run import run
+from fencepost.harness.results.runs.run import run
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.errors import InputError
 from fencepost.strategies import Fault

@@ -13,7 +13,7 @@ from command_line import in_process
 
 from fencepost.checkers.core.gaps import GapKind
 from fencepost.checkers.suite.checker_set import CheckerSet
-from fencepost.harness.runs.run import begin_search_run, end_search_run, report, run
+from fencepost.harness.results.runs.run import begin_search_run, end_search_run, report, run
 from fencepost.harness.runtime import forking
 from fencepost.harness.runtime.pool import NotYet, Pool, TaskResult
 from fencepost.harness.search.branching import focus, planner

@@ -9,8 +9,8 @@ from command_line import in_process
 from steady_workload import with_steady_workload
 
 from fencepost.harness.cli.commands import shrink_output
-from fencepost.harness.runs import run as runs
-from fencepost.harness.runs.replay import replay, stored_spec
+from fencepost.harness.results.runs import run as runs
+from fencepost.harness.results.runs.replay import replay, stored_spec
 from fencepost.harness.search import shrinking
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign, CampaignConfig

@@ -4,7 +4,7 @@ from itertools import pairwise
 
 import pytest
 
-from fencepost.harness.runs.run import run
+from fencepost.harness.results.runs.run import run
 from fencepost.harness.simulation.generated_cluster import with_generated_cluster
 from fencepost.harness.simulation.generation import complete
 from fencepost.harness.simulation.operations.kinds import KINDS

@@ -6,7 +6,7 @@ import pytest
 from checked_history import broken_rules
 
 from fencepost.checkers.kafka.clients import validation
-from fencepost.harness.runs.run import run
+from fencepost.harness.results.runs.run import run
 from fencepost.harness.simulation.invalid_requests import generate_invalid_requests
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.harness.simulation.workload import topic_creations

@@ -6,7 +6,7 @@ from itertools import groupby
 
 import pytest
 
-from fencepost.harness.runs.run import run
+from fencepost.harness.results.runs.run import run
 from fencepost.harness.simulation import life_workload
 from fencepost.harness.simulation.execution import complete
 from fencepost.harness.simulation.life_cycles import LifeCycles

@@ -6,7 +6,7 @@ import pytest
 from command_line import spec_of
 from transactional_run import TO_0, TO_1, WORKER, spec_with, txn
 
-from fencepost.harness.runs.run import run
+from fencepost.harness.results.runs.run import run
 from fencepost.harness.simulation.execution import complete
 from fencepost.harness.simulation.generated_cluster import with_generated_cluster
 from fencepost.harness.simulation.operations.reading import read_operations

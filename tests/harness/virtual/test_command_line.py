@@ -14,7 +14,7 @@ from command_line import Command, in_process
 from examples_budget import spread
 from locations import ROOT
 
-from fencepost.harness.runs.output_lines import read_lines
+from fencepost.harness.results.runs.output_lines import read_lines
 
 pytest.importorskip("aiokafka")
 

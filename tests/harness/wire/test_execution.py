@@ -11,7 +11,7 @@ from wire_exchanges.records import produced
 from wire_messages import batch, record, request_frame, response_data
 from wire_peer import SimulatedPeer
 
-from fencepost.harness.debugger.checkpoints import deep_recursion
+from fencepost.harness.results.debugger.checkpoints import deep_recursion
 from fencepost.harness.wire.codec.batches import read_records
 from fencepost.harness.wire.dependency_calls import POINTS
 from fencepost.harness.wire.execution import WireExecution

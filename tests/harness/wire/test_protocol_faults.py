@@ -15,7 +15,7 @@ from fencepost.checkers.kafka.run.requested_faults import injected_faults
 from fencepost.checkers.suite.checker_set import run_checkers
 from fencepost.checkers.suite.conclusion import conclude
 from fencepost.harness.application.deployment.arguments import typed_fault
-from fencepost.harness.debugger.checkpoints import deep_recursion
+from fencepost.harness.results.debugger.checkpoints import deep_recursion
 from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.simulation.schedules.schedule_file import asked
 from fencepost.harness.simulation.spec import RunSpec

@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 from steady_workload import with_steady_workload
 
-from fencepost.harness.runs.run import run
+from fencepost.harness.results.runs.run import run
 from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.simulation.schedules.schedule_file import asked, read_schedule
 from fencepost.harness.simulation.spec import RunSpec

@@ -8,8 +8,8 @@ from typing import Any
 import pytest
 from fake_cluster import FakeCluster
 
-from fencepost.harness.runs.cluster_under_test import cluster_under_test
-from fencepost.harness.runs.run import run
+from fencepost.harness.results.runs.cluster_under_test import cluster_under_test
+from fencepost.harness.results.runs.run import run
 from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.simulation.schedules.schedule_file import asked, read_schedule
 from fencepost.harness.simulation.spec import RunSpec

@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 from steady_workload import with_steady_workload
 
-from fencepost.harness.runs.run import run, run_until_broken
+from fencepost.harness.results.runs.run import run, run_until_broken
 from fencepost.harness.simulation.execution import Execution, fault_timing_of
 from fencepost.harness.simulation.spec import RunSpec, config_of
 from fencepost.model.kernel.randomness import Stream

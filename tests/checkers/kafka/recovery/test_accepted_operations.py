@@ -2,7 +2,7 @@
 
 import pytest
 
-from fencepost.harness.runs.run import run
+from fencepost.harness.results.runs.run import run
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.harness.simulation.workload import new_topic, operation_at
 from fencepost.model.zk_controller.reassignment import PartitionReassignment

@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from fencepost.harness.runs.run import run
+from fencepost.harness.results.runs.run import run
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.model.broker.consumer_requests import ConsumerRequests
 from fencepost.model.broker.groups.classic.membership import GroupMembership

@@ -2,7 +2,7 @@
 
 import pytest
 
-from fencepost.harness.runs.run import run
+from fencepost.harness.results.runs.run import run
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.harness.simulation.workload import one_write, operation_at, topic_creations
 from fencepost.model.broker.log_retention import LogRetention

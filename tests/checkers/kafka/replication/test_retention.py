@@ -9,7 +9,7 @@ from checked_history import broken_rules
 from partition_history import PartitionHistory
 
 from fencepost.checkers.kafka.replication.retention import Retention
-from fencepost.harness.runs.run import run, violations_of
+from fencepost.harness.results.runs.run import run, violations_of
 from fencepost.harness.simulation.features import Feature, features_of
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.model.broker.log_retention import LogRetention

@@ -10,8 +10,8 @@ from fencepost.checkers.kafka.transactions.version_1 import known_flaw
 from fencepost.checkers.policy.policy import Policy
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.transaction_losses import Subject
-from fencepost.harness.runs import known_flaws
-from fencepost.harness.runs.run import run
+from fencepost.harness.results.runs import known_flaws
+from fencepost.harness.results.runs.run import run
 from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction
 
 

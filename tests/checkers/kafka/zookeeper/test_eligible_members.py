@@ -3,7 +3,7 @@
 import pytest
 from written_history import WrittenHistory
 
-from fencepost.harness.runs.run import run
+from fencepost.harness.results.runs.run import run
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.model.configuration.shape import Shape
 from fencepost.model.zk_controller.isr_events import IsrEvents

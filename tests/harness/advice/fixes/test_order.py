@@ -11,7 +11,7 @@ from fencepost.harness.advice.cluster.releases import release_of, with_release_d
 from fencepost.harness.advice.cluster.subjects import Subject
 from fencepost.harness.advice.fixes.order import safe_order
 from fencepost.harness.advice.fixes.proposals import Proposal
-from fencepost.harness.runs.run import run
+from fencepost.harness.results.runs.run import run
 from fencepost.harness.simulation.schedules.bug_reproductions import FOLDER, reproduction_from_data
 
 MINIMUM = "min.insync.replicas"

@@ -22,7 +22,7 @@ from fencepost.harness.advice.failures.scenarios import scenarios
 from fencepost.harness.advice.failures.scripted_run import ScriptedRun
 from fencepost.harness.advice.results.outcome import NOTHING_ACKNOWLEDGED, FailureOutcome, worse_of
 from fencepost.harness.advice.results.table import RowResult, verdict_of
-from fencepost.harness.runs.run import RunResult, run
+from fencepost.harness.results.runs.run import RunResult, run
 
 SUBJECT = Subject(replace(cluster(), duration_us=3_000_000, draw_from="kill"))
 SPEC = random_spec(SUBJECT, 1)

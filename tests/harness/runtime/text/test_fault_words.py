@@ -5,11 +5,11 @@ from typing import Any
 
 import pytest
 
-from fencepost.harness.analysis.past import Past
+from fencepost.harness.results.analysis.past import Past
+from fencepost.harness.results.terminal.replay_output import print_moment
 from fencepost.harness.runtime.text.fault_words import scheduled_fault_words
 from fencepost.harness.simulation.generated_cluster import release_of
 from fencepost.harness.simulation.spec import RunSpec
-from fencepost.harness.terminal.replay_output import print_moment
 from fencepost.histories.header import Header
 from fencepost.histories.recorder import Recorder
 from fencepost.nemesis.kinds import KINDS

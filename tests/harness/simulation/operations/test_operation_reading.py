@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from fencepost.harness.runs.run import run
+from fencepost.harness.results.runs.run import run
 from fencepost.harness.simulation.operations.kinds import KINDS
 from fencepost.harness.simulation.operations.reading import read_operation, read_written
 from fencepost.harness.simulation.spec import RunSpec

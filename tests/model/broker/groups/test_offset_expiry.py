@@ -6,7 +6,7 @@ import pytest
 from group_broker import CLICKS, CONFIG, ORDERS, Answer, loaded_broker
 from steady_workload import with_steady_workload
 
-from fencepost.harness.runs.run import run
+from fencepost.harness.results.runs.run import run
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.model.broker.groups.offset_expiry import OffsetExpiry
 from fencepost.model.configuration.effective import SHORTENED

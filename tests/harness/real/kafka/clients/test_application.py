@@ -16,7 +16,6 @@ from kafka.errors import (
 )
 from summaries import because
 
-from fencepost.harness.analysis.past import Past
 from fencepost.harness.real.kafka.clients.application import Application
 from fencepost.harness.real.kafka.clients.pool import WorkloadPlan
 from fencepost.harness.real.kafka.connection.connector import Connector
@@ -24,7 +23,8 @@ from fencepost.harness.real.kafka.connection.failures import RequestFailed
 from fencepost.harness.real.kafka.observation.figures import figures
 from fencepost.harness.real.run.spec import RealRunSpec
 from fencepost.harness.real.run.wall_clock import WallClock, WallRecorder
-from fencepost.harness.report.lanes import partition_lanes
+from fencepost.harness.results.analysis.past import Past
+from fencepost.harness.results.report.lanes import partition_lanes
 from fencepost.harness.simulation.spec import RunSpec, config_of
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header

@@ -1,0 +1,137 @@
+"""Explains how a run came to violate a rule, for the terminal, the report page and the debugger.
+
+`Causes` answers three questions. None of them uses knowledge of which bug was injected.
+
+- `steps`: what led to the violation? It finds the violation's *subject* (its partitions, groups and nodes), scores
+  the earlier events and messages by how unusual they are and how closely they concern that subject, and puts the
+  best into at most six sentences. This is a heuristic.
+- `parting`: where does the failing run first differ from a similar run that passes, such as one with a fault less?
+- `chain`: exactly which simulation step triggered an event, and which step triggered that one?
+
+`steps` needs only the history, so it also works for real clusters. A `Trace` comes from replaying a simulation, and
+adds the messages between nodes. `chain` needs it, and `steps` is better with it.
+"""
+
+from collections.abc import Iterator, Mapping, Sequence
+from functools import cached_property
+from typing import Any, NamedTuple
+
+from fencepost.harness.results.analysis.causes.candidates import Candidates, notable
+from fencepost.harness.results.analysis.causes.chain import Cause, StepChain
+from fencepost.harness.results.analysis.causes.contrast import PassingRun, unmatched
+from fencepost.harness.results.analysis.causes.exchanges import Exchanges
+from fencepost.harness.results.analysis.causes.ranking import rank
+from fencepost.harness.results.analysis.causes.steps import Step, Wording, choose
+from fencepost.harness.results.analysis.causes.subject import Closeness, Subject
+from fencepost.harness.results.analysis.causes.trace import Message, Trace
+from fencepost.harness.results.analysis.facts.remarks import MALFORMED
+from fencepost.harness.results.analysis.past import Past
+from fencepost.histories.durations import seconds
+from fencepost.histories.event import Event
+from fencepost.histories.header import Header
+
+__all__ = ["Cause", "Causes", "Step"]
+
+#: The number of events that are shown of each run after they part.
+_PARTING_EVENTS = 2
+
+
+class _Difference(NamedTuple):
+    """The events about a violation's subject in which a passing run differs from the failing one."""
+
+    run: PassingRun
+    only_failing: list[Event]
+    only_passing: list[Event]
+
+
+class Causes:
+    """The causes within one history. Each index is built when it is first needed.
+
+    trace: that of a replay, at least up to the violations that are asked about.
+    """
+
+    def __init__(self, header: Header, events: Sequence[Event], trace: Trace | None = None) -> None:
+        self._header, self._events, self._trace = header, events, trace
+
+    @cached_property
+    def past(self) -> Past:
+        """The state of the cluster at any event."""
+        return Past(self._header, self._events)
+
+    @cached_property
+    def _exchanges(self) -> Exchanges | None:
+        return None if self._trace is None else Exchanges(self.past, self._trace)
+
+    def subject(self, violation: Mapping[str, Any]) -> Subject:
+        """Return what a violation is about.
+
+        violation: as in `results.json`.
+        """
+        indexes = list(violation.get("events") or ())
+        evidence = {event.index: event for event in self._events if event.index in indexes}
+        return Subject(self.past, violation, [evidence[index] for index in indexes if index in evidence])
+
+    def steps(
+        self, violation: Mapping[str, Any], passing: Sequence[PassingRun] = (), needed: Mapping[int, bool] | None = None
+    ) -> list[Step]:
+        """Return the steps that lead to a violation, in time order; none if an event is malformed.
+
+        passing: variations of the run that pass.
+        needed: by a fault's index, whether the violation needs it.
+        """
+        try:
+            subject = self.subject(violation)
+            ranked = rank(Candidates(self.past, subject, self._exchanges), passing, needed or {})
+            # The experiments list the faults too, so these take fewer of the steps.
+            chosen = choose(ranked, max_faults=2 if needed else 3)
+            return Wording(self.past, subject, self._exchanges).steps(chosen)
+        except MALFORMED:
+            return []  # the violation must still be reported
+
+    def parting(self, violation: Mapping[str, Any], passing: Sequence[PassingRun]) -> dict[str, Any] | None:
+        """Compare the run with the passing run that differs least in what happens to the violation's subject.
+
+        Returns {run: what was changed, time_us: of the first difference, failing and passing: the first events that
+        only that run has}, or None if no run differs in that.
+        """
+        subject = self.subject(violation)
+        own = notable(subject, self._events)
+        differences = []
+        for run in passing:
+            other = notable(subject, run.events)
+            difference = _Difference(run, unmatched(own, other), unmatched(other, own))
+            # `subject.end` is the index just after the violation. What the failing run did later cannot be a cause.
+            if difference.only_passing or any(event.index < subject.end for event in difference.only_failing):
+                differences.append(difference)
+        if not differences:
+            return None
+
+        def distance(difference: _Difference) -> tuple[bool, bool, int]:
+            """Prefer a run that differs before the violation, then one with events of its own, then the most
+            similar.
+            """
+            differing = difference.only_failing + difference.only_passing
+            is_after_violation = all(event.time_us > subject.last_us for event in differing)
+            return is_after_violation, not difference.only_passing, len(differing)
+
+        run, here, there = min(differences, key=distance)
+        here = [event for event in here if event.index < subject.end]
+
+        def lines(past: Past, events: Sequence[Event]) -> list[str]:
+            """Describe the first event, and the next one that is about the subject itself, if there is such a one."""
+            later = sorted(events[1:], key=lambda event: subject.closeness(event) < Closeness.SUBJECT)
+            closest = [*events[:1], *later][:_PARTING_EVENTS]
+            wording = Wording(past, subject, None)
+            return [f"{wording.sentence(event)} at {seconds(event.time_us)}" for event in sorted(closest)]
+
+        return {
+            "run": run.words,
+            "time_us": min(event.time_us for event in (*here, *there)),
+            "failing": lines(self.past, here),
+            "passing": lines(Past(self._header, run.events), there),
+        }
+
+    def chain(self, effect: Event | Message) -> Iterator[Cause]:
+        """Yield the simulation steps that led to an event or to the arrival of a message, the latest first."""
+        assert self._trace is not None
+        return StepChain(self.past, self._trace).to(effect)

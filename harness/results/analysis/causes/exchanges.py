@@ -1,0 +1,345 @@
+"""Finds the messages between nodes that can explain a violation: late, refused, repeated and rare ones.
+
+A history has only what the nodes did. A *trace* comes from a replay, and adds each message that they sent, with the
+simulation *step* that sent it and the one that read it. `Exchanges` pairs requests with responses, and finds the
+request that a node was handling when it recorded an event.
+
+Most messages are *steady*: they flow all the time, as fetches and heartbeats do. Equal ones form a *series*, of which
+only the first and the late ones are of interest.
+
+A *remark* is a sentence about a message, with a weight: CONTEXT helps to understand it, UNUSUAL is worth a look, and
+CONTRARY means that a node acted against the state of the cluster. `past` gives that state at any event.
+"""
+
+from bisect import bisect_right
+from collections.abc import Iterator, Sequence
+from functools import cached_property
+from itertools import takewhile
+from typing import Any
+
+from fencepost.harness.results.analysis.causes import messages
+from fencepost.harness.results.analysis.causes.consensus import Action, ConsensusMessages
+from fencepost.harness.results.analysis.causes.messages import (
+    error_of,
+    is_control,
+    is_for_zookeeper,
+    is_late,
+    is_steady,
+)
+from fencepost.harness.results.analysis.causes.trace import Message, Trace
+from fencepost.harness.results.analysis.facts.controllers import deposed
+from fencepost.harness.results.analysis.past import CONTEXT, CONTRARY, UNUSUAL, Past, Remark, at, broker_of
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.durations import rounded_duration, seconds
+from fencepost.histories.event import Event
+from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
+
+#: The number of a node's latest requests that are searched for the one that it is handling.
+_MAX_QUEUED = 50
+#: Of a series that is not steady, this many of the last requests may matter.
+_MAX_OF_SERIES = 30
+
+
+class Exchanges:
+    """The requests of a trace with their responses.
+
+    series: consecutive requests of one node and one kind, with the same flags and the same outcome.
+    """
+
+    def __init__(self, past: Past, trace: Trace) -> None:
+        self._past = past
+        self.trace = trace
+        self._consensus = ConsensusMessages(past, trace)
+        #: By the id of the request.
+        self._responses: dict[int, Message] = {}
+        self._requests: list[Message] = []
+        self._pair_messages()
+        #: The requests that each node has read, in order. Fetches are left out.
+        self._queued: dict[int | None, list[Message]] = {}
+        for request in sorted(self._requests, key=lambda request: request.read_step):
+            if "Fetch" not in type(request.content).__name__:
+                self._queued.setdefault(request.destination, []).append(request)
+        self.series: list[list[Message]] = []
+        #: The last request of each sender and kind.
+        self._last: set[Message] = set()
+        self._form_series()
+
+    def _pair_messages(self) -> None:
+        ensemble = self._past.header.zookeepers
+        # ZooKeeper's requests and replies travel in a stream, and are paired by their xid.
+        pending: dict[tuple[int, int, int], Message] = {}
+        for message in self.trace.messages:
+            xid = getattr(message.content, "xid", None)
+            if xid is not None and message.source in ensemble:
+                message.answers = pending.pop((message.destination, message.source, xid), None)
+            elif xid is not None:
+                pending[message.source, message.destination, xid] = message
+            if message.answers is not None:
+                self._responses[id(message.answers)] = message
+            elif message.source not in ensemble and message.read_us is not None:
+                self._requests.append(message)
+
+    def _form_series(self) -> None:
+        """Group the requests. One without a response joins the current series of its kind."""
+        current: dict[object, list[Message]] = {}
+        outcomes: dict[object, object] = {}
+        for request in self._requests:
+            kind, outcome = self._signature(request)
+            if kind not in current or (outcomes[kind] != outcome and self.response(request) is not None):
+                outcomes[kind] = outcome
+                current[kind] = []
+                self.series.append(current[kind])
+            current[kind].append(request)
+        self._last = {series[-1] for series in current.values()}
+
+    def response(self, request: Message) -> Message | None:
+        """Return the response that was sent to a request."""
+        return self._responses.get(id(request))
+
+    def handled(self, event: Event) -> Message | None:
+        """Return the message that a node was handling when it recorded an event; None if none, or if that is unclear.
+
+        Work in a queue is triggered by the work before it. If several requests were waiting, the right one is
+        recognised by its name: AlterPartition for `alter-partition`.
+        """
+        trace = self.trace
+        if event.index >= trace.event_count:
+            return None
+        step = trace.step_of(event.index)
+        message = trace.trigger(step, event.index)
+        if message is None or message.destination != event.node:
+            return None
+        if message.read_step == step:
+            return message
+        # The trigger was read in an earlier step, so the node may have gone on to another unanswered request.
+        queue = self._queued.get(event.node, [])
+        queue = queue[: bisect_right(queue, event.index, key=lambda one: one.read_event)][-_MAX_QUEUED:]
+
+        def is_waiting(request: Message) -> bool:
+            response = self.response(request)
+            return request.read_us == message.read_us if response is None else response.sent_step >= step
+
+        waiting = list(filter(is_waiting, queue))
+        recorded = [self._past.events[index] for index in trace.events_of(step) if index < len(self._past.events)]
+        names = {(one.f.replace("-", "") + "request", broker_of(one)) for one in recorded}
+        named = [one for one in waiting if (type(one.content).__name__.lower(), one.source) in names]
+        if not named and message in queue and message not in waiting:
+            # The trigger was answered already. Guess only if exactly one rare request is waiting.
+            named = [one for one in waiting if not is_steady(one)]
+            return named[0] if len(named) == 1 else None
+        if named:
+            return named[0]
+        is_only = all(one is message or is_steady(one) for one in waiting)
+        return message if is_only and (not is_steady(message) or len(waiting) <= 1) else None
+
+    def acted_on(self, event: Event | None) -> Message | None:
+        """Return the message of Raft or Zab that made a member of the quorum or the ensemble record this event."""
+        if isinstance(event, Action) and event.index < self.trace.event_count:
+            return self._consensus.behind(event)
+        return None
+
+    def _signature(self, request: Message) -> tuple[tuple[Any, ...], tuple[Any, ...]]:
+        """Return the kind of a request and its outcome. Consecutive requests that agree in both form a series."""
+        response = self.response(request)
+        parts = [part for one in (request, response) if one is not None for part in messages.parts_of(one.content)]
+        flags: list[Any] = [fact for _, fact in parts if isinstance(fact, bool)]
+        operation = getattr(request.content, "operation", None)
+        is_named = operation is None or isinstance(operation, str)
+        paths: Sequence[object] = [operation] if is_named else messages.znode_operations(operation)
+        about = [getattr(request.content, name, None) for name in ("topic_id", "transactional_id", "group")]
+        flags += [getattr(request.content, "member_epoch", None)]
+        return (request.source, type(request.content), *about, *paths), (error_of(response), *flags)
+
+    def notable(self) -> Iterator[tuple[Message, list[Message]]]:
+        """Yield each request that may matter, with its series."""
+        for series in self.series:
+            is_rare = not is_steady(series[0])
+            for place, request in enumerate(series):
+                if place == 0 or is_late(request) or (is_rare and len(series) - place <= _MAX_OF_SERIES):
+                    yield request, series
+
+    def _alike(self, request: Message) -> Iterator[Message]:
+        """Yield the requests with the same sender and of the same kind."""
+        kind = type(request.content)
+        return (one for one in self._requests if one.source == request.source and type(one.content) is kind)
+
+    def previous_failure(self, request: Message) -> Message | None:
+        """Return the response before a request of the same kind, if that had another error."""
+        earlier = [one for one in self._alike(request) if one.sent_us < request.sent_us]
+        response = self.response(earlier[-1]) if earlier else None
+        return response if error_of(response) not in (None, error_of(self.response(request))) else None
+
+    def coordinator_remarks(self, response: Message, partitions: Sequence[str]) -> Iterator[Remark]:
+        """Remark if a broker answers for a group or a transactional id although another broker has taken it over."""
+        content, past = response.answers and response.answers.content, self._past
+        topic = TRANSACTIONS_TOPIC if hasattr(content, "transactional_id") else OFFSETS_TOPIC
+        # Only requests to a coordinator count. One with a transactional id and a topic goes to a partition's leader.
+        if not hasattr(content, "group") and (topic == OFFSETS_TOPIC or hasattr(content, "topic")):
+            return
+        topic = OFFSETS_TOPIC if hasattr(content, "offsets") else topic
+        has_declined = "COORDINATOR" in (error_of(response) or "")
+        if has_declined or messages.name_of(response.answers or response) == "FindCoordinator":
+            return  # the broker did not act as the coordinator
+        sent = self.trace.events_of(response.sent_step).stop
+        stored = [one for one in partitions if one.startswith(topic)]
+        start = past.last(sent, ev.LeaderStart, key=stored[0]) if len(stored) == 1 else None
+        if start is not None and start.node != response.source:
+            takeover = f"{past.names(start.node)} had become the leader of {start.key} {at(start)}"
+            yield Remark(CONTRARY, f"it was no longer the coordinator: {takeover}", start)
+
+    def is_last(self, request: Message) -> bool:
+        """Return whether its sender never sent such a request again."""
+        return request in self._last
+
+    def answer_remarks(self, response: Message, partitions: Sequence[str]) -> Iterator[Remark]:
+        """Remark on what happened at a broker between a request and its response."""
+        request, past = response.answers, self._past
+        if request is None or request.read_us is None:
+            return
+        yield from self.coordinator_remarks(response, partitions)
+        sent = self.trace.events_of(response.sent_step).stop
+        appends = past.earlier(sent, ev.LogAppend, node=response.source)
+        meanwhile = takewhile(lambda one: one.index >= request.read_event, appends)
+        append = next((one for one in meanwhile if one.key in partitions and one.marker), None)
+        if append is not None and append.marker:
+            waited = f"while the request waited, since {seconds(request.read_us)}"
+            yield Remark(UNUSUAL, f"{waited}, it had appended a {append.marker[0]} marker to {append.key}")
+        elif response.sent_us - request.read_us > messages.LATE_US:
+            yield Remark(CONTEXT, f"it had received the request at {seconds(request.read_us)}")
+        if partitions and not error_of(response):
+            partition = partitions[0]
+            start = past.last(sent, ev.FollowerStart, node=response.source, key=partition)
+            if start is not None and start.index >= request.read_event:
+                words = f"it had become a follower of {partition} {at(start)}, in leader epoch {start.leader_epoch}"
+                yield Remark(CONTRARY, words)
+
+    def sender_remarks(self, message: Message) -> Iterator[Remark]:
+        """Remark on a sender that claims what it has lost: partitions, or the right to act as the controller."""
+        if messages.claims_partitions(message):
+            yield Remark(CONTRARY, "it joined as a new member, but still claimed the partitions of the old one")
+        is_own = any(map(_is_open_to_any_broker, messages.znode_operations(message.content)))
+        if is_control(message) or (is_for_zookeeper(message) and not is_steady(message) and not is_own):
+            yield from deposed(self._past, message.source, self.trace.events_of(message.sent_step).start)
+
+    def remarks(self, message: Message) -> Iterator[Remark]:
+        """Remark on a message that was read late, or that came from a deposed controller."""
+        past = self._past
+        if is_late(message):
+            yield self._lateness(message)
+            yield from self._ended_epoch(message)
+        if is_for_zookeeper(message) and message.answers and error_of(message) in ("BADVERSION", "NODEEXISTS"):
+            yield from self._other_writer(message.answers)
+        owner = getattr(message.content, "transactional_id", None)
+        state = owner and past.last(message.read_event, ev.TxnStateWritten, key=owner, node=message.destination)
+        response = self.response(message)
+        if state and response is not None and error_of(response) and response.sent_step == message.read_step:
+            words = f"the last state that it had written was {state.state}, in producer epoch {state.producer_epoch}"
+            yield Remark(CONTEXT, words)
+        if is_control(message):
+            yield from self._control_remarks(message)
+        if error_of(message) and message.source in past.quorum:
+            sent = self.trace.events_of(message.sent_step).start
+            if error_of(message) not in ("NOT_CONTROLLER", "NOT_LEADER_OR_FOLLOWER") and not is_steady(message):
+                yield from deposed(past, message.source, sent)
+
+    def _lateness(self, message: Message) -> Remark:
+        """Say how late a message was, and what had happened in the meantime."""
+        age, sender = rounded_duration((message.read_us or 0) - message.sent_us), self._past.names(message.source)
+        words = f"{messages.name_of(message)} was {age} old: {sender} had sent it at {seconds(message.sent_us)}"
+        stop = self._past.node(message.source).at(message.read_event - 1).stop
+        if stop is not None and stop.time_us >= message.sent_us:
+            weight = UNUSUAL if is_steady(message) else CONTRARY - 1
+            return Remark(weight, f"{words}, and that process had ended {at(stop)}")
+        if message.answers is None and (not is_steady(message) or hasattr(message.content, "group")):
+            for newer in self._alike(message):
+                is_faster = newer.sent_us > message.sent_us and newer.read_event < message.read_event
+                if is_faster and (newer.destination == message.destination or not is_control(newer)):
+                    got = f", and got {error}" if (error := error_of(self.response(newer))) else ""
+                    words += f"; a newer one had overtaken it at {seconds(newer.read_us or 0)}{got}"
+                    return Remark(CONTRARY - 1, words)
+        return Remark(CONTEXT if is_steady(message) else UNUSUAL, words)
+
+    def _ended_epoch(self, response: Message) -> Iterator[Remark]:
+        """Remark on a response to a transaction coordinator that has begun another epoch since its request."""
+        request = response.answers
+        facts = () if request is None else messages.leaves(request.content)
+        epoch = next((fact for name, fact in facts if name == "coordinator_epoch"), None)
+        if request is None or epoch is None:
+            return
+        producers = messages.producers_of(request)
+        states = self._past.earlier(response.read_event, ev.TxnStateWritten)
+        stored = next((one.partition for one in states if one.producer_id in producers), None)
+        load = self._past.last(response.read_event, ev.TxnCoordinatorLoaded, node=response.destination, key=stored)
+        if stored and load and load.coordinator_epoch > epoch:
+            begun = f"the coordinator had begun epoch {load.coordinator_epoch} {at(load)}"
+            yield Remark(CONTRARY - 1, f"its request was of coordinator epoch {epoch}, but {begun}", load)
+
+    @cached_property
+    def _writes(self) -> list[tuple[Message, set[str]]]:
+        """The writes that ZooKeeper did not refuse, with their paths."""
+        writes = (one for one in self._requests if is_for_zookeeper(one) and not is_steady(one))
+        return [(one, messages.written_paths(one)) for one in writes if not error_of(self.response(one))]
+
+    def _other_writer(self, request: Message) -> Iterator[Remark]:
+        """Remark on the last write to a znode whose version a request did not expect."""
+        paths = messages.written_paths(request)
+        writes = [one for one, written in self._writes if one.read_step < request.read_step and paths & written]
+        if writes:
+            write = max(writes, key=lambda one: one.read_step)
+            reply = self.response(write)
+            is_lost = reply is None or reply.read_us is None
+            if error_of(self.response(request)) == "NODEEXISTS" and not is_lost:
+                return  # clients create the znodes that they need without looking first
+            writer = "it" if write.source == request.source else self._past.names(write.source)
+            words = (
+                f"{writer} had written {min(paths & messages.written_paths(write))} at {seconds(write.read_us or 0)}"
+            )
+            lost = ", and the reply to that write was lost" if is_lost else ""
+            yield Remark(UNUSUAL + 1 if is_lost or write.source != request.source else CONTEXT, words + lost)
+
+    def _control_remarks(self, request: Message) -> Iterator[Remark]:
+        """Remark on a controller's request to a ZooKeeper-mode broker whose epochs are stale, or that was refused."""
+        past, content, before = self._past, request.content, request.read_event
+        start = past.node(request.destination).at(before - 1).start
+        registrations: list[ev.BrokerRegistration | ev.BrokerRegistered] = [
+            *(one for one in past.earlier(before, ev.BrokerRegistration) if one.broker == request.destination),
+            *past.earlier(before, ev.BrokerRegistered, node=request.destination),
+        ]
+        meant = [one.index for one in registrations if one.error is None and one.broker_epoch == content.broker_epoch]
+        if start is not None and meant and max(meant) < start.index:
+            yield Remark(UNUSUAL, f"the request was meant for the process before its restart {at(start)}")
+        if messages.name_of(request) != "LeaderAndIsr":
+            return
+        yield from self._refused_states(request)
+        newest = max((getattr(one, "controller_epoch", 0) for one in content.partitions), default=0)
+        if newest > content.controller_epoch and not content.is_kraft_controller:
+            claims = (one for one in past.earlier(before, ev.ControllerClaimed) if one.controller_epoch == newest)
+            words = f"the partition's state had controller epoch {newest}, above the controller's own"
+            yield Remark(CONTRARY, f"{words} ({content.controller_epoch})", next(claims, None))
+
+    def _refused_states(self, request: Message) -> Iterator[Remark]:
+        """Compare the partitions of a refused LeaderAndIsr with the replicas that the broker had."""
+        past, error, index = self._past, error_of(self.response(request)), request.read_event - 1
+        if not error:
+            return
+        for state in request.content.partitions:
+            key = f"{state.topic}-{state.partition}"
+            own = past.replicas(key).at(index).get(request.destination)
+            deletion = past.deletion(past.logs(key).at(index).of(request.destination).topic_id, index + 1)
+            if error == "INCONSISTENT_TOPIC_ID" and deletion:
+                words = f"it still had the log of {key} from the topic that was deleted {at(deletion)}"
+                yield Remark(CONTRARY - 1, words)
+            elif own and own.leads and own.epoch == state.leader_epoch and set(own.isr) != set(state.isr):
+                words = f"the request changed the ISR of {key} from {list(own.isr)} to {list(state.isr)}"
+                yield Remark(UNUSUAL, f"{words}, but the leader epoch stayed {own.epoch}")
+
+    def is_resent_state(self, request: Message) -> bool:
+        """Return whether a new controller sends every broker the state that it found. Most brokers have it already."""
+        claim = self._past.last(request.read_event, ev.ControllerClaimed, ev.MigrationClaimed, node=request.source)
+        return is_control(request) and claim is not None and request.sent_us - claim.time_us < messages.LATE_US
+
+
+def _is_open_to_any_broker(operation: messages.ZnodeOperation) -> bool:
+    """Whether a write needs no controller: any broker may stand for election, and register itself."""
+    is_own_znode = operation.path == "/controller" or operation.path.startswith("/brokers/ids/")
+    return operation.name == "Create" and is_own_znode

@@ -1,0 +1,265 @@
+"""Ranks the events and messages before a violation by how likely each is to be a cause.
+
+Each such *candidate* begins with a score for its kind, about 2 for a change of state. `rank` adds a bonus for each
+independent sign of a cause. The sizes were tuned on the known bugs; they only order the candidates, and prove nothing.
+
+The *subject* is what the violation is about, and its *evidence* the events that the checker named. It is *overdue* if
+something did not happen in time. A *remark* says what is unusual about a candidate; a CONTRARY one, that a node acted
+against the true state of the cluster.
+"""
+
+from collections.abc import Iterator, Mapping, Sequence
+from itertools import islice
+
+from fencepost.harness.results.analysis.causes.candidates import (
+    Candidate,
+    Candidates,
+    notable,
+    retry_remark,
+    strength,
+    weight_of,
+)
+from fencepost.harness.results.analysis.causes.contrast import PassingRun, repetitions, unmatched
+from fencepost.harness.results.analysis.causes.paths import Paths
+from fencepost.harness.results.analysis.causes.request_scores import RequestScores
+from fencepost.harness.results.analysis.causes.subject import Closeness
+from fencepost.harness.results.analysis.facts.application import handling
+from fencepost.harness.results.analysis.past import (
+    CONTRARY,
+    EXCHANGES,
+)
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.event import FAULT, INVOKE, OBSERVE, Event
+
+#: Routine events that only repeat what others say.
+_UNREMARKABLE = EXCHANGES | {"raft-append", "raft-fetch", "metadata-applied", "authorised", "zk-append", "zk-apply"}
+#: The number of routine events and of others that are examined, counted back from the violation.
+_EXAMINED = 300
+#: The bonus of the evidence: an invocation, the event that shows the violation, and any other.
+_INVOCATION, _DECISIVE, _EVIDENCE = 1, 5, 3
+#: The bonus of the messages that lead to the decisive event, to other evidence, and to one of the best candidates.
+_PATH_TO_DECISIVE, _PATH_TO_EVIDENCE, _PATH_TO_BEST = 4, 2.5, 2
+#: For how many of the best candidates those messages count, and the events that their remarks cite.
+_BEST_FOLLOWED, _BEST_CITING = 2, 3
+#: Further bonuses.
+_AT_NAMED_TIME = 1.5
+_WRITES_NAMED_OFFSET = 3
+_HANDLES_INPUT = 7
+_FIRST_CONTRARY = 3
+_LAST_TAKEOVER = 2.5
+_NEXT_COORDINATOR = 4
+_CITED = 3
+_IN_NO_PASSING_RUN = 1.5
+#: The factors for an event that is only background, such as the setup, and for one that repeats an earlier one.
+_BACKGROUND, _REPEATED = 0.3, 0.5
+#: The score of a fault on the subject. One that the violation is known to need has a minimum, and less on top of that.
+_FAULT, _NEEDED_FAULT_MINIMUM, _NEEDED_FAULT = 5.5, 4, 2
+#: A fault's score is multiplied by this for each later fault.
+_FAULT_DECAY = 0.97
+#: The bonus of the moment next to the onset, and its factor for each further moment.
+_RECENT, _RECENT_DECAY = 3.0, 0.7
+#: A candidate needs the first score to get a share of that bonus, and the second to get all of it.
+_RECENT_MIN_SCORE, _RECENT_FULL_SCORE = 1.4, 2
+#: Events count as simultaneous within these times: with a named time, with the onset, and with each other.
+_NAMED_TIME_US, _ONSET_US, _MOMENT_US = 500, 1_000, 20_000
+
+
+def rank(candidates: Candidates, passing: Sequence[PassingRun], needed: Mapping[int, bool]) -> list[Candidate]:
+    """Find and score the candidates of one violation. Return them, the best first.
+
+    passing: variations of the run that pass.
+    needed: for each fault that was left out in an experiment, whether the violation needs it.
+    """
+    subject = candidates.subject
+    events = [event for event in candidates.past.events if event.index < subject.end and event.type != FAULT]
+    paths = Paths(candidates)
+    _add_changes(candidates, events)
+    _add_routine(candidates, events)
+    _add_faults(candidates, needed)
+    if candidates.exchanges is not None:
+        RequestScores(candidates, candidates.exchanges).add_all()
+    elif subject.is_overdue:
+        _add_repeated_errors(candidates, events)
+    _prefer_evidence(candidates, paths)
+    _prefer_origins(candidates)
+    _prefer_recent(candidates)
+    _prefer_causes_of_best(candidates, paths)
+    if passing:
+        _prefer_differences(candidates, events, passing)
+    return candidates.ranked()
+
+
+def _add_changes(candidates: Candidates, events: Sequence[Event]) -> None:
+    """Add the last changes of state that are at all related to the subject."""
+    subject = candidates.subject
+    related = [event for event in events if weight_of(event) and subject.closeness(event) >= Closeness.REMOTE]
+    changes = list(_without_repeated_leaders(related))[-_EXAMINED:]
+    repeated = set(repetitions(changes))
+    is_setup_background = subject.has_coordinator or candidates.past.header.application is not None
+    for event in changes:
+        candidate = candidates.of_event(event)
+        if is_setup_background and _is_setup(event) and not candidate.remarks:
+            candidate.score *= _BACKGROUND
+        elif event.index in repeated:
+            candidate.score *= _REPEATED
+        elif any(abs(event.time_us - time_us) <= _NAMED_TIME_US for time_us in subject.times_us):
+            candidate.score += _AT_NAMED_TIME
+        if not subject.keys and _writes_metadata_at(event, subject.offsets):
+            candidate.score += _WRITES_NAMED_OFFSET
+
+
+def _without_repeated_leaders(events: Sequence[Event]) -> Iterator[Event]:
+    """Keep only the first report of each leadership, because every real broker reports it."""
+    reported: set[tuple[str, str]] = set()
+    for event in events:
+        if isinstance(event, ev.LeaderSeen):
+            leadership = event.key, str(event.epochs)
+            if leadership in reported:
+                continue
+            reported.add(leadership)
+        yield event
+
+
+def _is_setup(event: Event) -> bool:
+    """Return whether an event only prepares the cluster: a controller, a broker, a topic or its first leader."""
+    if isinstance(event, ev.MetadataWrite):
+        return not any(kind in ("PartitionChangeRecord", "RemoveTopicRecord") for kind, _ in event.records)
+    is_first = event.f.endswith(("-start", "-opened", "-loaded", "-loading")) and not any((event.epochs or {}).values())
+    return is_first or isinstance(event, ev.ControllerClaimed | ev.BrokerRegistration | ev.BrokerChanged)
+
+
+def _writes_metadata_at(event: Event, offsets: Sequence[int]) -> bool:
+    if not isinstance(event, ev.MetadataWrite):
+        return False
+    return any(event.base_offset <= offset < event.end_offset for offset in offsets)
+
+
+def _add_routine(candidates: Candidates, events: Sequence[Event]) -> None:
+    """Add the last routine events. They have no weight, so only a remark gives them a score."""
+    routine = (event for event in reversed(events) if event.type == OBSERVE and not weight_of(event))
+    remarkable = (event for event in routine if event.f not in _UNREMARKABLE)
+    related = (event for event in remarkable if candidates.subject.closeness(event) >= Closeness.RELATED)
+    for event in islice(related, _EXAMINED):
+        candidates.of_event(event)
+
+
+def _add_faults(candidates: Candidates, needed: Mapping[int, bool]) -> None:
+    subject = candidates.subject
+    faults = [fault for fault in candidates.past.faults if fault.time_us <= subject.last_us]
+    for age, fault in enumerate(reversed(faults)):
+        if fault.fault is None or fault.fault not in needed:
+            score = _FAULT * subject.closeness(fault)
+        elif needed[fault.fault]:
+            score = _NEEDED_FAULT_MINIMUM + _NEEDED_FAULT * subject.closeness(fault)
+        else:
+            score = 0
+        candidates.add_fault(fault, score * _FAULT_DECAY**age)
+
+
+def _add_repeated_errors(candidates: Candidates, events: Sequence[Event]) -> None:
+    """Find the requests that kept failing. Without a replay, only the errors in the history show them."""
+    subject = candidates.subject
+    alike: dict[tuple[object, ...], list[Event]] = {}
+    for event in events:
+        if event.error not in (None, "NONODE") and subject.closeness(event) >= Closeness.INVOLVED:
+            path = event.path if isinstance(event, ev.ZkAnswered) else None
+            alike.setdefault((event.node, event.f, event.key, event.error, path), []).append(event)
+    for failures in alike.values():
+        first = candidates.of_event(failures[0])
+        remark = retry_remark([failure.time_us for failure in failures], failures[0].error, subject.time_us)
+        if remark is not None:
+            first.remarks.append(remark)
+            first.score += remark.weight
+
+
+def _prefer_evidence(candidates: Candidates, paths: Paths) -> None:
+    """Prefer the events that the checker named, and the messages that led to them."""
+    subject = candidates.subject
+    # A final read only shows what went wrong earlier.
+    evidence = [event for event in subject.evidence if not event.f.startswith("final-")]
+    if subject.input is not None:
+        partition, offset = subject.input
+        if _prefer_handling(candidates, partition, offset):
+            # Those requests cover the input, so only the evidence about the output is left.
+            evidence = [event for event in evidence if event.key != partition and event.f != "app-commit"]
+    for event in evidence:
+        if event.type == INVOKE:
+            candidates.of_event(event).score += _INVOCATION
+            continue
+        is_decisive = event is evidence[-1] and not subject.is_overdue
+        only_repeats_write = isinstance(event, ev.MetadataApplied) and paths.origin(event) is not None
+        if not only_repeats_write:
+            candidates.of_event(event).score += _DECISIVE if is_decisive else _EVIDENCE
+        paths.follow(event, _PATH_TO_DECISIVE if is_decisive else _PATH_TO_EVIDENCE)
+
+
+def _prefer_handling(candidates: Candidates, partition: str, offset: int) -> bool:
+    """Prefer the requests with which an application handled an input record. Return whether there are any."""
+    requests = list(handling(candidates.past, partition, offset, candidates.subject.end))
+    if not requests:
+        return False
+    for request, remarks in requests:
+        candidate = candidates.of_event(request)
+        candidate.remarks += remarks
+        candidate.score += _HANDLES_INPUT
+    first_index = min(request.index for request, _ in requests)
+    for candidate in candidates:
+        event = candidate.event
+        if candidate.position < first_index:
+            candidate.score *= _BACKGROUND  # the application was only starting
+        elif event and event.type == OBSERVE and str(event.key).startswith((partition + "/", "__")):
+            candidate.score *= _BACKGROUND  # the record was delivered, so the files of its output matter more
+    return True
+
+
+def _prefer_origins(candidates: Candidates) -> None:
+    """Prefer the places where a failure usually begins."""
+    subject = candidates.subject
+    # What is wrong spreads, so the first node that contradicts the cluster's state is the likeliest origin.
+    contrary = [one for one in candidates if one.closeness == Closeness.SUBJECT and strength(one.remarks) >= CONTRARY]
+    if contrary:
+        min(contrary, key=lambda one: one.position).score += _FIRST_CONTRARY
+    # Work that never gets done was often lost in a controller's failover.
+    latest_first = list(candidates.past.earlier(subject.end, ev.ControllerClaimed))
+    if subject.is_overdue and len(latest_first) > 1:
+        candidates.of_event(latest_first[0]).score += _LAST_TAKEOVER
+    # A group or a transaction that is stuck was often not taken up by the next coordinator.
+    if subject.is_overdue and subject.has_coordinator:
+        loads = candidates.past.all(ev.CoordinatorLoaded, ev.TxnCoordinatorLoaded)
+        later = [one for one in loads if one.key in subject.keys and subject.onset_us < one.time_us <= subject.last_us]
+        if later:
+            candidates.of_event(later[0]).score += _NEXT_COORDINATOR
+
+
+def _prefer_recent(candidates: Candidates) -> None:
+    """Prefer what happened just before and just after the onset, the time since which the subject has been wrong."""
+    onset_us = candidates.subject.onset_us
+    nearest = [one for one in candidates if one.score >= _RECENT_MIN_SCORE and not isinstance(one.event, ev.Injected)]
+    nearest.sort(key=lambda one: abs(one.time_us - onset_us))
+    before = [one for one in nearest if one.time_us <= onset_us + _ONSET_US]
+    after = [one for one in nearest if one.time_us > onset_us + _ONSET_US]
+    for side in (before, after):
+        bonus = _RECENT
+        for place, candidate in enumerate(side):
+            if place > 0 and abs(side[place - 1].time_us - candidate.time_us) > _MOMENT_US:
+                bonus *= _RECENT_DECAY
+            candidate.score += bonus * min(1, candidate.score / _RECENT_FULL_SCORE)
+
+
+def _prefer_causes_of_best(candidates: Candidates, paths: Paths) -> None:
+    """Prefer the messages that led to the best candidates so far, and the events that their remarks cite."""
+    for best in candidates.ranked()[:_BEST_FOLLOWED]:
+        if best.event is not None and best.event.type == OBSERVE and best.event not in candidates.subject.evidence:
+            paths.follow(best.event, _PATH_TO_BEST)
+    remarks = [remark for best in candidates.ranked()[:_BEST_CITING] for remark in best.remarks]
+    cited = {remark.cites.index: remark.cites for remark in remarks if remark.cites is not None}
+    for event in cited.values():
+        candidates.of_event(event).score += _CITED
+
+
+def _prefer_differences(candidates: Candidates, events: Sequence[Event], passing: Sequence[PassingRun]) -> None:
+    """Prefer a change by the share of the passing runs that lack it."""
+    changes = notable(candidates.subject, events)
+    for run in passing:
+        for event in unmatched(changes, notable(candidates.subject, run.events)):
+            candidates.of_event(event).score += _IN_NO_PASSING_RUN / len(passing)

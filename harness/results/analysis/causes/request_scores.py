@@ -1,0 +1,211 @@
+"""Scores the requests and responses of a replay as possible causes of a violation.
+
+A request's score is (its weight + the strength of its remarks) * its closeness, plus bonuses. A *remark* says what is
+unusual about it; its weight is UNUSUAL, or CONTRARY if a node acted against the cluster's state. The *closeness*, from
+0 to 1, says how much it concerns the violation's partitions, groups and nodes: the *subject*.
+
+A *series* is a run of equal requests with the same outcome. A *control* request goes from a controller to a
+ZooKeeper-mode broker. If the subject is *overdue*, something did not happen in time, and requests that got nowhere
+count most. The sizes of the bonuses were tuned on the known bugs.
+"""
+
+from collections.abc import Sequence
+
+from fencepost.harness.results.analysis.causes import messages
+from fencepost.harness.results.analysis.causes.candidates import (
+    MIN_RETRIES,
+    Candidates,
+    is_repeated_until,
+    retry_remark,
+    strength,
+)
+from fencepost.harness.results.analysis.causes.exchanges import Exchanges
+from fencepost.harness.results.analysis.causes.messages import (
+    error_of,
+    is_control,
+    is_for_zookeeper,
+    is_late,
+    is_steady,
+)
+from fencepost.harness.results.analysis.causes.subject import Closeness
+from fencepost.harness.results.analysis.causes.trace import Message
+from fencepost.harness.results.analysis.past import CONTRARY, UNUSUAL, Remark
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.durations import seconds
+from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
+from fencepost.histories.partition_names import topic_of
+from fencepost.histories.plurals import count
+
+#: Clients get these errors all the time, and retry.
+_TRANSIENT_ERRORS = (
+    "NOT_COORDINATOR",
+    "COORDINATOR_NOT_AVAILABLE",
+    "COORDINATOR_LOAD_IN_PROGRESS",
+    "MEMBER_ID_REQUIRED",
+    "CONCURRENT_TRANSACTIONS",
+)
+#: The factors of the closeness for such an error, and for the refusal of a state that a new controller only repeats.
+_TRANSIENT, _RESENT = 0.5, 0.8
+#: The weights of a request that changes a replica's role, and of any other that does not flow all the time.
+_ROLE_CHANGE, _OTHER_REQUEST = 2, 0.7
+#: The bonus of the last control request of its kind, if it changes a role and if not; and what its sending gets on top.
+_LAST_ROLE_CHANGE, _LAST_METADATA, _SENDING = 2.5, 1, 1.5
+#: The bonus of an error that the violation is about, if it came at once and if the request had waited.
+_NAMED_ERROR, _DELAYED_NAMED_ERROR = 5, 7
+#: Further bonuses.
+_LATE_RESPONSE = 4
+_FAILURE_BEFORE_RETRIES = 6
+_ABANDONED = 3
+#: Retries for this long are not normal, whatever ends them.
+_LONG_RETRIES_US = 3_000_000
+#: A sender that has not retried for this long has given up.
+_GIVEN_UP_US = 1_000_000
+
+
+class RequestScores:
+    """Adds the requests of a replay to the candidates of one violation."""
+
+    def __init__(self, candidates: Candidates, exchanges: Exchanges) -> None:
+        self._candidates = candidates
+        self._exchanges = exchanges
+        self._subject = candidates.subject
+        self._all_topics = {topic_of(event.key) for event in candidates.past.all(ev.LogOpened)}
+
+    def add_all(self) -> None:
+        """Score each request before the violation that is rare, late, or the first of its series."""
+        subject = self._subject
+        last_control: dict[tuple[int, type], Message] = {}
+        for request, series in self._exchanges.notable():
+            if (request.read_us or 0) > subject.last_us:
+                continue
+            error, closeness = self._error_and_closeness(request)
+            self._add_request(request, error, closeness)
+            if closeness >= Closeness.RELATED:
+                self._add_response(request, closeness)
+                if error in subject.errors and request in (series[0], series[-1]):
+                    self._prefer_named_error(request)
+            if not subject.is_overdue:
+                continue
+            if request is series[0]:
+                self._prefer_repeated(series, error, closeness)
+            if error and len(series) < MIN_RETRIES:
+                self._prefer_abandoned(request, error, closeness)
+            if is_control(request) and request.destination in subject.nodes and closeness >= Closeness.NODE:
+                last_control[request.destination, type(request.content)] = request
+        for request in last_control.values():
+            bonus = _LAST_ROLE_CHANGE if _changes_role(request) else _LAST_METADATA
+            self._candidates.of_message(request).score += bonus
+            self._candidates.of_message(request, is_sent=True).score += bonus + _SENDING
+
+    def _error_and_closeness(self, request: Message) -> tuple[str | None, float]:
+        """Return both for a request. An error that also occurs in healthy clusters counts less, or not at all."""
+        error = error_of(self._exchanges.response(request))
+        closeness = self._closeness(request)
+        if error == "STALE_CONTROLLER_EPOCH" and self._exchanges.is_resent_state(request):
+            return None, closeness * _RESENT
+        if error in _TRANSIENT_ERRORS:
+            return error, closeness * _TRANSIENT
+        if error == "NODEEXISTS" and closeness < Closeness.SUBJECT:
+            return None, Closeness.OTHER_KEY
+        return error, closeness
+
+    def _closeness(self, request: Message) -> float:
+        subject = self._subject
+        is_of_other_group = getattr(request.content, "group", None) not in (None, *subject.keys)
+        if is_of_other_group and not hasattr(request.content, "transactional_id"):
+            return Closeness.OTHER_KEY
+        if messages.creates_topic(request) and messages.mentions(request, (OFFSETS_TOPIC, TRANSACTIONS_TOPIC)):
+            return Closeness.OTHER_KEY  # every broker asks for these when it first needs them
+        if messages.mentions(request, subject.topics) or subject.producers & messages.producers_of(request):
+            return Closeness.SUBJECT
+        if request.source in self._candidates.past.header.clients or messages.mentions(request, self._all_topics):
+            return Closeness.OTHER_KEY
+        if is_for_zookeeper(request):
+            return Closeness.NODE if not subject.keys and request.source in subject.nodes else Closeness.REMOTE
+        if request.source in subject.nodes or request.destination in subject.nodes:
+            return Closeness.NODE
+        if subject.has_broker(request.source) or subject.has_broker(request.destination):
+            return Closeness.REPLICA_TRAFFIC
+        return Closeness.REMOTE
+
+    def _add_request(self, request: Message, error: str | None, closeness: float) -> None:
+        weight = 0.0
+        if not is_steady(request):
+            weight = _ROLE_CHANGE if _changes_role(request) else _OTHER_REQUEST
+        if error:
+            weight = 2 * weight + 1  # so that even a refused heartbeat counts
+        candidate = self._candidates.of_message(request, is_sent=is_for_zookeeper(request))
+        candidate.closeness = closeness
+        candidate.score += (weight + strength(candidate.remarks)) * closeness
+        if messages.claims_partitions(request):
+            self._candidates.of_message(request, is_sent=True).score += CONTRARY * closeness + 1
+
+    def _response_before_violation(self, request: Message) -> Message | None:
+        response = self._exchanges.response(request)
+        return response if response is not None and response.sent_us <= self._subject.last_us else None
+
+    def _add_response(self, request: Message, closeness: float) -> None:
+        """Add a response that was read late, or that a deposed coordinator sent."""
+        subject = self._subject
+        response = self._response_before_violation(request)
+        if response is None:
+            return
+        if is_late(response) and not is_steady(request) and (response.read_us or 0) <= subject.last_us:
+            self._candidates.of_message(response).score += _LATE_RESPONSE * closeness
+        if closeness == Closeness.SUBJECT and any(self._exchanges.coordinator_remarks(response, subject.partitions)):
+            self._candidates.of_answer(response)
+
+    def _prefer_named_error(self, request: Message) -> None:
+        response = self._response_before_violation(request)
+        if response is None:
+            return
+        if response.sent_step == request.read_step:
+            self._candidates.of_message(request).score += _NAMED_ERROR
+        else:
+            self._candidates.of_answer(response).score += _DELAYED_NAMED_ERROR
+
+    def _prefer_repeated(self, series: Sequence[Message], error: str | None, closeness: float) -> None:
+        """Prefer a request that keeps failing, and a heartbeat that keeps getting the same answer."""
+        subject, first = self._subject, series[0]
+        is_related = closeness >= Closeness.RELATED
+        times_us = [request.sent_us for request in series]
+        until_us = min(subject.time_us, self._exchanges.trace.end_us)
+        if is_related and subject.has_coordinator and times_us[-1] - times_us[0] > _LONG_RETRIES_US:
+            until_us = min(until_us, times_us[-1])  # the client may go on with another request that fails alike
+        remark = retry_remark(times_us, error, until_us)
+        if remark is not None:
+            previous = self._exchanges.previous_failure(first)
+            if previous is not None and is_related:
+                self._candidates.of_answer(previous).score += _FAILURE_BEFORE_RETRIES
+            retried = self._candidates.of_message(first, is_sent=True)
+            retried.remarks.append(remark)
+            retried.score += remark.weight * max(closeness, Closeness.REPLICA_TRAFFIC) + 1
+        is_own_heartbeat = first.source in subject.nodes and "Heartbeat" in type(first.content).__name__
+        if is_own_heartbeat and not subject.keys and not error and is_repeated_until(times_us, until_us):
+            waiting = self._candidates.of_message(next(filter(_has_caught_up, series), first))
+            words = f"it gave that answer {count(len(times_us), 'time')}, until {seconds(times_us[-1])}"
+            waiting.remarks.append(Remark(UNUSUAL, words))
+            waiting.score += CONTRARY
+
+    def _prefer_abandoned(self, request: Message, error: str, closeness: float) -> None:
+        """Prefer a request that failed, and that its sender never tried again."""
+        subject = self._subject
+        if is_control(request) or messages.is_forwarded(request):
+            return
+        is_replay_complete = self._exchanges.trace.event_count >= subject.end
+        is_old = subject.time_us - request.sent_us > _GIVEN_UP_US
+        is_about_subject = closeness >= (_TRANSIENT if error in _TRANSIENT_ERRORS else Closeness.SUBJECT)
+        if is_replay_complete and is_old and is_about_subject and self._exchanges.is_last(request):
+            abandoned = self._candidates.of_message(request, is_sent=True)
+            abandoned.remarks.append(Remark(UNUSUAL, "it never sent that request again"))
+            abandoned.score += _ABANDONED + strength(abandoned.remarks)
+
+
+def _changes_role(request: Message) -> bool:
+    """Whether a request is LeaderAndIsr or StopReplica."""
+    return is_control(request) and type(request.content).__name__ != "UpdateMetadataRequest"
+
+
+def _has_caught_up(heartbeat: Message) -> bool:
+    """A broker has caught up when it has applied its own registration, whose offset is its epoch."""
+    return getattr(heartbeat.content, "current_metadata_offset", -1) >= getattr(heartbeat.content, "broker_epoch", 0)

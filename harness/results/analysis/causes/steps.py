@@ -1,0 +1,353 @@
+"""Chooses at most six steps that lead to a violation, and puts them into sentences.
+
+A *candidate* is an event or a message before the violation. It has a `score` for how much it explains, a `closeness`
+from 0 to 1 to what the violation is about (its *subject*), and *remarks*: sentences on what is unusual about it. A
+*step* is what one node did in one moment, so it may have several candidates, each as a clause.
+
+`choose` takes the best candidate, adds those of the same moment to its step, lowers the scores of candidates that would
+repeat it, and goes on. `Wording` then writes each step: "broker 1 received ..., then became the leader ... at 6.100 s".
+"""
+
+import re
+from collections.abc import Sequence
+from typing import Any, NamedTuple
+
+from fencepost.harness.results.analysis.causes.candidates import Candidate, notable, weight_of
+from fencepost.harness.results.analysis.causes.exchanges import Exchanges
+from fencepost.harness.results.analysis.causes.messages import (
+    details_of,
+    error_of,
+    is_consensus,
+    is_forwarded,
+    is_late,
+    is_steady,
+    name_of,
+    words_of,
+)
+from fencepost.harness.results.analysis.causes.subject import Closeness, Subject
+from fencepost.harness.results.analysis.causes.trace import Message
+from fencepost.harness.results.analysis.past import (
+    CONTRARY,
+    EXCHANGES,
+    UNUSUAL,
+    Past,
+    Remark,
+    RemarkKind,
+    fields_of,
+    records_of,
+)
+from fencepost.harness.results.analysis.sentences import event_sentence, records_words, without_topic_ids
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.durations import rounded_duration, seconds
+from fencepost.histories.event import FAULT, Event
+
+MAX_STEPS = 6
+#: What one node does within this time is one step. Two things that are both important must be closer to be one.
+_BURST_US, _INSTANT_US = 5_000, 100
+#: The maximum number of events in a step (one more if that one is unusual), and of remarks about it.
+_MAX_CLAUSES, _MAX_REMARKS = 2, 3
+#: A candidate with a lower score is no step, and is not added to one.
+_MIN_SCORE = 2.0
+#: Only this many of the best candidates are considered, and all faults.
+_CONSIDERED = 200
+#: A candidate with more than this share of the best score is important by itself.
+_IMPORTANT_SHARE = 0.7
+#: The factors by which a chosen step lowers the score of a candidate that would repeat it.
+_SAME_MESSAGE, _SAME_ON_OTHER_NODE, _SAME_ON_SAME_NODE, _SAME_REMARK, _FURTHER_RETRY = 0.85, 0.75, 0.6, 0.6, 0.3
+#: A clause may be this much less close to the subject than the closest of its step.
+_CLOSENESS_MARGIN = 0.15
+#: If something is overdue, a silence that is longer than this is worth a remark.
+_SILENCE_US = 1_000_000
+
+
+class Step(NamedTuple):
+    """One step to a violation.
+
+    time_us, node: when and where it happened.
+    words: what happened, with the time.
+    remarks: the circumstances.
+    kind: "fault", "event", or "contrary" if a remark says that the node acted against the state of the cluster.
+    events: the indexes of its events.
+    position: the index of the last event up to the step.
+    message: (sender, sent_us, receiver, read_us) of the message that the node handled or sent.
+    main_remark: the one to show if there is room for only one.
+    has_trigger: the first remark names the message of Raft or Zab that made the node take the step.
+    """
+
+    time_us: int
+    node: int | None
+    kind: str
+    words: str
+    remarks: list[str]
+    events: list[int]
+    position: int
+    message: tuple[int, int, int, int] | None
+    main_remark: str | None = None
+    has_trigger: bool = False
+
+    @property
+    def line(self) -> str:
+        """The step with its remarks, in one line."""
+        return ". ".join([self.words, *(remark[:1].upper() + remark[1:] for remark in self.remarks)])
+
+    def to_data(self) -> dict[str, Any]:
+        """Return the step as `results.json` stores it."""
+        return {**self._asdict(), "message": self.message and list(self.message)}
+
+
+def _is_fault(candidate: Candidate) -> bool:
+    return candidate.event is not None and candidate.event.type == FAULT
+
+
+def _has_retry(remarks: Sequence[Remark]) -> bool:
+    return any(remark.kind is RemarkKind.RETRIED for remark in remarks)
+
+
+def _shows_own_epochs(event: Event | None) -> bool:
+    """Return whether the sentence about an event gives the node's epochs beside those of the request."""
+    return isinstance(event, ev.RequestAccepted) and "current_member_of_instance" not in fields_of(event)
+
+
+def _kind(candidate: Candidate) -> tuple[Any, ...]:
+    """Return what repetitions of a candidate have in common."""
+    event = candidate.event
+    if event is None:
+        return type(candidate.message and candidate.message.content), candidate.error
+    fields = map(fields_of(event).get, ("step", "state", "how"))
+    return event.f, event.key, event.error, *fields, *(kind for kind, _ in records_of(event)[:1])
+
+
+def _belongs(other: Candidate, best: Candidate, share: float) -> bool:
+    """Return whether a candidate is part of a better one's step.
+
+    share: the ratio of their scores.
+    """
+    if _is_fault(other) or _is_fault(best) or other.node != best.node:
+        return False
+    apart_us = abs(other.time_us - best.time_us)
+    return apart_us <= _INSTANT_US or (share <= _IMPORTANT_SHARE and apart_us <= _BURST_US)
+
+
+def choose(ranked: Sequence[Candidate], max_faults: int) -> list[list[Candidate]]:
+    """Group the best candidates into steps, in time order. If a fault scores well enough, one step is a fault."""
+    considered = [*ranked[:_CONSIDERED], *filter(_is_fault, ranked[_CONSIDERED:])]
+    scores = {candidate: candidate.score for candidate in considered if candidate.score >= _MIN_SCORE}
+    steps: list[list[Candidate]] = []
+    while scores and len(steps) < MAX_STEPS:
+        faults_left = list(filter(_is_fault, scores))
+        fault_steps = [step for step in steps if _is_fault(step[0])]
+        needs_fault = faults_left and not fault_steps and len(steps) == MAX_STEPS - 1
+        best = max(faults_left if needs_fault else scores, key=scores.__getitem__)
+        best_score = scores.pop(best)
+        if best_score < _MIN_SCORE:
+            break
+        if _is_fault(best) and len(fault_steps) >= max_faults:
+            continue
+        step = [best]
+        for other in list(scores):
+            if _belongs(other, best, scores[other] / best_score):
+                step.append(other)
+                del scores[other]
+            else:
+                scores[other] *= _novelty(other, best)
+        steps.append(step)
+    return sorted(steps, key=lambda step: (step[0].time_us, step[0].position))
+
+
+def _novelty(other: Candidate, chosen: Candidate) -> float:
+    """Return 1 if a candidate says something else than a chosen one, and less the more it repeats that."""
+    is_retry = _has_retry(chosen.remarks)
+    if chosen.message is not None and other.message is chosen.message:
+        return _SAME_MESSAGE
+    if _kind(other) == _kind(chosen) and not _is_fault(other):
+        if is_retry:
+            return _FURTHER_RETRY
+        return _SAME_ON_SAME_NODE if other.node == chosen.node else _SAME_ON_OTHER_NODE
+    if is_retry and chosen.error is not None and other.event is not None and other.event.error == chosen.error:
+        return _FURTHER_RETRY
+    said = {remark.words for remark in chosen.remarks if remark.weight}
+    return _SAME_REMARK if any(remark.words in said for remark in other.remarks) else 1
+
+
+def _is_implied(candidate: Candidate, others: Sequence[Candidate]) -> bool:
+    """Return whether another candidate of the step says the same better. There are three cases:
+
+    - A coordinator's bare request or response (EXCHANGES) gives way to an event that names the error.
+    - An event that only records a request to ZooKeeper or a broker gives way to the sent message, with its fields.
+    - A received message gives way to an event that it caused, if that has at least half of its score.
+    """
+    if candidate.event is not None and candidate.event.f in EXCHANGES:
+        return any(one.event is not None and one.event.f not in EXCHANGES and one.event.error for one in others)
+    if candidate.event is not None:
+        return candidate.event.f in ("zk-answered", "control-request") and any(one.is_sent for one in others)
+    events = [one for one in others if one.event is not None and one.event.f != "zk-answered"]
+    scores = [one.score for one in events if one.message is candidate.message]
+    return not candidate.is_sent and any(score >= candidate.score * 0.5 for score in scores)
+
+
+def _clauses(candidates: Sequence[Candidate]) -> list[Candidate]:
+    """Return the candidates of a step that get a clause, in order: the best, and others that are close to it."""
+    top = candidates[0].score
+    min_closeness = max(one.closeness for one in candidates if one.score >= top / 2) - _CLOSENESS_MARGIN
+    best_first = sorted(candidates, key=lambda one: -one.score)
+    best, *others = [one for one in best_first if not _is_implied(one, candidates)]
+    shown = {_kind(best): best}
+    for other in others:
+        if other.closeness < min_closeness and other.message is not best.message:
+            continue
+        adds_remark = any(remark.weight >= UNUSUAL and remark not in best.remarks for remark in other.remarks)
+        # Something new and unusual needs a lower score than a plain change of state, and may add one clause more.
+        if adds_remark and other.closeness >= Closeness.INVOLVED:
+            deserves_clause = other.score >= top / 4 and len(shown) <= _MAX_CLAUSES
+        else:
+            is_change = other.event is not None and weight_of(other.event) > 0
+            is_near = abs(other.time_us - best.time_us) <= _BURST_US / 4
+            deserves_clause = is_change and is_near and other.score >= top / 2 and len(shown) < _MAX_CLAUSES
+        if deserves_clause:
+            shown.setdefault(_kind(other), other)
+    return sorted(shown.values(), key=lambda one: (one.position, one.event is not None))
+
+
+def _strongest_remarks(clauses: Sequence[Candidate], candidates: Sequence[Candidate]) -> list[Remark]:
+    """Return the strongest remarks on the clauses and on their messages, in the order of the clauses."""
+    messages = [one.message for one in clauses]
+    sources = [*clauses, *(one for one in candidates if one.event is None and one.message in messages)]
+    remarks = list({remark.words: remark for one in sources for remark in one.remarks}.values())
+    strongest = sorted(remarks, key=lambda remark: -remark.weight)[:_MAX_REMARKS]
+    return [remark for remark in remarks if remark in strongest]
+
+
+def _journey(message: Message | None) -> tuple[int, int, int, int] | None:
+    if message is None or message.read_us is None:
+        return None
+    return message.source, message.sent_us, message.destination, message.read_us
+
+
+class Wording:
+    """Puts the steps of one violation into sentences."""
+
+    def __init__(self, past: Past, subject: Subject, exchanges: Exchanges | None) -> None:
+        self._past, self._subject, self._exchanges = past, subject, exchanges
+
+    def steps(self, chosen: Sequence[Sequence[Candidate]]) -> list[Step]:
+        """Return the steps. If something is overdue, the last one says for how long nothing followed."""
+        sent = [step[0].message for step in chosen if step[0].is_sent]
+        written = [self._step(candidates, sent, [step[0].time_us for step in chosen]) for candidates in chosen]
+        steps, subject = [step for step, _ in written], self._subject
+        if subject.is_overdue and subject.keys and steps and not any(_has_retry(remarks) for _, remarks in written):
+            before = (one for one in notable(subject, self._past.events) if one.index < subject.end)
+            last_us = max([steps[-1].time_us, *(one.time_us for one in before if subject.closeness(one) == 1)])
+            if (quiet_us := subject.time_us - last_us) > _SILENCE_US:
+                quiet = f"nothing but routine traffic concerned {subject.keys[0]} for {rounded_duration(quiet_us)}"
+                steps[-1].remarks.append(f"from {seconds(last_us)} on, {quiet}")
+        return steps
+
+    def _step(
+        self, candidates: Sequence[Candidate], sent: Sequence[Message | None], times_us: Sequence[int]
+    ) -> tuple[Step, list[Remark]]:
+        """Return a step and its remarks.
+
+        sent: the messages that other steps describe.
+        times_us: those of all steps.
+        """
+        best = candidates[0]
+        if best.event is not None and best.event.type == FAULT:
+            words = self.sentence(best.event)
+            return Step(
+                time_us=best.time_us,
+                node=best.node,
+                kind="fault",
+                words=words,
+                remarks=[],
+                events=[best.position],
+                position=best.position,
+                message=None,
+            ), []
+
+        def jumps_over_a_step(one: Candidate) -> bool:
+            return any(min(one.time_us, best.time_us) < other < max(one.time_us, best.time_us) for other in times_us)
+
+        clauses = _clauses(
+            [one for one in candidates if one.score > _IMPORTANT_SHARE * best.score or not jumps_over_a_step(one)]
+        )
+        first, *others = dict.fromkeys(map(self._clause, clauses))
+        # Name the node, such as "broker 1 ", only in the first clause.
+        who = re.match(r"\D*\d+ |", first)[0]  # type: ignore[index]  # the pattern always matches
+        words = ", then ".join([first, *(other.removeprefix(who) for other in others)])
+        remarks = _strongest_remarks(clauses, candidates)
+        is_contrary = any(remark.weight >= CONTRARY - 1 for remark in remarks)
+        shows_own_epochs = any(_shows_own_epochs(one.event) for one in clauses)
+        lines = [one.words for one in remarks if not (shows_own_epochs and one.kind is RemarkKind.OTHER_EPOCH)]
+        has_trigger = False
+        main_remark = without_topic_ids(lines[0]) if lines else None
+        message = next((one.message for one in clauses if one.event is None), None)
+        if message is None and (handled := self._handled(clauses, is_contrary)) is not None:
+            message = handled
+            if handled not in sent:
+                sender = self._past.names(handled.source)
+                has_trigger = is_consensus(handled)
+                start = "it acted on" if has_trigger else "it was handling"
+                lines.insert(0, f"{start} {words_of(handled, self._subject.topics)} from {sender}")
+        step = Step(
+            time_us=best.time_us,
+            node=best.node,
+            kind="contrary" if is_contrary else "event",
+            words=without_topic_ids(f"{words} at {seconds(best.time_us)}"),
+            remarks=[*map(without_topic_ids, lines)],
+            main_remark=main_remark,
+            has_trigger=has_trigger,
+            events=[one.position for one in clauses if one.event is not None],
+            position=max(one.position - (1 if one.event is None else 0) for one in clauses),
+            message=_journey(message),
+        )
+        return step, remarks
+
+    def _handled(self, clauses: Sequence[Candidate], is_contrary: bool) -> Message | None:
+        """Return the message that is shown with a step. For a decision in Raft or Zab, it always is."""
+        for clause in sorted(clauses, key=lambda one: -one.score):
+            if self._exchanges is not None and (message := self._exchanges.acted_on(clause.event)) is not None:
+                return message
+        handled = clauses[-1].message
+        return handled if handled is not None and self._matters(handled, is_contrary) else None
+
+    def _matters(self, handled: Message, is_contrary: bool) -> bool:
+        """Return whether the message that a node was handling says more than the node's events do."""
+        if handled.source in self._past.header.zookeepers:
+            return False
+        if handled.answers is not None:
+            return error_of(handled) is not None
+        if is_late(handled):
+            return True
+        if is_steady(handled):
+            return is_contrary and name_of(handled) not in ("RaftFetch", "Produce", "BeginQuorumEpoch")
+        return not is_forwarded(handled)  # a forwarded request says what the write says
+
+    def _clause(self, candidate: Candidate) -> str:
+        if candidate.event is not None:
+            return self.sentence(candidate.event)
+        message, names = candidate.message, self._past.names
+        assert message is not None
+        assert self._exchanges is not None
+        words, response = words_of(message, self._subject.topics), self._exchanges.response(message)
+        error = error_of(response)
+        if candidate.is_sent and message.answers is not None:
+            outcome = error_of(message) or words.replace(name_of(message), "success", 1)
+            request = words_of(message.answers, self._subject.topics)
+            return f"{names(message.source)} answered {request} from {names(message.destination)} with {outcome}"
+        if candidate.is_sent:
+            got = f" and got {error}" if error and response and response.read_us is not None else ""
+            return f"{names(message.source)} sent {words} to {names(message.destination)}{got}"
+        details = "" if response is None else details_of(response, self._subject.topics)
+        answer = "" if response is None else f" and answered {error or f'without an error{details}'}"
+        return f"{names(message.destination)} received {words} from {names(message.source)}{answer}"
+
+    def sentence(self, event: Event) -> str:
+        """Describe an event. Of a metadata write, describe the records about the subject."""
+        subject, records = self._subject, records_of(event)
+        about = [one for one in records if subject.has_record(one[1]) or subject.has_broker(one[1].get("broker_id"))]
+        records = about if about and subject.keys else records
+        if records and isinstance(event, ev.MetadataApplied):
+            return f"{self._past.names(event.node)} committed {records_words(records)}"
+        if records:
+            event = event._replace(value={**event.value, "records": records})
+        return event_sentence(event, self._past)

@@ -1,0 +1,236 @@
+"""Finds what a violation is about, and how closely an event concerns that, to choose the steps of its explanation.
+
+The *subject* is the violation's nodes and *keys*: its partitions, groups and transactional ids. They come from its
+fields, from its `Details`, and from the events that show it. They only rank events; no verdict depends on them.
+
+Example: a record of orders-0 is lost. An election in orders-0 has the closeness 1, a fault on a broker with one of its
+replicas 0.8, and a write to another topic 0.
+"""
+
+import re
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from fencepost.checkers.core.details import Details
+from fencepost.harness.results.analysis.past import (
+    Past,
+    broker_of,
+    fault_nodes,
+    producer_of,
+    record_partition,
+    record_topic,
+    records_of,
+    stored_in,
+)
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.event import FAULT, INVOKE, OBSERVE, Event
+from fencepost.histories.fault_traits import Trait, has_trait
+from fencepost.histories.partition_names import is_partition, key_of, topic_of
+from fencepost.histories.vocabulary import SECTIONS
+
+#: The name of an observation -> the area that it belongs to, such as "Raft" or "ZooKeeper".
+_SECTION = {name: section for section, observations in SECTIONS.items() for name in observations}
+#: The names of rules that set a deadline. Their violations have the time at which the checker noticed.
+_DEADLINE = re.compile("Eventually|BoundedTime|Availability|Stray|Hanging")
+#: The partitions of this many of a transactional id's last states belong to the subject.
+_LAST_STATES = 8
+_COORDINATED = (ev.InitTransactions, ev.Txn, ev.GroupGeneration, ev.ConsumerState)
+_CONTROL = ev.ControllerClaimed | ev.MigrationClaimed | ev.MigrationStep | ev.BrokerList
+#: Without keys, an observation is this much closer if it is of the subject's nodes, and if of the same protocol.
+_OWN_NODE, _SAME_SECTION = 0.3, 0.2
+
+
+class Closeness:
+    """The degrees to which an event or a message concerns a subject."""
+
+    SUBJECT = 1.0
+    #: Its znodes, and the ZooKeeper sessions of its brokers.
+    IN_ZOOKEEPER = 0.9
+    #: A fault or a request that reaches its nodes.
+    NODE = 0.8
+    #: Its brokers, the controller, and the keys that are only involved.
+    INVOLVED = 0.7
+    REPLICA_TRAFFIC = 0.6
+    RELATED = 0.5
+    FAULT_ELSEWHERE = 0.4
+    REMOTE = 0.3
+    #: A request about another topic or group.
+    OTHER_KEY = 0.2
+    #: The inner workings of Raft and ZooKeeper.
+    INTERNAL = 0.1
+    UNRELATED = 0.0
+
+
+def _as_printed(time_us: int) -> int:
+    """Round a time to milliseconds. The reader looks for the steps that show the same time as the message."""
+    return round(round(time_us / 1_000_000, 3) * 1_000_000)
+
+
+def _has_replicas(past: Past, key: str) -> bool:
+    """Return whether a key names a partition. A transactional id such as "app-0" only looks like one."""
+    is_observed = past.all(ev.LeaderStart, ev.LeaderSeen, ev.LogTruncate, key=key)
+    return is_partition(key) and (bool(is_observed) or key in past.metadata.now.changed)
+
+
+def _keys_of_transactions(states: Sequence[ev.TxnStateWritten]) -> list[str]:
+    """Return their transactional ids, and the partitions of the last ones."""
+    partitions = [partition for state in states[-_LAST_STATES:] for partition in state.partitions]
+    return [state.key for state in states] + partitions
+
+
+def _involved_keys(past: Past, own: list[str], details: Details) -> list[str]:
+    involved = list(details.keys)
+    if own:  # otherwise a wrong row is about a node's metadata, whichever partition it names
+        involved += [name for name in details.row if _has_replicas(past, name)]
+    return involved + _coordinator_partitions(past, own + involved)
+
+
+def _coordinator_partitions(past: Past, keys: Sequence[str]) -> list[str]:
+    """Return the partitions of internal topics that store the groups and transactional ids among these keys."""
+    partitions = []
+    for key in dict.fromkeys(keys):
+        if _has_replicas(past, key):
+            continue
+        for event in past.events:
+            partition = stored_in(event) if event.key == key else None
+            if partition is not None and partition.startswith("__"):
+                partitions.append(partition)
+                break
+    return partitions
+
+
+def _only_allocates_producer_ids(event: Event) -> bool:
+    """Such a write names a broker, but changes nothing about its partitions and groups."""
+    return {kind for kind, _ in records_of(event)} == {"ProducerIdsRecord"}
+
+
+class Subject:
+    """The partitions, groups and nodes of one violation.
+
+    violation: as in `results.json`.
+    is_overdue: something did not happen in time.
+    evidence: the events that show it.
+    has_coordinator: one of its keys is a group or a transactional id.
+    last_us, end: the time of the last event that can be a cause, and the index after it.
+    onset_us: since when it has been wrong.
+    keys: its partitions, groups and transactional ids.
+    producers: the ids' producers.
+    further: those of the keys that are only involved, and are not what went wrong.
+    times_us, offsets, errors: the moments, metadata offsets and error codes that matter.
+    input: the partition and offset of a pipeline's input record.
+    """
+
+    def __init__(self, past: Past, violation: Mapping[str, Any], evidence: Sequence[Event]) -> None:
+        self.time_us: int = violation["time_us"]
+        # "quiet-end" is the end of the recovery period, which is a deadline too.
+        self.is_overdue = bool(_DEADLINE.search(violation["rule"])) or any(one.f == "quiet-end" for one in evidence)
+        self.last_us = self.time_us - (1 if self.is_overdue else 0)
+        self.end = next((one.index + 1 for one in reversed(past.events) if one.time_us <= self.last_us), 0)
+        self.evidence = [one for one in evidence if one.type != FAULT and one.index < self.end]
+        # What the checker has attached for explanations. Its `row` names an entry of a node's state that is wrong.
+        details = Details.of(violation)
+        self.onset_us = self.time_us if details.since_us is None else _as_printed(details.since_us)
+        self.times_us = [_as_printed(time_us) for time_us in details.times_us or self._usual_times_us(past, details)]
+        self.offsets = details.metadata_offsets
+        self.input = details.input
+        self.errors = {event.error for event in evidence[-1:] if event.error}
+        own = self._own_keys(past, violation.get("key"), details)
+        transactions = self._transaction_states(past, own, details)
+        self.producers = {state.producer_id for state in transactions}
+        own += _keys_of_transactions(transactions)
+        involved = _involved_keys(past, own, details)
+        self.keys = list(dict.fromkeys([*own, *involved]))
+        self.further = set(involved).difference(own) if own else set()
+        self.partitions = [key for key in self.keys if _has_replicas(past, key)]
+        self.has_coordinator = any(past.all(*_COORDINATED, key=key) for key in self.keys)
+        self.topics = {
+            topic_of(key) if is_partition(key) and not past.all(*_COORDINATED, key=key) else key for key in self.keys
+        }
+        named = [violation.get("node"), *details.nodes, *(one.node for one in self.evidence)]
+        named += map(broker_of, self.evidence)
+        if "details" not in violation:  # An earlier version stored it, and named the sender only in the message.
+            named += [one.from_ for one in self.evidence if isinstance(one, ev.RequestAccepted) and one.value]
+        self.nodes = {node for node in named if node is not None}
+        self.replicas = {one.node for key in self.partitions for one in past.all(ev.LogOpened, key=key)}
+        self._session_owners = past.session_owners
+        self._sections = {_SECTION.get(one.f) for one in self.evidence} | {
+            section for section in SECTIONS if section in violation["rule"]
+        }
+
+    def _usual_times_us(self, past: Past, details: Details) -> list[int]:
+        """Return when the violation showed, and when the wait or the operations began that it is about."""
+        if details.since_us is not None:
+            return [self.time_us, details.since_us]
+        if self.is_overdue:
+            return [self.time_us, *(heal.time_us for heal in past.all(ev.Heal))]
+        return [self.time_us, *(event.time_us for event in self.evidence if event.type == INVOKE)]
+
+    def _own_keys(self, past: Past, key: str | None, details: Details) -> list[str]:
+        keys = [key, *(event.key for event in self.evidence if event.f != "disk-lost")]  # its key is a file
+        keys += [name for name in details.row if past.all(*_COORDINATED, key=name)]
+        return [key for key in keys if key is not None]
+
+    def _transaction_states(self, past: Past, keys: Sequence[str], details: Details) -> list[ev.TxnStateWritten]:
+        """Return the states so far of these transactional ids, and of those whose producers are involved."""
+        writers = {*details.producers, *map(producer_of, self.evidence)}
+        states = (state for state in past.all(ev.TxnStateWritten) if state.index < self.end)
+        return [state for state in states if state.key in keys or state.producer_id in writers]
+
+    def has_record(self, record: ev.RecordFields) -> bool:
+        """Return whether a metadata record is about one of the keys."""
+        partition = record_partition(record)
+        if partition is not None:
+            return partition in self.keys or (not self.partitions and record_topic(record) in self.topics)
+        return (record_topic(record) or record.get("resource_name")) in self.topics
+
+    def has_broker(self, broker: Any) -> bool:
+        """Return whether a broker is named by the violation or has one of its partitions."""
+        return isinstance(broker, int) and (broker in self.nodes or broker in self.replicas)
+
+    def closeness(self, event: Event) -> float:
+        """Return 1 for an event about the subject itself, less for one of its nodes, and 0 for an unrelated one."""
+        if isinstance(event, ev.ZkSessionExpired):
+            is_own = self.has_broker(self._session_owners.get(event.session))
+            return Closeness.IN_ZOOKEEPER if is_own else Closeness.REMOTE
+        if isinstance(event, ev.Injected):
+            return self._closeness_of_fault(event)
+        key = None if event.key is None else key_of(event.key)
+        changed = [record_partition(record) for _, record in records_of(event) if self.has_record(record)]
+        if changed or key in self.keys or key in self.topics:
+            return Closeness.INVOLVED if self.further.issuperset(changed or [key]) else Closeness.SUBJECT
+        return self._closeness_to_keys(event) if self.keys else self._closeness_to_nodes(event)
+
+    def _closeness_of_fault(self, fault: ev.Injected) -> float:
+        nodes = fault_nodes(fault)
+        if fault.partition in self.keys or fault.topic in self.topics or self.nodes & set(nodes):
+            return Closeness.SUBJECT
+        if not self.nodes or has_trait(fault.f, Trait.SPLITS_CLUSTER) or any(map(self.has_broker, nodes)):
+            return Closeness.NODE
+        return Closeness.FAULT_ELSEWHERE if nodes else Closeness.UNRELATED
+
+    def _closeness_to_nodes(self, event: Event) -> float:
+        """Return the closeness to a subject without keys, such as the quorum."""
+        section = _SECTION.get(event.f)
+        if event.type != OBSERVE:
+            return Closeness.REMOTE
+        if event.key is not None and section != "Processes and disks":
+            return Closeness.REMOTE if event.node in self.nodes else Closeness.UNRELATED
+        closeness = Closeness.RELATED
+        if not self.nodes or event.node in self.nodes or self.has_broker(broker_of(event)):
+            closeness += _OWN_NODE
+        if section in self._sections:
+            closeness += _SAME_SECTION
+        return closeness
+
+    def _closeness_to_keys(self, event: Event) -> float:
+        """Return the closeness of an event that names none of the subject's keys."""
+        if isinstance(event, ev.ZkAnswered | ev.ZkWatch) and any(f"/{one}/" in f"{event.path}/" for one in self.topics):
+            return Closeness.IN_ZOOKEEPER
+        if event.key is not None or event.type != OBSERVE or _only_allocates_producer_ids(event):
+            return Closeness.UNRELATED
+        if isinstance(event, _CONTROL) or any(self.has_broker(one.get("broker_id")) for _, one in records_of(event)):
+            return Closeness.INVOLVED
+        if _SECTION.get(event.f) in ("Raft", "ZooKeeper", "Derived state and promises"):
+            return Closeness.INTERNAL
+        receiver = event.to if isinstance(event, ev.ControlRequest) else broker_of(event)
+        return Closeness.INVOLVED if self.has_broker(event.node) or self.has_broker(receiver) else Closeness.REMOTE

@@ -1,0 +1,166 @@
+"""Says what is unusual about an event of a group or a transaction, for the explanation of a violation.
+
+Each function takes one kind of event, compares it with `past` (the cluster's state at any event), and yields *remarks*:
+sentences that are shown beside the event. A remark's weight says how much it explains: CONTEXT helps to understand,
+UNUSUAL is worth a look, and CONTRARY means that the node acted against the state of the cluster. No verdict depends on
+remarks.
+
+Example: a coordinator accepts a commit. The remark is "its sender, the member m1, had been removed at 4.000 s".
+"""
+
+from collections.abc import Iterator
+
+from fencepost.harness.results.analysis.past import CONTEXT, CONTRARY, UNUSUAL, Past, Remark, at, producer_of
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.durations import rounded_duration, seconds
+from fencepost.histories.event import OK
+
+#: A record is normally committed, and a decided transaction complete, well within these times.
+_COMMIT_US, _COMPLETION_US = 200_000, 1_000_000
+
+
+def loaded(past: Past, event: ev.CoordinatorLoaded | ev.TxnCoordinatorLoaded) -> Iterator[Remark]:
+    if event.loaded_to < event.log_end_offset:
+        yield Remark(CONTRARY, f"it had read its log only up to offset {event.loaded_to} of {event.log_end_offset}")
+
+
+def unloaded(past: Past, event: ev.CoordinatorUnloaded | ev.TxnCoordinatorUnloaded) -> Iterator[Remark]:
+    replica = past.replicas(event.key).at(event.index).get(event.node)
+    if replica is not None and replica.leads and replica.start is not None:
+        load = ev.CoordinatorLoaded if isinstance(event, ev.CoordinatorUnloaded) else ev.TxnCoordinatorLoaded
+        weight, never = (
+            (UNUSUAL, "")
+            if past.following(event, load, key=event.key)
+            else (CONTRARY, ", and it never loaded it again")
+        )
+        yield Remark(
+            weight, f"it had become the leader of that partition {at(replica.start)}, in epoch {replica.epoch}{never}"
+        )
+
+
+# --- groups -----------------------------------------------------------------------------------------------------------
+
+
+def commit(past: Past, event: ev.OffsetsAccepted) -> Iterator[Remark]:
+    for removal in past.earlier(event.index, ev.GroupMemberRemoved, key=event.key):
+        if event.member and removal.member == event.member:
+            words = f"its sender, the member {event.member}, had been removed {at(removal)} ({removal.why})"
+            yield Remark(CONTRARY, words, removal)
+            return
+
+
+def rebalanced(past: Past, event: ev.ConsumerRebalanced) -> Iterator[Remark]:
+    if event.how != "assigned":
+        return
+    for other in past.consumers.at(event.index).values():
+        shared = [partition for partition in event.partitions if partition in other.owned]
+        if shared and other.group == event.key and other.name != event.consumer:
+            gain = other.owned[shared[0]]
+            words = f"the consumer {other.name} had got {shared[0]} {at(gain)}, and had not given it up"
+            yield Remark(UNUSUAL + 1, words, gain)
+
+
+def group_changed(past: Past, event: ev.ConsumerGroupChanged) -> Iterator[Remark]:
+    before = past.last(event.index, ev.ConsumerGroupChanged, key=event.key)
+    if before is None or not _mismatches(before):  # otherwise that one is the origin
+        yield from (Remark(CONTRARY, words) for words in _mismatches(event)[:1])
+
+
+def _mismatches(event: ev.ConsumerGroupChanged) -> list[str]:
+    """Say where the members' partitions disagree with the coordinator's table of who holds them."""
+    return [
+        f"the member {member} had {partition}, but its table gave that to {event.held.get(partition, 'no member')}"
+        for member, one in event.members.items()
+        for partition in (*one["assigned"], *one["revoking"])
+        if event.held.get(partition) != member
+    ]
+
+
+# --- transactions -----------------------------------------------------------------------------------------------------
+
+
+def _last_append(past: Past, partition: str, producer: int, before: int) -> ev.LogAppend | None:
+    return next(
+        (one for one in past.earlier(before, ev.LogAppend, key=partition) if producer_of(one) == producer), None
+    )
+
+
+def append(past: Past, event: ev.LogAppend) -> Iterator[Remark]:
+    if event.producer is None or producer_of(event) is None:
+        return
+    producer, epoch, sequence = event.producer
+    last = _last_append(past, event.key, producer, event.index)
+    last_epoch = last.producer[1] if last and last.producer else -1
+    state = next((one for one in past.earlier(event.index, ev.TxnStateWritten) if one.producer_id == producer), None)
+    if last is not None and last_epoch > epoch:
+        words = f"its log already had epoch {last_epoch} of that producer, at offset {last.base_offset}"
+        yield Remark(CONTRARY, words, last)
+    if not event.marker and sequence > 0 and last_epoch < epoch:
+        words = f"this was the producer's first batch of epoch {epoch} here, but had sequence {sequence}"
+        yield Remark(CONTRARY, words)
+    if state is None:
+        return
+    was = f"the coordinator's state of {state.key} was {state.state}"
+    if not event.marker:
+        if state.state != "Ongoing" or event.key not in state.partitions:
+            words = f"{was} in epoch {state.producer_epoch}, with no open transaction on this partition"
+            yield Remark(CONTRARY - 1, words, state)
+    elif state.state.upper() == f"PREPARE{event.marker[0]}":
+        if past.logs(state.partition).at(event.index).committed.end <= state.record_offset:
+            yield Remark(CONTRARY, f"the coordinator's decision was not yet committed in {state.partition}", state)
+    elif last is not None and not last.marker:
+        yield Remark(CONTRARY, f"{was}; the marker ended the records that were appended {at(last)}", state)
+    else:
+        yield Remark(CONTEXT, was, state)
+
+
+def state_changed(past: Past, event: ev.TxnStateWritten) -> Iterator[Remark]:
+    before = past.last(event.index, ev.TxnStateWritten, key=event.key)
+    if before is None:
+        return
+    raised = event.producer_epoch - before.producer_epoch
+    if before.producer_id == event.producer_id:
+        if event.why in ("fence", "timeout") and raised <= 0:
+            yield Remark(CONTRARY, f"it did not raise the producer's epoch, which stayed {event.producer_epoch}")
+        elif raised > 1:
+            yield Remark(UNUSUAL + 1, f"the last epoch that was written was {before.producer_epoch}")
+    if before.state == event.state == "PrepareAbort" and raised > 0:
+        yield Remark(CONTRARY, f"it had written PrepareAbort {at(before)}, and now raised the epoch once more")
+    if before.state.startswith("Prepare") and not event.state.endswith(before.state.removeprefix("Prepare")):
+        yield Remark(CONTRARY - 1, f"{past.names(before.node)} had written {before.state} {at(before)}", before)
+
+
+def state_stalled(past: Past, event: ev.TxnStateWritten) -> Iterator[Remark]:
+    marks = (one for one in past.all(ev.HighWatermark, key=event.partition) if one.time_us >= event.time_us)
+    commit = next((one for one in marks if one.high_watermark > event.record_offset), None)
+    later = next(past.later(event.index, ev.TxnStateWritten, key=event.key), None)
+    if past.waited_us(event, commit) > _COMMIT_US:
+        until = "never committed" if commit is None else f"not committed until {seconds(commit.time_us)}"
+        yield Remark(UNUSUAL + 1, f"its append to {event.partition} was {until}")
+    elif event.state.startswith("Prepare") and past.waited_us(event, later) > _COMPLETION_US:
+        until = "to the end of the run" if later is None else f"until {seconds(later.time_us)}"
+        yield Remark(UNUSUAL, f"the transaction stayed in {event.state} {until}")
+
+
+def transactions_loaded(past: Past, event: ev.TxnCoordinatorLoaded) -> Iterator[Remark]:
+    """Remark on the decided transactions that a new coordinator takes over and does not complete."""
+    states = [one for one in past.all(ev.TxnStateWritten) if one.partition == event.key and one.index < event.index]
+    for key, last in {one.key: one for one in states}.items():
+        later = next(past.later(event.index, ev.TxnStateWritten, key=key), None)
+        is_loaded = last.state.startswith("Prepare") and last.record_offset < event.loaded_to
+        if is_loaded and past.waited_us(event, later) > _COMPLETION_US:
+            until = "again" if later is None else f"until {seconds(later.time_us)}"
+            words = f"it took over the transaction of {key} in {last.state}, and that state did not change {until}"
+            yield Remark(UNUSUAL + 1, words)
+
+
+def producers_expired(past: Past, event: ev.ProducersExpired) -> Iterator[Remark]:
+    for producer in event.producer_ids:
+        if last := _last_append(past, event.key, producer, event.index):
+            what, age = "marker" if last.marker else "batch", rounded_duration(event.time_us - last.time_us)
+            yield Remark(UNUSUAL, f"the last {what} of producer {producer} was {age} old", last)
+
+
+def completion(past: Past, event: ev.Txn) -> Iterator[Remark]:
+    if event.type == OK and (unsent := [record for _, record, offset in event.sends if offset is None]):
+        yield Remark(CONTRARY, f"its send of {unsent[0]} had not succeeded, and it committed all the same")

@@ -1,0 +1,356 @@
+"""Outages in a history: the intervals in which a service that clients need was unavailable.
+
+    for outage in outages(header, events):
+        print(outage.what, outage.key, outage.until_us - outage.from_us, outage.fault, outage.setting)
+
+Four services are measured, each from the moment when it was first available:
+
+- `controller`: the active controller runs, is not paused, and reaches a majority of the current voters (in ZooKeeper
+  mode: a server that is part of a quorum).
+- `leader`, of each partition: a broker acts as its leader, is not paused, and a client can reach it.
+- `writes`, to each partition with acks=all: there is a leader, its ISR has `min.insync.replicas` members, and all of
+  them fetch from it. Example: a follower dies, and writes wait until it has left the ISR.
+- `coordinator`, of each partition of __consumer_offsets that holds a group: a broker has loaded it, is not paused, and
+  a client can reach it.
+
+Roles are tracked for each broker, because a deposed leader or coordinator answers clients until it learns of its
+successor, and says nothing about that successor. Outages shorter than `SHORTEST_US` (an orderly handover) are left out.
+"""
+
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass, field
+
+from fencepost.checkers.state.roles import CLAIM_EVENTS, PROCESS_EVENTS, Replica, Replicas
+from fencepost.checkers.state.timeline import REPLICA_EVENTS, Timeline
+from fencepost.harness.results.analysis.outages.reachability import Reachability
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.event import INVOKE, Event
+from fencepost.histories.group_partitions import OFFSETS_TOPIC, group_partition
+from fencepost.histories.header import Header
+from fencepost.histories.partition_names import topic_of
+
+CONTROLLER, LEADER, WRITES, COORDINATOR = SERVICES = ("controller", "leader", "writes", "coordinator")
+SHORTEST_US = 20_000
+#: Used in place of a setting while a new coordinator is still loading its groups.
+_LOADING = "loading"
+_OF_CONTROLLERS = (*CLAIM_EVENTS, ev.RaftVoters, ev.RaftHighWatermark, ev.MigrationState, ev.MigrationStep)
+_OF_FAULTS = (ev.Injected, ev.Heal, ev.EndedEarly)
+
+
+@dataclass(slots=True)
+class Outage:
+    """An interval in which a service was unavailable. Times are virtual microseconds.
+
+    what: one of `SERVICES`.
+    key: the topic-partition; None for the controller.
+    ended: False if the outage lasted to the end of the run.
+    fault: the kind of the fault that caused it; None if no fault was active at the nodes involved.
+    setting: the property that determines its length, as `name=value`; None if it lasts until the nodes return.
+    """
+
+    what: str
+    key: str | None
+    from_us: int
+    until_us: int
+    ended: bool
+    fault: str | None
+    setting: str | None
+
+    @property
+    def length_us(self) -> int:
+        return self.until_us - self.from_us
+
+
+def outages(header: Header, events: Sequence[Event]) -> list[Outage]:
+    """Return every outage of a history, ordered by end time."""
+    return _Observer(Timeline.of(header, events)).measure(events[-1].time_us if events else 0)
+
+
+@dataclass(slots=True)
+class _Partition:
+    """A partition that is measured.
+
+    since: the index of its first event; earlier roles are of a deleted topic.
+    latest: the leader with the highest epoch, even if it leads no more.
+    led: the last leader that served clients.
+    leaders: the brokers among `replicas` that lead, by their epochs.
+    """
+
+    since: int
+    latest: Replica
+    led: int | None = None
+    replicas: Replicas = field(default_factory=dict)
+    leaders: Sequence[int] = ()
+
+    def take(self, replicas: Replicas) -> None:
+        own = {node: one for node, one in replicas.items() if one.start is None or one.start.index >= self.since}
+        self.replicas = own
+        self.leaders = sorted((node for node in own if own[node].leads), key=lambda node: own[node].epoch)
+        if self.leaders and own[self.leaders[-1]].epoch >= self.latest.epoch:
+            self.latest = own[self.leaders[-1]]
+
+
+def _assignment(leader: Replica) -> tuple[Sequence[int], int]:
+    """Return the replicas and the min.insync.replicas with which a leader started."""
+    start = leader.start
+    return (start.replicas, start.min_isr or 1) if isinstance(start, ev.LeaderStart) else ((), 1)
+
+
+class _Observer:
+    """Goes through a timeline, and records an outage while no node provides a service.
+
+    The timeline gives the roles and states of all nodes at any event. After each event that can affect a service, an
+    `_update_` method decides whether the service works, and `_record` opens or closes its outage. `gone` names nodes
+    that have just stopped or lost a role: a fault there is a likely cause.
+
+    A *hold* is a network fault that stalls only the connections that were open at its start. So a held link counts as
+    broken until a commit proves that a message has passed.
+    """
+
+    def __init__(self, timeline: Timeline) -> None:
+        self._timeline, self._header = timeline, timeline.header
+        self._properties = self._header.properties
+        self._reach = Reachability(timeline)
+        self._controller = timeline.controller.at(-1)
+        #: When messages last passed between the active controller and a majority, and between (leader, follower).
+        self._quorum_passed_us = 0
+        self._fetch_passed_us: dict[tuple[int, int], int] = {}
+        self._partitions: dict[str, _Partition] = {}
+        #: Both are by (service, partition): the services that have ever worked, and the outages that have not ended.
+        self._served: set[tuple[str, str | None]] = set()
+        self._open: dict[tuple[str, str | None], Outage] = {}
+        self._found: list[Outage] = []
+        self._index = self._now_us = 0
+
+    def measure(self, end_us: int) -> list[Outage]:
+        """Return all outages. Those that are still open at `end_us` end there."""
+        kinds = (*_OF_CONTROLLERS, *_OF_FAULTS, *PROCESS_EVENTS, *REPLICA_EVENTS, ev.HighWatermark, ev.DeleteTopic)
+        for event in self._timeline.all(*kinds):
+            self._wait_until(event.time_us)
+            self._index = event.index
+            self._take(event)
+        self._wait_until(end_us)
+        for outage in self._open.values():
+            outage.until_us, outage.ended = end_us, False
+            if ".ms=" in (outage.setting or ""):
+                outage.setting = None  # No timeout has ended it.
+        count = int(self._properties.get("offsets.topic.num.partitions", 50))
+        with_groups = {f"{OFFSETS_TOPIC}-{group_partition(one.key, count)}" for one in self._timeline.all(ev.Subscribe)}
+        found = (one for one in (*self._found, *self._open.values()) if one.length_us >= SHORTEST_US)
+        return [outage for outage in found if outage.what != COORDINATOR or outage.key in with_groups]
+
+    # --- events ---------------------------------------------------------------------------------------------------
+
+    def _wait_until(self, now_us: int) -> None:
+        """End the network faults that have expired, each at its own end time."""
+        while self._reach.next_end_us <= now_us:
+            self._now_us = self._reach.next_end_us
+            if self._reach.move_to(self._index, self._now_us):
+                self._update_all()
+        self._now_us = now_us
+
+    def _take(self, event: Event) -> None:
+        if isinstance(event, ev.HighWatermark):
+            if self._open or self._reach.holds:
+                self._committed(event)
+        elif isinstance(event, ev.RaftHighWatermark):
+            if self._reach.holds and event.node == self._controller.node:
+                self._quorum_passed_us = event.time_us
+                self._update_controller()
+        elif isinstance(event, PROCESS_EVENTS):
+            self._process_changed(event)
+        elif isinstance(event, _OF_FAULTS):
+            if self._reach.move_to(event.index, event.time_us) or isinstance(event, ev.Heal):
+                self._update_all()
+        elif isinstance(event, _OF_CONTROLLERS):
+            self._controller_changed(event)
+        elif isinstance(event, ev.KeyedObservation):
+            self._role_changed(event)
+        elif event.type == INVOKE:  # A topic that a client asked to delete has no outages.
+            for name in [name for name in self._partitions if topic_of(name) == event.key]:
+                self._forget(name)
+
+    def _process_changed(self, event: ev.Observation) -> None:
+        node = event.node
+        gone = node if isinstance(event, ev.NodeStopped | ev.NodePaused) else None
+        self._controller = self._timeline.controller.at(event.index)
+        self._reach.move_to(event.index, event.time_us)
+        self._update_controller(gone)
+        for name, partition in self._partitions.items():
+            if node in partition.replicas or node in partition.latest.isr:
+                if isinstance(event, ev.NodeStopped):
+                    partition.take(self._timeline.replicas(name).at(event.index))
+                self._update_partition(name, gone)
+
+    def _controller_changed(self, event: Event) -> None:
+        before, self._controller = self._controller, self._timeline.controller.at(event.index)
+        if isinstance(event, ev.ControllerClaimed) and event.node == self._controller.node:
+            self._quorum_passed_us = event.time_us
+        if self._controller._replace(waiting=before.waiting) != before or isinstance(event, ev.RaftVoters):
+            self._update_controller(event.node if isinstance(event, ev.ControllerRenounced) else None)
+
+    def _role_changed(self, event: ev.KeyedObservation) -> None:
+        name = event.key
+        if isinstance(event, ev.LeaderStart | ev.CoordinatorLoaded):
+            self._partitions.setdefault(name, _Partition(event.index, Replica()))
+        if (partition := self._partitions.get(name)) is None:
+            return
+        before = partition.replicas.get(event.node, Replica())
+        partition.take(self._timeline.replicas(name).at(event.index))
+        if isinstance(event, ev.ReplicaStopped) and event.deleted and before is partition.latest:
+            self._forget(name)
+        elif isinstance(event, ev.FollowerStart) and before.leads:
+            # A successor that does not take over is as likely a cause as the leader that resigned.
+            self._update_partition(name, event.node, event.leader)
+        elif isinstance(event, ev.CoordinatorUnloaded) or (isinstance(event, ev.ReplicaStopped) and before.leads):
+            self._update_partition(name, event.node)
+        else:
+            self._update_partition(name)
+
+    def _committed(self, event: ev.HighWatermark) -> None:
+        """A leader committed records with enough replicas, which ends an outage of writes.
+
+        Another one may begin at once: a follower that is down can have fetched these records before.
+        """
+        name, partition = event.key, self._partitions.get(event.key)
+        if partition is None or event.node not in partition.leaders:
+            return
+        leader = partition.replicas[event.node]
+        _, min_isr = _assignment(leader)
+        if (WRITES, name) in self._open and len(leader.isr) >= min_isr:
+            self._record(WRITES, name, works=True, nodes=(), setting=None)
+            self._update_partition(name)
+        # Each of the records has reached every ISR member since its append, so these connections worked then.
+        if not self._reach.holds:
+            return
+        appends = self._timeline.earlier(event.index, ev.LogAppend, node=event.node, key=name)
+        append = next((one for one in appends if one.base_offset < event.high_watermark), None)
+        if append is not None and append.role == "leader":
+            for member in event.isr or ():
+                link = (event.node, member)
+                self._fetch_passed_us[link] = max(append.time_us, self._fetch_passed_us.get(link, 0))
+            self._update_all()
+
+    def _forget(self, name: str) -> None:
+        del self._partitions[name]
+        for what in SERVICES:
+            self._open.pop((what, name), None)
+            self._served.discard((what, name))
+
+    # --- availability ---------------------------------------------------------------------------------------------
+
+    def _serves(self, node: int) -> bool:
+        """Whether a broker runs and a client can reach it. A client that is down or paused is no outage."""
+        clients = self._header.clients if self._reach.cuts else None
+        return self._reach.runs(node) and not (clients and all(self._reach.is_cut(node, one) for one in clients))
+
+    def _update_all(self) -> None:
+        self._update_controller()
+        for name in self._partitions:
+            self._update_partition(name)
+
+    def _update_controller(self, gone: int | None = None) -> None:
+        node, reach = self._controller.node, self._reach
+        if self._controller.on_zookeeper:
+            quorum, timeout = self._header.zookeepers, "zookeeper.session.timeout.ms"
+            # It needs a server that can lead a majority, or follow such a leader.
+            leaders = [one for one in quorum if reach.runs(one) and reach.reaches_majority(one, quorum)]
+            servers = [one for one in quorum if any(reach.connected(one, leader) for leader in leaders)]
+            works = node is not None and any(reach.connected(node, server) for server in servers)
+        else:
+            quorum, timeout = self._timeline.voters(node, self._index + 1), "controller.quorum.fetch.timeout.ms"
+            works = (
+                node is not None and reach.runs(node) and reach.reaches_majority(node, quorum, self._quorum_passed_us)
+            )
+        self._record(CONTROLLER, None, works, (node, gone, *quorum), timeout)
+
+    def _update_partition(self, name: str, *gone: int | None) -> None:
+        partition = self._partitions[name]
+        if serving := list(filter(self._serves, partition.leaders)):
+            partition.led = serving[-1]
+        nodes = (partition.led, *gone)
+        takes_over = None if serving else self._failover_setting(name, partition)
+        self._record(LEADER, name, bool(serving), nodes, takes_over)
+        blocked = [self._blocks_writes(partition, leader) for leader in serving]
+        can_commit = None in blocked
+        blocks_newest = blocked[-1] if blocked else None
+        missing, setting = blocks_newest or ([], takes_over)
+        self._record(WRITES, name, can_commit, (*missing, *nodes), setting)
+        if name.startswith(OFFSETS_TOPIC):
+            works = any(one.is_coordinator and self._serves(node) for node, one in partition.replicas.items())
+            self._record(COORDINATOR, name, works, nodes, _LOADING if serving else takes_over)
+
+    def _blocks_writes(self, partition: _Partition, leader: int) -> tuple[list[int], str | None] | None:
+        """Return the replicas and the setting that prevent a leader from committing; None if it can commit."""
+        own = partition.replicas[leader]
+        missing = [member for member in own.isr if member != leader and not self._fetches(partition, leader, member)]
+        assigned, min_isr = _assignment(own)
+        if len(own.isr) < min_isr:
+            # The replicas that left the ISR are the cause, however long ago they left.
+            return [*missing, *(replica for replica in assigned if replica not in own.isr)], "min.insync.replicas"
+        if not missing:
+            return None
+        # The shorter of two timeouts removes an unresponsive replica from the ISR.
+        timeouts = self._session_timeout, "replica.lag.time.max.ms"
+        return missing, min(timeouts, key=lambda name: float(self._properties.get(name, "inf")))
+
+    def _fetches(self, partition: _Partition, leader: int, member: int) -> bool:
+        replica, reach = partition.replicas.get(member) or Replica(), self._reach
+        stop = None if replica.role else self._timeline.node(member).at(self._index).stop
+        if stop is not None and stop.index > (replica.start.index if replica.start else partition.since):
+            return False  # It has not begun to follow since its process stopped.
+        if reach.holds and reach.is_stalled(leader, member, self._fetch_passed_us.get((leader, member), 0)):
+            return False
+        return reach.connected(leader, member) and replica.epoch <= partition.replicas[leader].epoch
+
+    @property
+    def _session_timeout(self) -> str:
+        return "zookeeper.session.timeout.ms" if self._controller.on_zookeeper else "broker.session.timeout.ms"
+
+    def _failover_setting(self, name: str, partition: _Partition) -> str | None:
+        """Return the setting that delays a leader failover: a timeout, or a replication factor of 1."""
+        if any(member != partition.led and self._reach.runs(member) for member in partition.latest.isr):
+            return self._session_timeout
+        assigned, _ = _assignment(partition.latest)
+        if len(assigned) == 1:
+            offsets = topic_of(name) == OFFSETS_TOPIC
+            default = "offsets.topic.replication.factor" if offsets else "default.replication.factor"
+            # The topic may have been created with its own factor, or reassigned.
+            return default if str(self._properties.get(default, 1)) == "1" else "replication.factor"
+        return None
+
+    def _record(
+        self, what: str, key: str | None, works: bool, nodes: Iterable[int | None], setting: str | None
+    ) -> None:
+        """Close the outage of a service if it works. Otherwise open one, or update the open one.
+
+        nodes: where to look for the fault that caused it, the most likely first.
+        setting: the name of the property that determines how long it lasts.
+        """
+        place = (what, key)
+        outage = self._open.get(place)
+        if works:
+            self._served.add(place)
+            if outage is not None:
+                del self._open[place]
+                outage.until_us = self._now_us
+                self._found.append(outage)
+        elif outage is not None:
+            # The latest obstacle counts. Example: writes wait for a replica to leave the ISR, which is then too small.
+            outage.setting = outage.setting if setting == _LOADING else self._with_value(setting, key)
+        elif place in self._served:
+            fault = self._reach.fault_at(nodes, self._now_us)
+            decides = None if fault is None or setting == _LOADING else self._with_value(setting, key)
+            self._open[place] = Outage(what, key, self._now_us, self._now_us, ended=True, fault=fault, setting=decides)
+
+    def _with_value(self, setting: str | None, key: str | None) -> str | None:
+        if setting is None:
+            return None
+        assigned, min_isr = _assignment(Replica() if key is None else self._partitions[key].latest)
+        if setting == "min.insync.replicas":
+            return f"{setting}={min_isr}"
+        if setting.endswith("replication.factor"):
+            return f"{setting}={len(assigned)}"
+        # The run may have shortened the user's timeouts by a factor.
+        value, factor = self._properties.get(setting, "?"), self._header.times_divided_by
+        return f"{setting}={float(value) * factor:.12g}" if factor > 1 and value != "?" else f"{setting}={value}"

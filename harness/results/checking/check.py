@@ -1,0 +1,435 @@
+"""Checks any history against a model: reads it, pairs and interprets it, checks it within limits, decides the verdict.
+
+This is `fencepost check --model`. The lines of the file are paired into *calls*, each an invocation with its
+completion. What could not be read or used is recorded in a `ReadContext`. A *gap* there or in the check, such as an
+exhausted time limit, is a reason for `unknown`; so the verdict is `valid` only if something was checked and nothing is
+in doubt.
+
+A model is either an object (for linearizability) or a workload with known anomalies.
+
+A *negative answer* is a read of nil, or an error such as "not found". A store that loses data gives these, but some
+clients also record them when they got no answer. So a history that fails with them is checked again without them, and
+the report says if that passes.
+"""
+
+import gc
+import os
+from collections import Counter
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
+from copy import copy
+from dataclasses import dataclass, field, fields, replace
+from functools import partial
+from itertools import islice
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+from fencepost.checkers.core.budget import Budget, Exhausted
+from fencepost.checkers.core.claims import ClaimId, ClaimKind
+from fencepost.checkers.core.decision import INVALID, Evidence, verdict_of
+from fencepost.checkers.linearizability.check import linearizable
+from fencepost.checkers.linearizability.counterexample import Counterexample, Frontier
+from fencepost.checkers.linearizability.evidence import evidence_of
+from fencepost.checkers.linearizability.models import MODELS, make_model
+from fencepost.checkers.linearizability.operation import Operation
+from fencepost.harness.results.checking.doubts import disagreement, unread_values
+from fencepost.harness.results.checking.initial_values import COMMON_INITIAL, initial_for, with_common_initial
+from fencepost.harness.results.checking.models import (
+    anomaly_models,
+    fields_read,
+    model_name,
+    needs_real_time,
+)
+from fencepost.harness.results.checking.request import CheckRequest, model_options, without_answers_option
+from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
+from fencepost.histories.errors import FencepostError, HistoryError, InputError, LineError
+from fencepost.histories.escaping import printable
+from fencepost.histories.foreign.context import IGNORE_ANSWERS, ReadContext, ReadGapKind
+from fencepost.histories.foreign.operations import NEMESIS, HistoryOp
+from fencepost.histories.foreign.time_values import NUMBER, WrittenTime
+from fencepost.histories.formats import read_operations
+from fencepost.histories.interpretation.initial import InitialByKey
+from fencepost.histories.interpretation.invocations import with_invocations
+from fencepost.histories.interpretation.negative_answers import OPTION as ANSWERS_OPTION
+from fencepost.histories.interpretation.order_fields import account_for_order
+from fencepost.histories.interpretation.pipeline import interpret_calls
+from fencepost.histories.pairing import FAIL, Call, Clock, has_only_session_order, pair
+
+if TYPE_CHECKING:
+    from fencepost.checkers.anomalies.report import AnomalyReport
+
+#: The number of lines between two checks of the limits.
+_LINES_PER_CHECK = 1_000
+_NO_TIMES = (
+    "this format has no times, so real-time order was not checked; choose a level without it, such as "
+    "--level strong-session-serializable"
+)
+_ONLY_NEGATIVE_ANSWERS = (
+    'the violation rests on negative answers, such as nil or "not found"; if the client also records these when it has '
+    f"no answer, add --option {ANSWERS_OPTION}={IGNORE_ANSWERS} (Knossos's meaning)"
+)
+
+
+class _ReportingBudget:
+    """Limits of time and memory that also report progress to a listener.
+
+    The search calls `spend` with the number of states that it has explored. That raises Exhausted at a limit, so
+    `spend(0)` only checks the limits.
+    """
+
+    def __init__(self, budget: Budget, watch: ProgressListener) -> None:
+        self.memory_bytes = budget.memory_bytes
+        self._budget = budget
+        self._watch = watch
+        self._explored = 0
+
+    def spend(self, configurations: int) -> None:
+        self._budget.spend(configurations)
+        if configurations:
+            self._explored += configurations
+            self._watch.at(self._explored)
+
+
+@dataclass(slots=True)
+class _PartialReport:
+    """The results so far. They are kept even if the check ends early."""
+
+    data: dict[str, Any]
+    evidence: Evidence = field(default_factory=Evidence)
+    violated: bool = False
+    is_read: bool = False
+
+
+def run_check(request: CheckRequest, budget: Budget, watch: ProgressListener = NO_PROGRESS) -> dict[str, Any]:
+    """Check the history and return the report as JSON data.
+
+    It has `verdict`, `evidence`, `model`, `operations`, `engine`, `violations`, and fields specific to the model.
+    Raises InputError or HistoryError if the request or the history cannot be used.
+    """
+    request = replace(request, model=model_name(request.model))
+    request, negative_answers = without_answers_option(request)
+    options = model_options(request)
+    watched = _ReportingBudget(budget, watch)
+    new_reading = partial(
+        ReadContext, request.names, lambda: watched.spend(0), initial=request.initial, negative_answers=negative_answers
+    )
+    reading = new_reading()
+    outcome = _PartialReport(
+        {
+            "model": request.model,
+            "history": request.name,
+            "operations": 0,
+            "engine": "none",
+            "violations": [],
+            "words": "",
+            "notes": [],
+        }
+    )
+    ended = ""
+    try:
+        if not _check_in_columns(request, options, reading, watched, watch, outcome):
+            reading = new_reading()
+            _check(request, options, reading, watched, watch, outcome)
+    except Exhausted as exhausted:
+        ended = f"undecided within {exhausted}"
+    except MemoryError:
+        ended = "the system has no more memory for this process"
+    except HistoryError as error:
+        if outcome.is_read and reading.usual_model not in (None, request.model):
+            raise HistoryError(
+                f"{request.name}: this format does not fit the model {request.model}; use --model {reading.usual_model}"
+            ) from None
+        raise HistoryError(f"{request.name} {error}" if isinstance(error, LineError) else str(error)) from None
+    except Exception as error:
+        if isinstance(error, FencepostError) or os.environ.get("FENCEPOST_TRACEBACK"):
+            raise
+        ended = (
+            f"the checker raised {type(error).__name__}: {str(error)[:200]} (FENCEPOST_TRACEBACK=1 shows where; "
+            "please report it)"
+        )
+    return _report(request, reading, outcome, ended)
+
+
+def _report(request: CheckRequest, reading: ReadContext, outcome: _PartialReport, ended: str) -> dict[str, Any]:
+    """Combine the evidence of reading and checking into the verdict. `words` is the main text, and `notes` follow it.
+
+    ended: why the check ended early; empty if it finished.
+    """
+    if ended and outcome.violated:
+        outcome.data["words"] = "a violation was found, but the check ended before it could be explained"
+    if ended:
+        outcome.evidence.gap(ended if outcome.is_read else f"{ended}: the history is not yet read")
+    evidence = Evidence.combined([Evidence({}, dict(reading.left_out), list(reading.gaps)), outcome.evidence])
+    data = outcome.data
+    # `reasons` is the gaps, or that nothing was checked. The latter does not matter once a violation is found.
+    reasons = evidence.gaps if outcome.violated else evidence.reasons
+    if reasons and not outcome.violated and not data.get("undecided") and not data.get("allowed"):
+        data["words"] = "\n".join(map(printable, reasons))
+    printed = data["words"].splitlines()
+    notes = [note for note in reasons if ended or printable(note) not in printed] + reading.notes + data["notes"]
+    violations = max(1, len(data["violations"])) if outcome.violated else 0
+    claim = evidence.as_claim(ClaimId(ClaimKind.CONSISTENCY, request.model), violations)
+    return {
+        "verdict": verdict_of([claim]),
+        **data,
+        "notes": [*dict.fromkeys(notes)],
+        "claims": [claim.to_json()],
+        "evidence": {**evidence.to_json(), "gaps": reasons},
+    }
+
+
+def lines_as_checked(request: CheckRequest) -> list[HistoryOp]:
+    """Return the history's lines with the model's names for functions. Raises the errors of `read_operations`."""
+    lines = list(_lines(request, ReadContext(request.names, initial=request.initial)))
+    if has_only_session_order(lines):  # drawn in file order, because they would all overlap
+        lines = [HistoryOp._make(line) for line in lines]
+    if request.model not in MODELS:
+        return lines
+    ours = MODELS[request.model].read.name_of
+    return [line if line.process == NEMESIS else line._replace(f=ours(line.f) or line.f) for line in lines]
+
+
+def _lines(request: CheckRequest, reading: ReadContext) -> Iterator[HistoryOp]:
+    return with_invocations(read_operations(request.source, request.format, reading=reading), reading)
+
+
+def _check_in_columns(
+    request: CheckRequest,
+    options: dict[str, Any],
+    reading: ReadContext,
+    budget: Budget,
+    watch: ProgressListener,
+    outcome: _PartialReport,
+) -> bool:
+    """Try the fast way for weak isolation levels. It needs a file, which can be read again if it returns False."""
+    given = {name for name, value in options.items() if value} - {"exact", "implied_keys"}
+    is_interpreted = request.per_key or request.only or isinstance(request.initial, dict)
+    is_file = isinstance(request.source, str | Path) and str(request.source) != "-" and os.path.isfile(request.source)
+    if request.model != "rw-register" or given != {"consistency_models"} or is_interpreted or not is_file:
+        return False
+    from fencepost.checkers.anomalies.transactions.columns import NotCoveredError
+    from fencepost.checkers.anomalies.transactions.rw_register import KernelCheck
+    from fencepost.harness.results.checking.columnar import read_columns
+
+    try:
+        check = KernelCheck(options["consistency_models"], request.initial, request.engine, budget)
+        with _gc_disabled():
+            watch.begin("reading", "lines")
+            read_columns(Path(request.source), request.format, check.columns, reading, watch)
+        watch.begin("checking", "steps")
+        counts = check.finish()
+    except NotCoveredError:
+        return False
+    outcome.data["operations"], outcome.is_read = counts.transactions, True
+    reading.left_out["failed operations"] += counts.failed
+    _take(check.report(), outcome)
+    return True
+
+
+def _check(
+    request: CheckRequest,
+    options: dict[str, Any],
+    reading: ReadContext,
+    budget: Budget,
+    watch: ProgressListener,
+    outcome: _PartialReport,
+) -> None:
+    with _gc_disabled():
+        watch.begin("reading", "lines")
+        calls = _calls(request, options, reading, watch)
+    outcome.data["operations"], outcome.is_read = len(calls), True
+    watch.begin("searching", "configurations")
+    reading.initial = initial_for(request.model, calls, request.per_key, reading)
+    for name, meaning in request.names.result_meanings.items():
+        if not any(request.names.result_meaning(f) == meaning for f in {call.f for call in calls}):
+            reading.gap(f"--field {name}.result={meaning}: the history has no such function; correct the option")
+    _check_calls(request, calls, options, reading, budget, outcome)
+
+    def is_violated(**changes: Any) -> bool:
+        """Check again with another reading. Raises Exhausted if that is not decided."""
+        other, again = (
+            replace(reading, notes=[], left_out=Counter(), kinds_and_gaps=[], doubts=[], **changes),
+            _PartialReport({}),
+        )
+        _check_calls(request, calls, options, other, budget, again)
+        budget.spend(0)
+        if again.data.get("undecided") and not again.violated:
+            raise Exhausted("the memory limit")
+        return again.violated
+
+    if reading.doubts and not outcome.data.get("undecided"):
+        # Until the other meanings agree, there is no violation to show.
+        first, outcome.violated = copy(outcome), False
+        outcome.data = outcome.data | {"violations": [], "words": ""}
+        if gap := disagreement(
+            reading.doubts, first.violated, lambda own: is_violated(names=reading.names.with_results(own))
+        ):
+            reading.gap(gap)
+        else:
+            outcome.data, outcome.violated = first.data, first.violated
+    if outcome.violated and reading.has_negative_answers:
+        # That no read saw a write is no longer a doubt about the history: it may be the violation itself.
+        reading.withdraw_gaps(ReadGapKind.NO_WRITE_SEEN)
+        # The violation stands even if the second check cannot finish.
+        with suppress(Exhausted, MemoryError):
+            if not is_violated(negative_answers=IGNORE_ANSWERS):
+                reading.note(_ONLY_NEGATIVE_ANSWERS)
+
+
+def _check_calls(
+    request: CheckRequest,
+    calls: list[Call],
+    options: dict[str, Any],
+    reading: ReadContext,
+    budget: Budget,
+    outcome: _PartialReport,
+) -> None:
+    if request.model in MODELS:
+        _linearizability(request, calls, reading, budget, outcome)
+    else:
+        _anomalies(request, calls, options, reading, budget, outcome)
+
+
+def _calls(request: CheckRequest, options: dict[str, Any], reading: ReadContext, watch: ProgressListener) -> list[Call]:
+    lines = _watched(_lines(request, reading), reading, watch)
+    if has_only_session_order(lines):
+        reading.gap(_NO_TIMES, ReadGapKind.REAL_TIME)
+    account_for_order(lines, fields_read(request.model, options), reading)
+    try:
+        calls = pair(lines, request.name, reading.notes)
+    except HistoryError as error:
+        if (name := reading.probable_process) is None:
+            raise
+        raise HistoryError(f"{error}; if the field {name} names the process, add --field {name}=process") from None
+    reading.spend()
+    if not request.only:
+        return calls
+    kept = [call for call in calls if call.f in request.only]
+    missing = [f for f in request.only if all(call.f != f for call in kept)]
+    if missing and calls:
+        there = sorted({call.f for call in calls})
+        raise InputError(f"--only {missing[0]}: {request.name} has no such function; it has {', '.join(there)}")
+    reading.left_out["operations dropped by --only"] += len(calls) - len(kept)
+    return kept
+
+
+@contextmanager
+def _gc_disabled() -> Iterator[None]:
+    """Disable garbage collection. The history and its analysis stay alive, and scanning them takes half of the time."""
+    was_enabled = gc.isenabled()
+    gc.disable()
+    try:
+        yield
+    finally:
+        if was_enabled:
+            gc.freeze()
+            gc.enable()
+
+
+def _watched(ops: Iterator[HistoryOp], reading: ReadContext, watch: ProgressListener) -> list[HistoryOp]:
+    lines: list[HistoryOp] = []
+    while piece := [*islice(ops, _LINES_PER_CHECK)]:
+        lines += piece
+        reading.spend()
+        watch.at(len(lines))
+        if of_nemesis := [op.process for op in piece].count(NEMESIS):
+            reading.left_out["lines of the nemesis"] += of_nemesis
+    return lines
+
+
+def _linearizability(
+    request: CheckRequest, calls: list[Call], reading: ReadContext, budget: Budget, outcome: _PartialReport
+) -> None:
+    whole = request.per_key is False
+    model = make_model(request.model, reading.initial, whole)
+    with _gc_disabled():
+        operations = MODELS[request.model].read.read(calls, reading, request.per_key)
+    outcome.evidence = evidence_of(operations, model, operations.failed)
+    analysis = linearizable(
+        operations, model, per_key=not whole, budget=budget, engine=request.engine, require_evidence=False
+    )
+    outcome.violated = analysis.verdict == INVALID
+    # The search uses scaled integer times (moments). Counterexamples must show the times as the file has them.
+    if calls and (calls[0].clock.unit > 1 or reading.time_scale != 1):
+        written = partial(_written_time, calls[0].clock, reading)
+        analysis.counterexamples[:] = [
+            (part, _with_history_times(counterexample, written)) for part, counterexample in analysis.counterexamples
+        ]
+    outcome.evidence.gap(*(f"undecided within {undecided.reason}" for undecided in analysis.undecided))
+    data = analysis.to_json()
+    del data["verdict"]
+    outcome.data |= {
+        **data,
+        "words": analysis.explain() if request.explain else analysis.words(),
+        "operations": len(calls),
+        "judged": analysis.operations,
+    }
+
+
+def _written_time(clock: Clock, reading: ReadContext, moment: int) -> int:
+    time, scale = clock.time(moment), reading.time_scale or 1
+    return time if scale == 1 else WrittenTime.of(time, reading.time_notation or NUMBER, scale)
+
+
+def _with_history_times(value: Any, written: Callable[[int], int]) -> Any:
+    """Return a counterexample, or a piece of one, with moments converted to the history's own times."""
+    if isinstance(value, Operation):
+        return value._replace(call=written(value.call), ret=None if value.ret is None else written(value.ret))
+    if isinstance(value, tuple):
+        return tuple([_with_history_times(part, written) for part in value])
+    if isinstance(value, Counterexample | Frontier):
+        return replace(
+            value, **{one.name: _with_history_times(getattr(value, one.name), written) for one in fields(value)}
+        )
+    return value
+
+
+def _anomalies(
+    request: CheckRequest,
+    calls: list[Call],
+    options: dict[str, Any],
+    reading: ReadContext,
+    budget: Budget,
+    outcome: _PartialReport,
+) -> None:
+    with _gc_disabled():
+        interpreted = interpret_calls(calls, reading, request.per_key, fields_read(request.model, options))
+        if request.model in ("list-append", "rw-register") and not reading.doubts:
+            calls.clear()  # the analysis can reuse the memory of the values that were dropped
+        calls = interpreted
+        if request.model == "rw-register" and isinstance(reading.initial, InitialByKey):
+            calls = [with_common_initial(call, reading.initial) for call in calls]
+            options = {**options, "initial": COMMON_INITIAL}
+        elif reading.initial is not None:
+            options = {**options, "initial": reading.initial}
+        if "staleness" in options:  # given in the file's unit
+            options = {**options, "staleness": int(options["staleness"] * (reading.time_scale or 1))}
+        model, answered = anomaly_models()[request.model], calls
+        if model.functions is not None and model.functions.negative_answers is not None:
+            answered = model.functions.negative_answers.read(calls, reading, model.functions.name)
+            if model.functions.negative_answers.is_register:
+                options = {**options, ANSWERS_OPTION: reading.negative_answers}
+        if request.model == "rw-register":
+            options = {**options, "engine": request.engine}
+        report = model.analyse(answered, **options, budget=budget)
+    reading.left_out["failed operations"] += sum(call.type == FAIL for call in answered)
+    if report:
+        for gap in unread_values(request.model, calls, options.get("transaction_order", ())):
+            reading.gap(gap)
+    if not needs_real_time(request.model, options):
+        reading.withdraw_gaps(ReadGapKind.REAL_TIME)
+    _take(report, outcome)
+
+
+def _take(report: "AnomalyReport", outcome: _PartialReport) -> None:
+    outcome.violated, outcome.evidence = bool(report.kinds), report.evidence
+    data = report.to_json()
+    del data["verdict"]
+    anomalies = data.pop("anomalies")
+    outcome.data |= {
+        "engine": "inference",
+        **data,
+        "words": report.words(),
+        "violations": [anomaly for anomaly in anomalies if anomaly["allowed"] is None],
+        "allowed": [anomaly for anomaly in anomalies if anomaly["allowed"] is not None],
+    }

@@ -1,0 +1,105 @@
+"""What `fencepost check --model` was asked to do, and the validation of its options."""
+
+import re
+from dataclasses import dataclass, field, replace
+from decimal import Decimal
+from pathlib import Path
+from typing import Any
+
+from fencepost.checkers.linearizability import compiled
+from fencepost.checkers.linearizability.check import Engine
+from fencepost.checkers.linearizability.models import MODELS, make_model
+from fencepost.harness.results.checking.initial_values import MAPS
+from fencepost.harness.results.checking.models import (
+    anomaly_models,
+    negative_answers_of,
+)
+from fencepost.histories.errors import InputError
+from fencepost.histories.foreign.context import CHECK_ANSWERS, IGNORE_ANSWERS
+from fencepost.histories.foreign.names import NameMapping
+from fencepost.histories.interpretation.negative_answers import OPTION as ANSWERS_OPTION
+
+_FRACTIONAL_STALENESS = re.compile(r"\s*staleness\s*=\s*([0-9]{0,20}\.[0-9]{1,20})\s*")
+
+
+@dataclass(frozen=True, slots=True)
+class CheckRequest:
+    """A history, and how to check it.
+
+    source: a path, or "-" for standard input.
+    format: a format's name, or None to detect it.
+    model: the model's name.
+    per_key: True if values are [key value] where there is no key field. False checks all keys as one object. None uses
+        the model's default, or True if every read is invoked with [key nil].
+    initial: the object's initial value as plain data, or None for the model's default.
+    only: the functions to keep; empty for all.
+    engine: the search engine (see `linearizable`).
+    options: "name=value" for `negative_answers`, and for each option of an anomaly model (see `AnomalyModel`).
+    explain: put the full counterexample into the report's `words`.
+    names: the `--field` and `--function` options.
+    """
+
+    source: Path | str
+    model: str
+    format: str | None = None
+    per_key: bool | None = None
+    initial: Any = None
+    only: tuple[str, ...] = ()
+    engine: Engine = "auto"
+    options: tuple[str, ...] = ()
+    explain: bool = False
+    names: NameMapping = field(default_factory=NameMapping)
+
+    @property
+    def name(self) -> str:
+        """The source's name in messages."""
+        return "standard input" if str(self.source) == "-" else str(self.source)
+
+
+def without_answers_option(request: CheckRequest) -> tuple[CheckRequest, str | None]:
+    """Return the request without the option `negative_answers`, and its value. It applies to reading the history."""
+    others, chosen = [], None
+    for text in request.options:
+        name, _, value = text.partition("=")
+        if name.strip().replace("-", "_") != ANSWERS_OPTION:
+            others.append(text)
+        elif negative_answers_of(request.model) is None:
+            raise InputError(f"--option {text}: {request.model} does not have this option; remove it")
+        elif chosen not in (None, value.strip().lower()):
+            raise InputError(f"--option {text}: {ANSWERS_OPTION} has another value already; give it once")
+        elif (chosen := value.strip().lower()) not in (CHECK_ANSWERS, IGNORE_ANSWERS):
+            raise InputError(
+                f"--option {text}: must be {ANSWERS_OPTION}={CHECK_ANSWERS} or {ANSWERS_OPTION}={IGNORE_ANSWERS}"
+            )
+    return replace(request, options=tuple(others)), chosen
+
+
+def model_options(request: CheckRequest) -> dict[str, Any]:
+    """Validate the request before a long history is read, and return the anomaly model's options."""
+    if request.engine == "compiled" and not compiled.is_available():
+        raise InputError("--engine compiled: it was not built here; install with a C compiler, or remove --engine")
+    if request.model not in MODELS:
+        model = anomaly_models()[request.model]
+        # A staleness such as 0.5 is read here. The check makes it a whole number when the scale of the times is
+        # known.
+        bounds = [
+            found
+            for text in request.options
+            if "staleness" in model.options and (found := _FRACTIONAL_STALENESS.fullmatch(text))
+        ]
+        options = model.read_options(text for text in request.options if all(text != found[0] for found in bounds))
+        for found in bounds:
+            if options.setdefault("staleness", Decimal(found[1])) != Decimal(found[1]):
+                raise InputError(f"--option {found[0]}: staleness has another value already; give it once")
+        if request.initial is not None and "initial" not in model.options:
+            raise InputError(f"--initial: {request.model} has no initial value; remove --initial")
+        if "implied_keys" in model.options:
+            options.setdefault("implied_keys", True)
+        return options
+    if request.options:
+        has = "no options" if negative_answers_of(request.model) is None else f"only the option {ANSWERS_OPTION}"
+        raise InputError(f"--option {request.options[0]}: {request.model} has {has}")
+    # Only the history shows whether an object has a value for each key.
+    may_name_keys = isinstance(request.initial, dict) and request.model not in MAPS
+    make_model(request.model, None if may_name_keys else request.initial, request.per_key is False)
+    return {}

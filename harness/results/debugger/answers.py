@@ -1,0 +1,204 @@
+"""The output of the commands `why`, `messages`, `diff`, `faults` and `what-if`.
+
+The debugger steps through a stored run. These commands answer a question at its current *position*: what caused this
+event, which messages arrived or are in flight, what changed between two times, and how the run would go on without a
+fault or with another setting. The answers are computed elsewhere; this module selects and prints them.
+"""
+
+import itertools
+from collections.abc import Iterator, Sequence
+from typing import Any
+
+from fencepost.harness.results.analysis.causes.trace import Message
+from fencepost.harness.results.analysis.past import fields_of
+from fencepost.harness.results.analysis.sentences import brief, event_sentence, plain_message
+from fencepost.harness.results.debugger.cluster_state import ClusterState
+from fencepost.harness.results.debugger.positions import Position, Positions, has_words
+from fencepost.harness.results.debugger.stored_run import StoredRun
+from fencepost.harness.results.debugger.views import print_messages
+from fencepost.harness.results.debugger.what_if import WhatIfResult
+from fencepost.harness.results.terminal.replay_output import plain
+from fencepost.harness.results.terminal.screen import Screen
+from fencepost.harness.results.terminal.violations import add_explanation
+from fencepost.harness.runtime.text.printer import Printer
+from fencepost.harness.runtime.text.words import NodeNames
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.durations import seconds
+from fencepost.histories.errors import InputError
+from fencepost.histories.event import FAULT, Event
+
+#: The maximum number of messages and of differences that are printed.
+_MESSAGES, _DIFFERENCES = 12, 30
+_COMMITTED_FIELDS = ("leader", "leader_epoch", "isr", "replicas")
+#: Fields that are derived from others or are not useful to a reader.
+_LEFT_OUT = ("maximal_isr", "topic_id", "cache")
+#: The fields of a broker in which each entry gets a line of its own.
+_HOSTED = ("partitions", "groups", "transactions")
+
+
+class Answers:
+    """Prints the answers to queries about one run."""
+
+    def __init__(self, run: StoredRun, printer: Printer, positions: Positions) -> None:
+        self._run = run
+        self._printer = printer
+        self._positions = positions
+        self._past = positions.past
+
+    def why(self, at: Event | Message, violation: dict[str, Any] | None, limit: int) -> None:
+        """Print the causes of an event or a message, the latest first.
+
+        violation: the violation that the event shows, if any; it is printed first.
+        limit: the number of causes.
+        """
+        if violation is not None:
+            self._printer.line((f"  {violation['rule']}  ", "bold red"), plain_message(violation["message"]), hang=4)
+            add_explanation(screen := Screen(self._printer, verbose=True), violation)
+            screen.show()
+            if isinstance(at, Event) and at.type == FAULT:
+                return  # the end of the run only marks the deadline
+            self._printer.line(("  step by step, latest first", "bold"))
+        causes = self._positions.causes.chain(at)
+        first = next(causes, None)
+        if first is None:
+            self._printer.line("  no cause in the cluster: faults and operations are scheduled before the run", hang=2)
+            return
+        causes = itertools.chain([first], causes)
+        for cause in itertools.islice(causes, limit):
+            self._printer.line(f"  {seconds(cause.time_us):>9}  {cause.words}", (cause.gap, "dim"), hang=13)
+        if next(causes, None) is not None:
+            self._printer.line((f"  `why {3 * limit}` shows more steps", "dim"))
+
+    def messages(self, position: Position, words: Sequence[str]) -> None:
+        """Print the last messages that arrived before a position, and those in flight."""
+        positions = self._positions
+        in_flight = [one for one in positions.in_flight(position.time_us) if self._message_matches(one, words)]
+        arrived = [one for one in positions.arrivals[: position.arrivals] if self._message_matches(one, words)]
+        if not arrived and not in_flight:
+            raise InputError("no matching message was sent up to this point")
+        print_messages(self._printer, self._positions, arrived[-_MESSAGES:], "arrived")
+        print_messages(self._printer, self._positions, in_flight[-_MESSAGES:], "in flight")
+
+    def _message_matches(self, message: Message, words: Sequence[str]) -> bool:
+        return not words or has_words(self._positions.message_words(message), words)
+
+    def diff(self, before: ClusterState, after: ClusterState, words: Sequence[str]) -> None:
+        """Print the differences between two states that match all the words."""
+        found = [one for one in _differences(before, after, self._past.names) if has_words(" ".join(one), words)]
+        span = f"{seconds(before.time_us)} -> {seconds(after.time_us)}"
+        self._printer.line((span, "bold"), "" if found else "  no difference")
+        for subject, change in found[:_DIFFERENCES]:
+            self._printer.line((f"  {subject}  ", "bold"), change, hang=6)
+        if len(found) > _DIFFERENCES:
+            self._printer.line(
+                (f"  and {len(found) - _DIFFERENCES} more; add a node or a partition to filter them", "dim")
+            )
+
+    def faults(self) -> None:
+        """Print the injected faults in time order, and then those never injected, each with its schedule index."""
+        # index in the schedule -> the fault's first event. The events come in time order, and the dict keeps it.
+        injected: dict[int | None, Event] = {}
+        for event in self._past.all(ev.Injected):
+            injected.setdefault(event.fault, event)
+        for index, first in injected.items():
+            self._printer.line(
+                f"  {index:>3}  {seconds(first.time_us):>9}  {event_sentence(first, self._past)}", hang=18
+            )
+        for index, fault in enumerate(self._run.spec.faults or ()):
+            if index not in injected:
+                self._printer.line(f"  {index:>3}  {fault['kind']} was never injected")
+
+    def outcome(self, what: str, time_us: int, outcome: WhatIfResult) -> None:
+        """Print the result of `what-if`."""
+        self._printer.line((f"from {seconds(time_us)} on, {what}", "bold"))
+        unchecked = "UNKNOWN  recorded requests cannot react, so only the cluster was checked"
+        if_clean = {"original": "VALID", "changed": unchecked if self._run.has_application else "VALID"}
+        for label, found in (("original", outcome.was), ("changed", outcome.now)):
+            rules = ", ".join(dict.fromkeys(rule for rule, _, _ in found))
+            self._printer.line(f"  {label:<9} " + (f"INVALID  {rules}" if found else if_clean[label]), hang=12)
+        old_rules = {rule for rule, _, _ in outcome.was}
+        for rule, violated_us, message in outcome.now:
+            if rule not in old_rules:
+                self._printer.line(f"  new       {rule} at {seconds(violated_us)}: {message}", hang=12)
+                break
+        if outcome.first == (None, None):
+            self._printer.line("  nothing else differs")
+            return
+        self._printer.line("  the first difference")
+        for label, described in zip(("original", "changed"), self._describe_pair(*outcome.first), strict=True):
+            self._printer.line(f"    {label:<8} {described}", hang=13)
+
+    def _describe_pair(self, was: Event | None, now: Event | None) -> tuple[str, str]:
+        """Describe two different events. If their sentences are equal, add the fields that differ."""
+        first, second = self._describe(was), self._describe(now)
+        if was is None or now is None or first != second:
+            return first, second
+        old, new = _all_fields(was), _all_fields(now)
+        differing = [name for name in old | new if old.get(name) != new.get(name)]
+
+        def listed(fields: dict[str, Any]) -> str:
+            return ", ".join(f"{name.replace('_', ' ')} {brief(fields.get(name))}" for name in differing)
+
+        return f"{first}; {listed(old)}", f"{second}; {listed(new)}"
+
+    def _describe(self, event: Event | None) -> str:
+        if event is None:
+            return "the run had ended"
+        return f"{seconds(event.time_us):>9}  {event_sentence(event, self._past)}"
+
+
+def _all_fields(event: Event) -> dict[str, Any]:
+    return {**fields_of(event), **(event.epochs or {})}
+
+
+def _differences(before: ClusterState, after: ClusterState, names: NodeNames) -> Iterator[tuple[str, str]]:
+    """Yield (subject, "old -> new"): first for the committed metadata, then for each node's own state."""
+    if before.controller != after.controller:
+        yield "active controller", f"{_node(before.controller, names)} -> {_node(after.controller, names)}"
+    for name in sorted({*before.partitions, *after.partitions}):
+        if name not in before.partitions or name not in after.partitions:
+            yield name, "created" if name in after.partitions else "deleted"
+            continue
+        was, now = before.partition(name), after.partition(name)
+        changed = [
+            f"{fact.replace('_', ' ')} {getattr(was, fact)} -> {getattr(now, fact)}"
+            for fact in _COMMITTED_FIELDS
+            if getattr(was, fact) != getattr(now, fact)
+        ]
+        if changed:
+            yield name, ", ".join(changed)
+    for node in sorted({*before.nodes, *after.nodes}):
+        yield from _node_differences(names(node), before.nodes.get(node, {}), after.nodes.get(node, {}))
+
+
+def _node_differences(name: str, was: dict[str, Any], now: dict[str, Any]) -> Iterator[tuple[str, str]]:
+    """Yield one line for the process, each of its components, and each partition, group and transaction."""
+    components = [field for field, value in (was | now).items() if isinstance(value, dict)]
+    yield from _change(name, _without(was, components), _without(now, components))
+    for component in components:
+        old, new = was.get(component) or {}, now.get(component) or {}
+        for kind in _HOSTED:
+            old_hosted, new_hosted = old.get(kind, {}), new.get(kind, {})
+            for key in sorted(old_hosted | new_hosted):
+                yield from _change(f"{name}, {key}", old_hosted.get(key, {}), new_hosted.get(key, {}))
+        label = "quorum" if component == "raft" else component
+        yield from _change(f"{name}, {label}", _without(old, _HOSTED), _without(new, _HOSTED))
+
+
+def _without(fields: dict[str, Any], names: Sequence[str]) -> dict[str, Any]:
+    return {name: value for name, value in fields.items() if name not in names}
+
+
+def _change(subject: str, old: dict[str, Any], new: dict[str, Any]) -> Iterator[tuple[str, str]]:
+    """Yield one line about the subject, unless its fields are the same."""
+    if old and not new:
+        yield subject, "removed"
+    elif new and not old:
+        yield subject, "added"
+    elif changed := [name for name in old | new if old.get(name) != new.get(name) and name not in _LEFT_OUT]:
+        words = (f"{name.replace('_', ' ')} {plain(old.get(name))} -> {plain(new.get(name))}" for name in changed)
+        yield subject, ", ".join(words)
+
+
+def _node(node: int | None, names: NodeNames) -> str:
+    return "none" if node is None else names(node)

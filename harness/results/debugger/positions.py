@@ -1,0 +1,126 @@
+"""Positions in a run, and the search for the next or previous event or message.
+
+The debugger steps through two sequences at once: the events of the history, and the arrivals of messages between nodes,
+which only the *trace* of a replay has. The trace numbers the steps of the simulation, and so orders the two against
+each other. A `Position` is a place in both.
+"""
+
+import re
+from bisect import bisect_right
+from collections.abc import Callable, Sequence
+from typing import NamedTuple
+
+from fencepost.harness.results.analysis.causes import Causes
+from fencepost.harness.results.analysis.causes.messages import is_for_zookeeper
+from fencepost.harness.results.analysis.causes.trace import Message
+from fencepost.harness.results.analysis.kafka_names import api_of
+from fencepost.harness.results.analysis.sentences import event_sentence, message_sentence
+from fencepost.harness.results.debugger.stored_run import StoredRun
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.event import Event
+
+_PARTITION_CHANGES = ev.LeaderStart | ev.FollowerStart | ev.IsrChanged | ev.ReplicaStopped | ev.LogTruncate
+_LEADING = ("leader", "leading", "candidate")
+
+#: The kinds of event that `next` and `back` accept, in addition to `MESSAGE`.
+KINDS: dict[str, Callable[[Event], bool]] = {
+    "event": lambda event: True,
+    "fault": lambda event: isinstance(event, ev.Injected),
+    "election": lambda event: (
+        isinstance(event, ev.ControllerClaimed | ev.LeaderStart)
+        or (isinstance(event, ev.RaftState | ev.ZkState) and event.state in _LEADING)
+    ),
+    "partition": lambda event: isinstance(event, _PARTITION_CHANGES | ev.AlterPartition),
+}
+MESSAGE = "message"
+
+
+class Position(NamedTuple):
+    """A position in a run.
+
+    events, arrivals: the number of events and of message arrivals up to here.
+    at: the current event or message; None if the position is only a time.
+    """
+
+    time_us: int
+    events: int
+    arrivals: int
+    at: Event | Message | None = None
+
+
+class Positions:
+    """Navigates within one run."""
+
+    def __init__(self, run: StoredRun) -> None:
+        self._events: Sequence[Event] = run.events
+        self.messages = run.trace.messages
+        self._trace = run.trace
+        self.causes = Causes(run.header, run.events, run.trace)
+        self.past = self.causes.past
+        #: The messages that arrived, in the order of arrival.
+        arrived = (message for message in run.trace.messages if message.arrived_step is not None)
+        self.arrivals: list[Message] = sorted(arrived, key=lambda message: message.arrived_step or 0)
+        self._arrival_steps = [message.arrived_step or 0 for message in self.arrivals]
+
+    def at_time(self, time_us: int) -> Position:
+        """Return the position after everything that happened at or before a time."""
+        step = self._trace.last_step(time_us)
+        return Position(time_us, self._trace.events_of(step).stop, bisect_right(self._arrival_steps, step))
+
+    def at_event(self, index: int) -> Position:
+        event = self._events[index]
+        arrivals = bisect_right(self._arrival_steps, self._trace.step_of(index))
+        return Position(event.time_us, index + 1, arrivals, event)
+
+    def _at_arrival(self, number: int) -> Position:
+        message = self.arrivals[number]
+        step = self._arrival_steps[number]
+        return Position(self._trace.time_us(step), self._trace.events_of(step).start, number + 1, message)
+
+    def in_flight(self, time_us: int) -> list[Message]:
+        """Return the messages in flight at a time, oldest first. A lost message is in flight for one second."""
+        sent = self.messages[: bisect_right(self.messages, time_us, key=lambda message: message.sent_us)]
+        return [
+            one for one in sent if (one.sent_us + 1_000_000 if one.arrived_us is None else one.arrived_us) > time_us
+        ]
+
+    def next(self, position: Position, kind: str, words: Sequence[str]) -> Position | None:
+        """Return the next event or message of a kind whose sentence has all the words, or None."""
+        if kind == MESSAGE:
+            found = range(position.arrivals, len(self.arrivals))
+            return next((self._at_arrival(number) for number in found if self._message_matches(number, words)), None)
+        ahead = range(position.events, len(self._events))
+        return next((self.at_event(index) for index in ahead if self._event_matches(index, kind, words)), None)
+
+    def back(self, position: Position, kind: str, words: Sequence[str]) -> Position | None:
+        """Like `next`, but search backwards."""
+        if kind == MESSAGE:
+            # The counts include the current message or event, which must not be found again.
+            last = position.arrivals - (1 if isinstance(position.at, Message) else 0)
+            found = range(last - 1, -1, -1)
+            return next((self._at_arrival(number) for number in found if self._message_matches(number, words)), None)
+        last = position.events - (1 if isinstance(position.at, Event) else 0)
+        behind = range(last - 1, -1, -1)
+        return next((self.at_event(index) for index in behind if self._event_matches(index, kind, words)), None)
+
+    def _event_matches(self, index: int, kind: str, words: Sequence[str]) -> bool:
+        event = self._events[index]
+        return KINDS[kind](event) and (not words or has_words(f"{event.f} {event_sentence(event, self.past)}", words))
+
+    def _message_matches(self, number: int, words: Sequence[str]) -> bool:
+        return not words or has_words(self.message_words(self.arrivals[number]), words)
+
+    def message_words(self, message: Message) -> str:
+        """Describe a message with its sender and receiver, and with Kafka's name if the model has another."""
+        names, words = self.past.names, message_sentence(message.content)
+        # In a response, `answers` is its request.
+        api = api_of((message.answers or message).content)
+        if api not in type(message.content).__name__ and not is_for_zookeeper(message):
+            words = f"{api}{'Request' if message.answers is None else 'Response'} as {words}"
+        return f"{names(message.source)} -> {names(message.destination)}  {words}"
+
+
+def has_words(text: str, words: Sequence[str]) -> bool:
+    """Return whether a text contains all the words, ignoring case. `broker-2` matches "broker 2", not "broker 21"."""
+    plain = text.lower().replace("-", " ")
+    return all(re.search(re.escape(word.lower().replace("-", " ")) + r"(?!\d)", plain) for word in words)

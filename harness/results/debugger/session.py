@@ -1,0 +1,312 @@
+"""A debugger session: the current position in a stored run, and the commands.
+
+A *position* is a time, with the number of events up to it; it may be `at` one event or one message. The commands move
+it, or ask about it. The cluster's state there comes from a replay, and is kept until the time changes.
+"""
+
+import shlex
+from collections.abc import Callable, Iterable, Sequence
+from contextlib import AbstractContextManager
+from functools import partial
+from typing import NamedTuple
+
+from fencepost.harness.results.analysis.sentences import event_sentence
+from fencepost.harness.results.debugger.answers import Answers
+from fencepost.harness.results.debugger.cluster_state import ClusterState
+from fencepost.harness.results.debugger.kafka_tools import TOOLS, group_ids, run_tool
+from fencepost.harness.results.debugger.positions import KINDS, MESSAGE, Position, Positions
+from fencepost.harness.results.debugger.stored_run import StoredRun
+from fencepost.harness.results.debugger.transactions import coordinated, print_transactions
+from fencepost.harness.results.debugger.views import print_cluster, print_node, print_partition
+from fencepost.harness.results.debugger.what_if import with_setting, without_fault
+from fencepost.harness.runtime.progress_listener import ProgressListener
+from fencepost.harness.runtime.text.printer import Printer
+from fencepost.histories.durations import seconds
+from fencepost.histories.errors import InputError
+from fencepost.histories.event import Event
+from fencepost.histories.plurals import count
+from fencepost.histories.suggestions import did_you_mean
+
+#: The default number of causes that `why` prints.
+_CAUSES = 6
+#: The width of the usage column in `help`.
+_USAGE = 34
+_MOMENTS = ("violation", "start", "end")
+
+
+class Command(NamedTuple):
+    """One command of the debugger.
+
+    usage: the syntax of the arguments.
+    about: the help text.
+    run: takes the arguments.
+    """
+
+    usage: str
+    about: str
+    run: Callable[[Sequence[str]], None]
+
+
+class Session:
+    """Executes command lines and prints their output.
+
+    watching: creates a context that shows the progress of a long operation.
+    """
+
+    def __init__(
+        self, run: StoredRun, printer: Printer, watching: Callable[[], AbstractContextManager[ProgressListener]]
+    ) -> None:
+        self.run = run
+        self.is_over = False
+        self._printer = printer
+        self._watching = watching
+        self._positions = Positions(run)
+        self._names = self._positions.past.names
+        self._answers = Answers(run, printer, self._positions)
+        #: index of a violation's last event -> the violation
+        self._violations = {
+            violation["events"][-1]: violation for violation in reversed(run.violations) if violation.get("events")
+        }
+        self.position: Position = self._positions.at_time(0)
+        self._state: ClusterState | None = None
+        self.commands: dict[str, Command] = {
+            "next": Command(
+                "[KIND] [WORD]...",
+                f"go to the next {', '.join(KINDS)} or {MESSAGE} with these words",
+                partial(self._step, self._positions.next, "after"),
+            ),
+            "back": Command(
+                "[KIND] [WORD]...", "like next, but go backwards", partial(self._step, self._positions.back, "before")
+            ),
+            "goto": Command("TIME|EVENT", "go to a time (12.5s), event (#3617), violation, start or end", self._goto),
+            "why": Command("[N]", "list the causes of the current event, the latest first", self._why),
+            "show": Command(
+                "[NODE|PARTITION|GROUP|ID]", "show the committed metadata and each node's view", self._show
+            ),
+            "messages": Command("[WORD]...", "list the last messages and those in flight", self._messages),
+            "diff": Command("TIME [TIME] [WORD]...", "list the changes between two times, or up to now", self._diff),
+            "faults": Command("", "list the run's faults with their numbers", lambda _: self._answers.faults()),
+            "what-if": Command(
+                "without N|NAME=VALUE", "continue from here without a fault, or with another setting", self._what_if
+            ),
+            **{
+                tool: Command(
+                    " ".join((*flags, *(f"[{option} ...]" for option in options))),
+                    "run Kafka's tool here",
+                    partial(self._run_tool, tool),
+                )
+                for tool, (flags, options) in TOOLS.items()
+            },
+            "help": Command("", "show this list", self._help),
+            "quit": Command("", "leave the debugger", self._quit),
+        }
+
+    def begin(self) -> None:
+        """Print a summary of the run, and go to its first violation, if any."""
+        run = self.run
+        found = ", ".join(dict.fromkeys(violation["rule"] for violation in run.violations))
+        self._printer.listed("note", run.notes, style="yellow")
+        self._printer.line(
+            (str(run.run_directory), "bold"),
+            f"  {run.spec.mode} seed {run.spec.seed}, {seconds(run.end_us)}, {count(len(run.events), 'event')}  ",
+            (f"{run.verdict.upper()}  {found}".rstrip(), "" if run.verdict == "valid" else "bold red"),
+            hang=2,
+        )
+        if found:
+            self._go(self._moment("violation"))
+
+    # --- input --------------------------------------------------------------------------------------------------------
+
+    def refit(self) -> None:
+        """Adapt to the terminal's current width."""
+        self._printer.fit()
+
+    @property
+    def prompt(self) -> str:
+        """The current time, and the number of events up to here."""
+        return f"{seconds(self.position.time_us)}  {self.position.events}/{len(self.run.events)}> "
+
+    def execute(self, line: str) -> None:
+        """Execute one command line. Raises InputError if it is invalid."""
+        try:
+            words = shlex.split(line, comments=line.lstrip().startswith("#"))
+        except ValueError as error:
+            raise InputError(f"{line.strip():.60}: {str(error).lower()}") from None
+        if words:
+            name = self._command_name(words[0])
+            if name is None:
+                raise InputError(
+                    f"{words[0]:.60}: no such command; {did_you_mean(words[0], self.commands, listed_by='help')}"
+                )
+            self.commands[name].run(words[1:])
+
+    def _command_name(self, typed: str) -> str | None:
+        """Return the command with this name, or else the first command with this prefix."""
+        name = typed.lower().removesuffix(".sh")
+        return name if name in self.commands else next((one for one in self.commands if one.startswith(name)), None)
+
+    def completions(self, words: Sequence[str]) -> Iterable[str]:
+        """Return the candidates for the word that follows these words."""
+        if not words:
+            return self.commands
+        name = self._command_name(words[0])
+        ids = dict.fromkeys(one.transactional_id for one in coordinated(self._now()))
+        things = [*self._nodes(), *self._now().partitions, *ids, *group_ids(self._now())]
+        if name in ("next", "back"):
+            return [*KINDS, MESSAGE, *things] if len(words) == 1 else things
+        if name in TOOLS:
+            return [word for words_of_kind in TOOLS[name] for word in words_of_kind]
+        return {
+            "goto": _MOMENTS,
+            "show": things,
+            "messages": things,
+            "diff": [*_MOMENTS, *things],
+            "what-if": ["without"] if len(words) == 1 else [],
+        }.get(name or "", [])
+
+    # --- navigation ---------------------------------------------------------------------------------------------------
+
+    def _go(self, position: Position) -> None:
+        """Move to a position and describe it."""
+        if position.time_us != self.position.time_us:
+            self._state = None
+        self.position = position
+        time, at = (f"{seconds(position.time_us)}  ", "bold"), position.at
+        if at is None:
+            before = self.run.events[position.events - 1] if position.events else None
+            words = "nothing has happened yet"
+            if before is not None:
+                words = f"previous event, at {seconds(before.time_us)}: {event_sentence(before, self._positions.past)}"
+            self._printer.line(time, (words, "dim"), hang=4)
+        elif isinstance(at, Event):
+            self._printer.line(time, (f"#{at.index}  ", "dim"), event_sentence(at, self._positions.past), hang=4)
+            if at.index in self._violations:
+                self._printer.line((f"    this violates {self._violations[at.index]['rule']}", "bold red"))
+        else:
+            self._printer.line(time, self._positions.message_words(at), hang=4)
+
+    def _step(
+        self, find: Callable[[Position, str, Sequence[str]], Position | None], where: str, words: Sequence[str]
+    ) -> None:
+        kinds = (*KINDS, MESSAGE)
+        kind, *rest = words if words and words[0].removesuffix("s") in kinds else ("event", *words)
+        position = find(self.position, kind.removesuffix("s"), rest)
+        if position is None:
+            says = f" matching {' '.join(rest)}" if rest else ""
+            raise InputError(f"there is no {kind}{says} {where} this point; you can step by {', '.join(kinds)}")
+        self._go(position)
+
+    def _moment(self, word: str) -> Position:
+        """Return the position for a time, an event number, "start", "end" or "violation"."""
+        events = self.run.events
+        if word in ("start", "end"):
+            return self._positions.at_time(0 if word == "start" else self.run.end_us)
+        if word == "violation" and self.run.violations and self.run.violations[0].get("events"):
+            return self._positions.at_event(self.run.violations[0]["events"][-1])
+        if word.startswith("#"):
+            if not word[1:].isdecimal() or int(word[1:]) >= len(events):
+                raise InputError(f"{word:.60}: events are numbered from #0 to #{len(events) - 1}")
+            return self._positions.at_event(int(word[1:]))
+        return self._positions.at_time(self.run.time_us(word))
+
+    def _goto(self, words: Sequence[str]) -> None:
+        if len(words) != 1:
+            raise InputError("goto: give a destination, such as goto 12.5s, goto violation, goto #3617")
+        self._go(self._moment(words[0]))
+
+    # --- queries ------------------------------------------------------------------------------------------------------
+
+    def _now(self) -> ClusterState:
+        if self._state is None:
+            self._state = self.run.at(self.position.time_us)
+        return self._state
+
+    def _nodes(self) -> dict[str, int]:
+        """Return the node ids by the names that the user types, such as "broker-2"."""
+        return {
+            self._names(node).lower().replace(" server", "").replace(" ", "-"): node
+            for node in self._now().cluster.network.nodes
+        }
+
+    def _show(self, words: Sequence[str]) -> None:
+        state, nodes = self._now(), self._nodes()
+        thing = "-".join(words).lower()
+        if not words:
+            print_cluster(self._printer, state, self._names)
+        elif thing in nodes or (thing.isdecimal() and int(thing) in nodes.values()):
+            print_node(
+                self._printer, state, self._names, self._positions, nodes[thing] if thing in nodes else int(thing)
+            )
+        elif thing in state.partitions:
+            print_partition(self._printer, state, self._names, thing)
+        elif found := [one for one in coordinated(state) if thing in ("transactions", one.transactional_id.lower())]:
+            print_transactions(self._printer, found)
+        elif " ".join(words) in group_ids(state):
+            self._run_tool("kafka-consumer-groups", ["--group", " ".join(words)])
+        else:
+            ids = [one.transactional_id for one in coordinated(state)]
+            known = [*nodes, *state.partitions, *group_ids(state), *ids]
+            raise InputError(
+                f"{thing:.60}: no such node, partition, group or transactional id now; "
+                f"{did_you_mean(thing, known, listed_by='show')}"
+            )
+
+    def _why(self, words: Sequence[str]) -> None:
+        if words and not words[0].isdecimal():
+            raise InputError(f"why {words[0]:.60}: give the number of causes, such as why 20")
+        if self.position.at is None:
+            if not self.position.events:
+                raise InputError("nothing has happened yet; go to an event first, for example with `next`")
+            self._go(self._positions.at_event(self.position.events - 1))
+        at = self.position.at
+        assert at is not None
+        violation = self._violations.get(at.index) if isinstance(at, Event) else None
+        self._answers.why(at, violation, int(words[0]) if words else _CAUSES)
+
+    def _messages(self, words: Sequence[str]) -> None:
+        self._answers.messages(self.position, words)
+
+    def _diff(self, words: Sequence[str]) -> None:
+        if not words:
+            raise InputError("diff: give a time, such as diff 12.5s, diff 12.5s 13s, diff 12.5s violation orders-0")
+        first, *rest = words
+        before = self.run.at(self._moment(first).time_us)
+        has_second_time = bool(rest) and (rest[0] in _MOMENTS or rest[0][:1] in "#0123456789")
+        after = self.run.at(self._moment(rest.pop(0)).time_us) if has_second_time else self._now()
+        self._answers.diff(before, after, rest)
+
+    def _run_tool(self, tool: str, words: Sequence[str]) -> None:
+        for line in run_tool(self._now(), tool, words):
+            self._printer.line(line, hang=4)
+
+    def _what_if(self, words: Sequence[str]) -> None:
+        text, time_us = " ".join(words), self.position.time_us
+        name, equals, value = text.partition("=")
+        faults = self.run.spec.faults or []
+        names_fault = len(words) == 2 and words[0] == "without" and words[1].isdecimal()
+        with self._watching() as watch:
+            if equals:
+                outcome = with_setting(self.run, time_us, name.strip(), value.strip(), watch)
+            elif names_fault and (number := int(words[1])) < len(faults):
+                outcome = without_fault(self.run, time_us, number, watch)
+                text = f"without fault {number} ({faults[number]['kind']})"
+            else:
+                raise InputError(
+                    "what-if: give `without` and a fault's number (`faults` lists them), or a setting, "
+                    "such as min.insync.replicas=1"
+                )
+        self._answers.outcome(text, time_us, outcome)
+
+    # --- other commands -----------------------------------------------------------------------------------------------
+
+    def _help(self, words: Sequence[str]) -> None:
+        for name, command in self.commands.items():
+            usage = f"  {name} {command.usage}".rstrip()
+            if len(usage) > _USAGE - 2:
+                self._printer.line((usage, "bold"), hang=6)
+                usage = ""
+            self._printer.line((f"{usage:<{_USAGE}}", "bold"), command.about, hang=_USAGE)
+        self._printer.line("Commands can be abbreviated. An empty line repeats `next` or `back`.")
+
+    def _quit(self, words: Sequence[str]) -> None:
+        self.is_over = True

@@ -1,0 +1,146 @@
+"""Opens a stored run for inspection at any time.
+
+A stored run is a directory with the input of a simulation (its spec), its history and its results. The nodes' state is
+not stored. But the simulation is deterministic, so it is run once more, with checkpoints on the way and a trace of its
+messages. `at` then restores the nearest earlier checkpoint, and runs on from there.
+
+The replay must match the stored history. `model_of` says whether the simulator's code is the `SAME` as when the run was
+stored; if not, `SINCE` has the sentence that explains a difference.
+"""
+
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Any
+
+from fencepost.checkers.core.findings import UNKNOWN
+from fencepost.checkers.core.verdict_word import VerdictWord
+from fencepost.harness.results.analysis.causes.trace import Trace
+from fencepost.harness.results.debugger.checkpoints import Checkpoints
+from fencepost.harness.results.debugger.cluster_state import ClusterState
+from fencepost.harness.results.runs.replay import (
+    SAME,
+    SINCE,
+    first_difference,
+    model_of,
+    stop_as_stored,
+    stored_execution,
+    stored_results,
+    stored_spec,
+)
+from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
+from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.simulation.spec import RunSpec
+from fencepost.histories.durations import read_duration
+from fencepost.histories.errors import FencepostError, InputError
+from fencepost.histories.event import Event
+from fencepost.histories.history import read_history
+from fencepost.histories.store import HISTORY, run_file
+
+#: The interval of virtual time at which a checkpoint is considered.
+_SLICE_US = 100_000
+
+
+class StoredRun:
+    """A stored run that can be inspected at any time. `open_run` creates it.
+
+    spec: the run's configuration.
+    header, events: its history.
+    verdict: `valid`, `invalid` or `unknown`. Only `valid` is true.
+    violations: as in `results.json`, the earliest first.
+    notes: warnings about the files.
+    has_application: its clients were real programs, whose requests are replayed from a recording.
+    end_us: the run's end.
+    """
+
+    def __init__(self, run_directory: Path, watch: ProgressListener) -> None:
+        watch.begin(f"reading {run_directory}")
+        results = stored_results(run_directory)
+        self.run_directory = run_directory
+        self.spec: RunSpec = stored_spec(run_directory)
+        history = read_history(run_file(run_directory, HISTORY))
+        self.notes: list[str] = history.notes
+        crash = results.get("crash")
+        if isinstance(crash, dict):
+            self.notes.append(f"the model crashed at the end of this run: {crash.get('error')}")
+        self.verdict: str = VerdictWord(results.get("verdict", UNKNOWN))
+        self.violations: list[dict[str, Any]] = results.get("violations", [])
+        self.has_application = "application" in results
+        #: The simulator raised an exception in the stored run, so the same is expected of each replay.
+        self._crashes = crash is not None
+        model = model_of(results)
+        try:
+            execution = stored_execution(run_directory, results)
+            self.header = execution.header
+            self.events: Sequence[Event] = execution.recorder.events
+            self.checkpoints = Checkpoints()
+            self.trace = Trace.of(execution)
+            self._run_whole(execution, results, watch)
+        except Exception as error:
+            if model == SAME or isinstance(error, FencepostError):
+                raise
+            raise InputError(
+                f"{run_directory}: {SINCE[model]}, and this version cannot run it again: "
+                f"{type(error).__name__}: {error}"
+            ) from None
+        self.end_us: int = execution.cluster.now_us
+        difference = first_difference(history.events, list(self.events))
+        # If the stored history was cut short, the replay may go on beyond its end.
+        if difference is not None and (history.finished or difference < len(history.events)):
+            why = "one of its files was changed after it was stored" if model == SAME else SINCE[model]
+            raise InputError(
+                f"{run_directory}: {why}, and the replay differs from event {difference} on; `fencepost replay` "
+                "shows the difference, and `fencepost replay --at 12.5s` shows the cluster from the stored history"
+            )
+        named = (index for violation in self.violations for index in violation.get("events") or ())
+        missing = [index for index in named if index >= len(self.events)]
+        if missing:
+            raise InputError(
+                f"{run_directory}: its results were changed: they name event {missing[0]} of "
+                f"{len(self.events)}; `fencepost check {run_directory}` checks the history again"
+            )
+
+    def _run_whole(self, execution: Execution, results: dict[str, Any], watch: ProgressListener) -> None:
+        stop_as_stored(execution, results)
+        execution.with_progress(watch)
+        self.checkpoints.offer(execution)
+        try:
+            while not execution.is_over:
+                execution.run_until(execution.cluster.now_us + _SLICE_US)
+                self.checkpoints.offer(execution)
+        except Exception:
+            if not self._crashes:
+                raise
+
+    def at(self, when: str | int) -> ClusterState:
+        """Return the cluster after everything that happened at or before a time.
+
+        when: a duration such as "12.5s", a number of microseconds, or "violation" for the first violation.
+        Raises InputError if `when` is not a time, or if it is "violation" and the run has none.
+        """
+        time_us = self.time_us(when)
+        execution = self.checkpoints.run_before(time_us, list(self.events))
+        try:
+            execution.run_until(time_us)
+        except Exception:
+            if not self._crashes:
+                raise
+        return ClusterState(execution)
+
+    def time_us(self, when: str | int) -> int:
+        """Convert an argument of `at` to microseconds, limited to the run's duration."""
+        if when == "violation":
+            if not self.violations:
+                raise InputError(f"{self.run_directory}: this run has no violation; give a time, such as 12.5s")
+            return int(self.violations[0]["time_us"])
+        time_us = when if isinstance(when, int) else read_duration(when)
+        return max(0, min(time_us, self.end_us))
+
+
+def open_run(run_directory: Path | str, watch: ProgressListener = NO_PROGRESS) -> StoredRun:
+    """Open a stored run for inspection: `open_run("store/zk-7").at("12.5s").partition("orders-0").isr`.
+
+    This replays the run once, which takes about as long as the original run. Each query then takes less than a second.
+    watch: receives the progress.
+    Raises InputError if the directory has no complete run, or if the replay differs from the stored history.
+    """
+    return StoredRun(Path(run_directory), watch)

@@ -1,0 +1,142 @@
+"""The lanes of nodes and partitions, as JSON data. A span begins with [from_us, to_us].
+
+A lane is one row of the HTML report's timeline, and a span is a stretch of it in which something held, such as a role.
+`past` answers what the state of a node or a partition was at any point of the history.
+"""
+
+from functools import partial
+from itertools import groupby, pairwise
+from typing import Any
+
+from fencepost.checkers.state.roles import LEADER, Node, Replicas
+from fencepost.harness.results.analysis.past import Past, fault_nodes
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.fault_traits import Trait, kinds_with
+
+#: kind of fault -> the condition of the nodes that it hits
+_CONDITIONS = {
+    **dict.fromkeys(kinds_with(Trait.DELAYS_MESSAGES | Trait.LOSES_PACKETS), "slow"),
+    **dict.fromkeys(kinds_with(Trait.SLOWS_PROCESS | Trait.DELAYS_FSYNC), "slow"),
+    **dict.fromkeys(kinds_with(Trait.CUTS_LINKS | Trait.HOLDS_MESSAGES), "cut"),
+}
+#: The state of a replica, in Raft or in ZooKeeper -> the role in the picture. All other states follow.
+_ROLES = {"leader": "leads", "leading": "leads", "candidate": "elects", "prospective": "elects", "looking": "elects"}
+#: The resolution of the high watermark's curve: at most about this many rising steps in a run.
+_STEPS = 400
+
+
+def node_lanes(past: Past) -> list[dict[str, Any]]:
+    """Return the lanes of all controllers, ZooKeeper servers and brokers.
+
+    roles: spans with "leads" | "follows" | "elects", and the epoch.
+    epoch: what its epochs are called; empty for a broker that only observes the quorum.
+    conditions: spans with "paused" | "down" | "cut" | "slow". At all other times it is up and connected.
+    """
+    brokers = past.header.brokers
+    return [
+        {
+            "node": node,
+            "name": past.names(node),
+            "kind": "broker" if node in brokers and not past.quorum else "server",
+            "epoch": _epoch_name(past, node),
+            "roles": [[from_us, to_us, *role] for from_us, to_us, role in past.node(node).spans(_role, past.end_us)],
+            "conditions": _conditions(past, node),
+        }
+        for node in dict.fromkeys((*past.quorum, *past.header.zookeepers, *brokers))
+    ]
+
+
+def _role(node: Node) -> tuple[str, int] | None:
+    """Return a node's role and epoch: in its Raft quorum or ensemble, or else towards the ZooKeeper-mode controller."""
+    if node.quorum is not None:
+        return _ROLES.get(node.quorum.state, "follows"), node.quorum_epoch
+    # `claim` is set while the broker acts as the controller.
+    return None if node.controller_epoch is None else ("leads" if node.claim else "follows", node.controller_epoch)
+
+
+def _epoch_name(past: Past, node: int) -> str:
+    if states := past.all(ev.RaftState, node=node):
+        return "quorum epoch" if any(state.voter for state in states) else ""
+    return "ZooKeeper epoch" if past.all(ev.ZkState, node=node) else "controller epoch"
+
+
+def _process(node: Node) -> str | None:
+    if node.is_down:
+        return "down"
+    return "paused" if node.is_paused else None
+
+
+def _conditions(past: Past, node: int) -> list[list[Any]]:
+    spans = past.node(node).spans(_process, past.end_us)
+    faults = [fault for fault in past.faults if fault.f in _CONDITIONS and node in fault_nodes(fault)]
+    spans += [(*past.fault_span_us(fault), _CONDITIONS[fault.f]) for fault in faults]
+    return sorted(map(list, spans))
+
+
+def partition_lanes(past: Past) -> list[dict[str, Any]]:
+    """Return the lanes of all partitions that had a leader, sorted by name, with internal topics last.
+
+    roles: spans with "leads" | "follows", the leader epoch and the node.
+    isr: [time_us, [node, ...]], and watermarks: [time_us, offset], both according to the leader.
+    truncations: [time_us, node, new end offset, old end offset].
+    """
+    keys = {event.key for event in past.all(ev.LeaderStart, ev.LeaderSeen)}
+    return [_partition_lane(past, key) for key in sorted(keys, key=lambda key: (key.startswith("__"), key))]
+
+
+def _partition_lane(past: Past, key: str) -> dict[str, Any]:
+    brokers: dict[int, None] = {}
+    isrs = []
+    # A simulated leader reports `LeaderStart` itself. Real brokers are polled, which gives `LeaderSeen`.
+    for event, replicas in past.replicas(key).changes():
+        if isinstance(event, ev.LeaderSeen) and not any(replica.start is event for replica in replicas.values()):
+            continue  # a report with an old epoch
+        if isinstance(event, ev.LeaderStart | ev.LeaderSeen):
+            brokers.update(dict.fromkeys(sorted(event.replicas)))
+        if isinstance(event, ev.LeaderStart | ev.LeaderSeen | ev.IsrChanged):
+            isrs.append([event.time_us, sorted(event.isr)])
+        brokers.update((node, None) for node, replica in replicas.items() if replica.role)
+    roles = [
+        [from_us, to_us, *role, node]
+        for node in brokers
+        for from_us, to_us, role in past.replicas(key).spans(partial(_replica_role, node), past.end_us)
+    ]
+    truncations = [one for one in past.all(ev.LogTruncate, key=key) if one.end_offset < one.old_end_offset]
+    return {
+        "key": key,
+        "replicas": list(brokers),
+        "roles": sorted(roles),
+        "isr": _changes(isrs),
+        "watermarks": _watermarks(past, key),
+        "truncations": [[one.time_us, one.node, one.end_offset, one.old_end_offset] for one in truncations],
+    }
+
+
+def _replica_role(node: int, replicas: Replicas) -> tuple[str, int] | None:
+    replica = replicas.get(node)
+    return (_ROLES.get(replica.role, "follows"), replica.epoch) if replica and replica.role else None
+
+
+def _changes(steps: list[list[Any]]) -> list[list[Any]]:
+    """Drop each [time_us, value] that repeats the value before it."""
+    return [next(same) for _, same in groupby(steps, lambda step: step[1])]
+
+
+def _watermarks(past: Past, key: str) -> list[list[int]]:
+    """Return the curve of the leader's high watermark."""
+    marks: list[ev.LeaderStart | ev.HighWatermark] = list(past.all(ev.LeaderStart, key=key))
+    marks += [mark for mark in past.all(ev.HighWatermark, key=key) if mark.role == LEADER]
+    return _thinned(_changes([[mark.time_us, mark.high_watermark] for mark in sorted(marks)]), past.end_us)
+
+
+def _thinned(steps: list[list[int]], end_us: int) -> list[list[int]]:
+    """Drop rising steps that are too close together to see. Keep the first, the last, and both ends of a decrease."""
+    if len(steps) <= 2:
+        return steps
+    kept = [steps[0]]
+    for (time_us, offset), (_, next_offset) in pairwise(steps[1:]):
+        kept_us, kept_offset = kept[-1]
+        is_visible = (time_us - kept_us) * _STEPS > end_us
+        if is_visible or next_offset < offset or offset < kept_offset:
+            kept.append([time_us, offset])
+    return [*kept, steps[-1]]

@@ -1,0 +1,110 @@
+"""Chooses the panels that the HTML report shows for a violation: tables of how the thing that broke has changed.
+
+Example: an acknowledged record is lost. The report lists the steps that led there: 1. the ISR shrinks, 2. the leader
+loses power, 3. another broker leads. The panel shows the logs of all replicas after these steps, and at the violation.
+Other panels show a group's members, a transaction, or who believed in which controller.
+
+- `past` is the run's history with indexes. It gives the state after any event.
+- `subject` has the partitions, groups and transactional ids (all are `keys`) that the violation is about. Those in
+  `further` are only involved. The violation lies before the event number `end`.
+- A step is a dict with its `position` in the history and its `events`. Its kind is "contrary" if a node acted against
+  the cluster's true state.
+- A `Moment` is a step's label with the event after which its state is shown.
+"""
+
+from bisect import bisect_right
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from fencepost.harness.results.analysis.causes.subject import Subject
+from fencepost.harness.results.analysis.facts.remarks import remarks_on
+from fencepost.harness.results.analysis.past import Past, RemarkKind
+from fencepost.harness.results.report.panels.logs import log_panel
+from fencepost.harness.results.report.panels.tables import Moment, controller_panel, group_panel, transaction_panel
+from fencepost.histories import vocabulary as ev
+
+#: The maximum number of partitions whose logs are shown.
+_MAX_LOGS = 2
+#: A healthy quorum commits a write within this time.
+_COMMIT_US = 20_000
+
+
+def panels(past: Past, subject: Subject, steps: Sequence[Mapping[str, Any]]) -> list[dict[str, Any]]:
+    """Return the panels for a violation, the most important first.
+
+    steps: as in `results.json`.
+    """
+    moments = _moments(past, subject, steps)
+    groups_and_ids = [key for key in subject.keys if key not in subject.partitions]
+    # A key does not say which of the two it is. The panel that does not apply is None.
+    found = [panel(past, key, moments) for key in groups_and_ids for panel in (group_panel, transaction_panel)]
+    found += [log_panel(past, partition, moments, steps) for partition in shown_partitions(past, subject)[:_MAX_LOGS]]
+    is_deposed = any(_shows_deposed_controller(past, step) for step in steps)
+    # The controllers are shown if a deposed one has acted, or if the violation is about nothing else.
+    if is_deposed or not (any(found) or subject.has_coordinator or subject.partitions):
+        found.append(controller_panel(past, subject, moments))
+    return [panel for panel in found if panel is not None]
+
+
+def _shows_deposed_controller(past: Past, step: Mapping[str, Any]) -> bool:
+    """Whether a controller acted in this step, or sent its message, after another had taken over.
+
+    Stored steps have only the words of their remarks, so this asks the history.
+    """
+    if step["kind"] != "contrary":
+        return False
+    events = [event for event in past.events if event.index in step["events"]]
+    if any(remark.kind is RemarkKind.DEPOSED for event in events for remark in remarks_on(past, event, ())):
+        return True
+    if step["message"] is None:
+        return False
+    sender, sent_us, _, _ = step["message"]
+    before = next((event.index for event in past.events if event.time_us > sent_us), step["position"])
+    return past.successor(sender, before) is not None
+
+
+def shown_partitions(past: Past, subject: Subject) -> list[str]:
+    """Return the partitions to show. One that a group or a transaction merely uses is left out if nothing hit it."""
+    return [
+        one
+        for one in subject.partitions
+        if not (subject.has_coordinator and one in subject.further) or _may_matter(past, one, subject.end)
+    ]
+
+
+def _may_matter(past: Past, partition: str, end: int) -> bool:
+    """Whether the partition has had several leaders before the event `end`.
+
+    A coordinator's own panel shows that already. So in an internal topic, a new leader must also have lacked committed
+    records.
+    """
+    starts = list(past.earlier(end, ev.LeaderStart, key=partition))
+    if len({start.node for start in starts}) < 2:
+        return False
+    return not partition.startswith("__") or any(
+        mark.high_watermark > start.end_offset
+        for start in starts
+        for mark in past.earlier(start.index, ev.HighWatermark, key=partition)
+    )
+
+
+def _moments(past: Past, subject: Subject, steps: Sequence[Mapping[str, Any]]) -> list[Moment]:
+    """Return the steps and the violation as moments. They never go back in the history.
+
+    That of a fault includes the fault's immediate effects, and that of a metadata write its prompt commit.
+    """
+    moments: list[Moment] = []
+    for number, step in enumerate(steps, 1):
+        index = step["position"]
+        if step["kind"] == "fault":
+            index = past.events[bisect_right(past.events, step["time_us"], key=lambda one: one.time_us) - 1].index
+        next_position = steps[number]["position"] if number < len(steps) else subject.end
+        for write in (one for one in past.all(ev.MetadataWrite) if one.index in step["events"]):
+            later = past.later(write.index, ev.MetadataApplied)
+            commit = next((one for one in later if one.end_offset == write.end_offset), None)
+            if commit is not None and commit.index < next_position and commit.time_us - write.time_us <= _COMMIT_US:
+                index = max(index, commit.index)
+        moments.append(Moment(str(number), step["time_us"], max([index, *(one.index for one in moments)])))
+    # The violation itself has the label "!".
+    shown = [event.index for event in subject.evidence if event.time_us == subject.time_us] or [subject.end - 1]
+    return [*moments, Moment("!", subject.time_us, max([*shown, *(moment.index for moment in moments)]))]

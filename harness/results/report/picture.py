@@ -1,0 +1,157 @@
+"""Turns a history into the JSON data that the page draws. The data refers to events by their position.
+
+The history may be complete or truncated. If it has no observations, only the client operations are shown.
+
+The page is the HTML report of a run, and its data is the *picture*. It is a timeline with a *lane* (a row) for each
+node, partition and client, and with arrows for messages. Each violation has the *steps* that led to it, and *panels*:
+tables of the state at those steps. An observation is an event in which a server reports its own state.
+
+A long history is drawn with only some of its events. So an event's *position* in that list may differ from its `index`
+in the whole history.
+"""
+
+from collections.abc import Sequence
+from typing import Any
+
+from fencepost.checkers.suite.registry import find_rule
+from fencepost.harness.results.analysis.causes import Causes
+from fencepost.harness.results.analysis.causes.happened_before import inferred_messages
+from fencepost.harness.results.analysis.outages.measurement import (
+    CONTROLLER,
+    COORDINATOR,
+    LEADER,
+    WRITES,
+    Outage,
+    outages,
+)
+from fencepost.harness.results.analysis.past import Past
+from fencepost.harness.results.analysis.sentences import plain_message
+from fencepost.harness.results.report.lanes import node_lanes, partition_lanes
+from fencepost.harness.results.report.panels import panels, shown_partitions
+from fencepost.harness.runtime.text.words import NodeNames
+from fencepost.histories.event import COMPLETIONS, FAULT, INVOKE, OBSERVE, Event
+from fencepost.histories.header import Header
+from fencepost.histories.vocabulary import OBSERVATIONS
+
+_MAX_VIOLATIONS = 20
+#: The fields that the page takes as they are. The last three are about reruns with one change, such as a fault less.
+_COPIED = ("rule", "time_us", "node", "key", "events", "experiments", "untried", "parting")
+_OUTAGE_WORDS = {
+    CONTROLLER: "no active controller",
+    LEADER: "no reachable leader",
+    WRITES: "no writes with acks=all",
+    COORDINATOR: "no coordinator for its groups",
+}
+
+
+def picture(header: Header, events: Sequence[Event], violations: Sequence[dict[str, Any]]) -> dict[str, Any]:
+    """Return the picture of a history, or of some of its events.
+
+    violations: as `explained_violations` returns them.
+
+    Each of the `faults` is [from_us, to_us, description, position].
+    Raises KeyError, TypeError, ValueError or similar if an event does not match the vocabulary.
+    """
+    past = Past(header, events)
+    found = outages(header, events)
+    positions = {event.index: position for position, event in enumerate(events)}
+    return {
+        "end_us": past.end_us,
+        "events": events,
+        "nodes": node_lanes(past),
+        "partitions": _with_outages(partition_lanes(past), found),
+        "no_controller": [_outage_span(outage) for outage in found if outage.what == CONTROLLER],
+        **_operations(header, events),
+        "faults": [[*past.fault_span_us(one), past.fault_words(one), positions[one.index]] for one in past.faults],
+        "arrows": inferred_messages(events),
+        "violations": [_with_positions(one, positions) for one in violations],
+        "means": {f: OBSERVATIONS[f].meaning() for f in sorted({event.f for event in events}) if f in OBSERVATIONS},
+    }
+
+
+def _with_outages(lanes: list[dict[str, Any]], found: Sequence[Outage]) -> list[dict[str, Any]]:
+    """Add to each partition's lane the intervals in which clients could not use it."""
+    for lane in lanes:
+        lane["outages"] = sorted(_outage_span(outage) for outage in found if outage.key == lane["key"])
+    return lanes
+
+
+def _outage_span(outage: Outage) -> list[Any]:
+    """Return [from_us, to_us, service, description]."""
+    words = _OUTAGE_WORDS[outage.what] + (f", after {outage.fault}" if outage.fault else "")
+    return [outage.from_us, outage.until_us, outage.what, words]
+
+
+def explained_violations(
+    header: Header, events: Sequence[Event], violations: Sequence[dict[str, Any]]
+) -> list[dict[str, Any]]:
+    """Return the first violations of `results.json`, each with its rule, steps, panels and the lanes that matter.
+
+    Results of an earlier version have no steps, and get those that the history shows. Raises like `picture`.
+    """
+    causes = Causes(header, events)
+    shown: list[dict[str, Any]] = []
+    for violation in violations[:_MAX_VIOLATIONS]:
+        steps = violation["steps"] if "steps" in violation else [one.to_data() for one in causes.steps(violation)]
+        if violation.get("story"):
+            steps = [_as_step(one) for one in violation["story"]]
+        # The subject has the nodes and partitions that the violation is about.
+        subject, rule = causes.subject(violation), find_rule(violation["rule"], violation.get("checker"))
+        indexes = {index for step in steps for index in step["events"]}
+        keys = {event.key for event in events if event.index in indexes}.union(shown_partitions(causes.past, subject))
+        shown.append(
+            {
+                **{name: violation.get(name) for name in _COPIED},
+                "message": plain_message(violation.get("message", "")),
+                "steps": steps,
+                "has_story": bool(violation.get("story")),
+                "logged": violation.get("logged", []),
+                "means": None if rule is None else rule.statement.replace("`", ""),
+                # A violation without steps gets panels only if it is the first.
+                "panels": panels(causes.past, subject, steps) if steps or not shown else [],
+                "partitions": [one for one in subject.partitions if one in keys],
+                "nodes": sorted(subject.nodes),
+            }
+        )
+    return shown
+
+
+def _as_step(told: dict[str, Any]) -> dict[str, Any]:
+    """Return a step of a record's story in the form of the cluster's steps."""
+    own = {"kind": "contrary" if told["failed"] else told["kind"], "position": told["events"][-1]}
+    return told | own | {"remarks": [], "nodes": [], "node": None, "message": None}
+
+
+def _with_positions(violation: dict[str, Any], positions: dict[int, int]) -> dict[str, Any]:
+    """Replace the indexes of events by their positions, and drop the events that the picture leaves out."""
+
+    def placed(holder: dict[str, Any]) -> dict[str, Any]:
+        return {**holder, "events": [positions[index] for index in holder.get("events") or () if index in positions]}
+
+    return {**placed(violation), "steps": [placed(step) for step in violation["steps"]]}
+
+
+def _operations(header: Header, events: Sequence[Event]) -> dict[str, Any]:
+    """Return the clients, and their operations as [client, position of the invocation, of the completion or None].
+
+    After an indeterminate operation, a client's process number grows by the number of clients, as in Jepsen.
+    """
+    clients = len(header.clients)
+    names = dict(enumerate(map(NodeNames(header), header.clients)))
+    operations: list[list[Any]] = []
+    pending: dict[int, list[Any]] = {}
+    for position, event in enumerate(events):
+        if event.process is None or event.type in (FAULT, OBSERVE):
+            continue
+        client = event.process % clients if clients else event.process
+        names.setdefault(client, f"process {client}")
+        if event.type == INVOKE:
+            pending[event.process] = [client, position, None]
+            operations.append(pending[event.process])
+        elif event.type in COMPLETIONS and event.process in pending:
+            pending.pop(event.process)[2] = position
+    return {
+        "client_nodes": header.clients,
+        "clients": [[client, names[client]] for client in sorted(names)],
+        "operations": operations,
+    }

@@ -1,0 +1,191 @@
+"""The HTTP server of `fencepost serve`: it shows a store's runs and campaigns, and rechecks histories.
+
+The server writes nothing and serves only complete runs inside the store. A name in a URL is looked up among these runs
+and never becomes a path. On a loopback address it accepts only loopback names as Host, which prevents DNS rebinding.
+"""
+
+import json
+import socket
+from collections.abc import Mapping
+from datetime import datetime
+from http import HTTPStatus
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from pathlib import Path
+from typing import Any
+from urllib.parse import unquote, urlsplit
+
+from fencepost.checkers.core.claims import Claim, Status
+from fencepost.harness.results.report.page import page
+from fencepost.harness.results.report.writing import report_page, stored_run
+from fencepost.harness.results.runs.recheck import recheck
+from fencepost.harness.results.runs.replay import stored_results
+from fencepost.harness.results.runs.store import stored_runs
+from fencepost.harness.results.terminal import guarantees
+from fencepost.histories.errors import FencepostError, InputError
+from fencepost.histories.plurals import count
+from fencepost.histories.store import REPLAY, read_json
+
+_SUMMARIES = "campaign-*.json"
+LOOPBACK = ("127.0.0.1", "localhost", "::1")
+
+
+class StoreServer(ThreadingHTTPServer):
+    """Serves one store. Raises OSError if it cannot listen on the address."""
+
+    daemon_threads = True
+
+    def __init__(self, store: Path, host: str, port: int) -> None:
+        self.store = store
+        self.names = LOOPBACK if host in LOOPBACK else None
+        self.address_family = socket.AF_INET6 if ":" in host else socket.AF_INET
+        super().__init__((host, port), _Handler)
+
+    def runs(self) -> dict[str, Path]:
+        """Return the store's complete runs by name, newest first. Symbolic links that leave the store are ignored."""
+        root = self.store.resolve()
+        return {run.name: run for run in stored_runs(self.store) if run.resolve().parent == root}
+
+    def campaigns(self) -> dict[str, Path]:
+        """Return the summaries of the store's campaigns by name, also without the links that leave the store."""
+        root = self.store.resolve()
+        return {path.stem: path for path in self.store.glob(_SUMMARIES) if path.resolve().parent == root}
+
+
+class _Handler(BaseHTTPRequestHandler):
+    server: StoreServer
+    server_version, sys_version = "fencepost", ""
+
+    def do_GET(self) -> None:
+        if self.server.names is not None and urlsplit(f"//{self.headers.get('Host', '')}").hostname not in (
+            self.server.names
+        ):
+            self.send_error(HTTPStatus.FORBIDDEN, "This server accepts only localhost as the host name")
+            return
+        parts = [unquote(part) for part in urlsplit(self.path).path.split("/")[1:]]
+        run = self.server.runs().get(parts[1]) if len(parts) == 3 and parts[0] == "runs" else None
+        campaign = self.server.campaigns().get(parts[1]) if len(parts) == 2 and parts[0] == "campaigns" else None
+        try:
+            if parts == [""]:
+                self._answer(store_page(self.server.store, self.server.runs()), "text/html")
+            elif campaign is not None:
+                self._answer(campaign_page(campaign), "text/html")
+            elif run is not None and parts[2] == "report":
+                self._answer(report_page(stored_run(run)), "text/html")
+            elif run is not None and parts[2] == "check":
+                self._answer(json.dumps(_rechecked(run)), "application/json")
+            else:
+                self.send_error(HTTPStatus.NOT_FOUND, "There is no such run in this store")
+        except FencepostError as error:
+            self.send_error(HTTPStatus.UNPROCESSABLE_ENTITY, "This run cannot be read", str(error))
+
+    def _answer(self, text: str, kind: str) -> None:
+        body = text.encode()
+        self.send_response(HTTPStatus.OK)
+        for name, value in (
+            ("Content-Type", f"{kind}; charset=utf-8"),
+            ("Content-Length", str(len(body))),
+            ("X-Content-Type-Options", "nosniff"),
+            ("Cache-Control", "no-store"),
+        ):
+            self.send_header(name, value)
+        self.end_headers()
+        self.wfile.write(body)
+
+    def log_request(self, code: int | str = "-", size: int | str = "-") -> None:
+        """Do not log requests."""
+
+    def log_error(self, *args: Any) -> None:
+        """Do not log errors."""
+
+
+def _rechecked(run: Path) -> dict[str, Any]:
+    report = recheck(run)
+    return {"verdict": report["verdict"], "rules": _rules(report)}
+
+
+def store_page(store: Path, runs: Mapping[str, Path]) -> str:
+    """Return the page that lists a store."""
+    return page(
+        f"{store} - Fencepost",
+        {
+            "store": str(store),
+            "runs": [_run_row(name, run) for name, run in runs.items()],
+            "campaigns": [row for path in sorted(store.glob(_SUMMARIES)) if (row := _campaign_row(path))],
+        },
+        body="store.html",
+        scripts=("words.js", "table.js", "store.js"),
+        may_fetch=True,
+    )
+
+
+def campaign_page(path: Path) -> str:
+    """Return the page of a campaign: its claims, and the checks of every rule. Raises InputError."""
+    row = _campaign_row(path)
+    try:
+        claims = guarantees.claims_in(read_json(path))
+    except (AttributeError, KeyError, TypeError, ValueError):
+        row = None
+    if row is None:
+        raise InputError(f"{path}: this is not the summary of a campaign")
+    has_faults = guarantees.faults_in(claims) > 0
+    rules = [
+        {
+            "rule": rule,
+            "checked": checks.compared,
+            "skipped": checks.skipped.total(),
+            "share": guarantees.share_words(checks) if checks.skipped else "",
+            "reasons": guarantees.reasons_words(checks),
+        }
+        for rule, checks in guarantees.by_skipped_share(claims)
+    ]
+    data = {**row, "claims": [_claim_row(claim, has_faults) for claim in claims], "rules": rules}
+    return page(f"{path.stem} - Fencepost", data, body="store.html", scripts=("words.js", "table.js", "campaign.js"))
+
+
+def _claim_row(claim: Claim, has_faults: bool) -> dict[str, str]:
+    if claim.status == Status.VIOLATED:
+        shown = count(claim.violations, "violation")
+    elif claim.status == Status.OPEN:
+        shown = "; ".join(gap.message for gap in claim.gaps)
+    else:
+        shown = guarantees.claim_words(claim, has_faults) if claim.kind.is_guarantee else ""
+    return {"claim": claim.title, "status": claim.status.value, "shown": shown}
+
+
+def _run_row(name: str, run: Path) -> dict[str, Any]:
+    """Return a run's row in the table. If the run cannot be read, the row has the error."""
+    row = {"name": name, "stored": _time(run / REPLAY), "replay": f"fencepost replay {run}"}
+    try:
+        results = stored_results(run)
+    except FencepostError as error:
+        return {**row, "verdict": "unreadable", "rules": str(error), "faults": "", "mode": "", "seed": ""}
+    coverage = results.get("coverage")
+    faults = coverage.get("faults") if isinstance(coverage, dict) else None
+    return {
+        **row,
+        "verdict": str(results.get("verdict")),
+        "rules": _rules(results),
+        "mode": str(results.get("mode", "")),
+        "seed": results.get("seed", ""),
+        "faults": ", ".join(faults) if isinstance(faults, dict) else "",
+    }
+
+
+def _rules(results: Mapping[str, Any]) -> str:
+    return ", ".join(dict.fromkeys(violation["rule"] for violation in results.get("violations", [])))
+
+
+def _campaign_row(path: Path) -> dict[str, Any] | None:
+    try:
+        summary = read_json(path)
+    except InputError:
+        return None
+    if not isinstance(summary, dict) or not isinstance(summary.get("seeds"), list):
+        return None
+    verdicts = [str(seed.get("verdict")) for seed in summary["seeds"] if isinstance(seed, dict)]
+    counts = ", ".join(f"{verdicts.count(verdict)} {verdict}" for verdict in dict.fromkeys(verdicts))
+    return {"name": path.stem, "verdict": str(summary.get("verdict")), "seeds": counts, "stored": _time(path)}
+
+
+def _time(path: Path) -> str:
+    return datetime.fromtimestamp(path.stat().st_mtime).isoformat(" ", "seconds")

@@ -1,0 +1,230 @@
+"""Reads a stored run and writes its report, `report.html`, into its directory.
+
+If a failure was shrunk, both directories get a page that shows the shrunk run first and the original on demand.
+
+A picture is the JSON data that the page draws for one run.
+"""
+
+import contextlib
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+from fencepost.checkers.core.findings import INVALID
+from fencepost.harness.results.analysis.past import TRAFFIC
+from fencepost.harness.results.report.page import packed, page
+from fencepost.harness.results.report.picture import explained_violations, picture
+from fencepost.harness.results.runs.output_lines import read_lines
+from fencepost.harness.results.runs.replay import stored_results
+from fencepost.harness.runtime.output_files import OutputKind, check_output, output_file, require_directory
+from fencepost.harness.runtime.text.words import joined
+from fencepost.harness.simulation.generated_cluster import GENERATED_WORDS
+from fencepost.histories.durations import duration, seconds
+from fencepost.histories.errors import FencepostError, HistoryError, InputError
+from fencepost.histories.event import Event
+from fencepost.histories.header import Header
+from fencepost.histories.history import read_history
+from fencepost.histories.plurals import count
+from fencepost.histories.store import HISTORY, REPORT, REPORT_SIGNATURE, history_file, run_file
+
+if TYPE_CHECKING:
+    from fencepost.harness.results.runs.run import RunResult
+
+#: The suffix of a shrunk run's directory.
+SHRUNK = "-shrunk"
+#: The limit for the packed histories of one page, so that the page stays below 3 MB.
+MAX_BYTES = 2_600_000
+_REPORT = OutputKind("a report", REPORT_SIGNATURE)
+
+
+@dataclass(frozen=True, slots=True)
+class CheckedRun:
+    """A run with the result of its check.
+
+    results: as in `results.json`.
+    notes: warnings about the history.
+    """
+
+    directory: Path
+    results: dict[str, Any]
+    header: Header
+    events: Sequence[Event]
+    notes: Sequence[str] = ()
+
+
+def stored_run(run_directory: Path) -> CheckedRun:
+    """Read a run with its stored results. Raises InputError or HistoryError."""
+    if run_directory.name in ("", ".."):
+        run_directory = run_directory.resolve()  # the directory's name is needed to find the original or shrunk run
+    results = stored_results(run_directory)
+    history = read_history(run_file(run_directory, HISTORY))
+    return CheckedRun(run_directory, results, history.header, history.events, history.notes)
+
+
+def read_with_results(history: Path, results: dict[str, Any]) -> CheckedRun:
+    """Read a history file or a run directory, and attach the given results. Raises HistoryError."""
+    read = read_history(history_file(history))
+    return CheckedRun(history, results, read.header, read.events, read.notes)
+
+
+def write_report(run: CheckedRun, output: Path | None = None) -> Path:
+    """Write a run's report, by default into its directory. Return the file.
+
+    Raises HistoryError if the history is malformed, and the errors of `write_page`.
+    """
+    return write_page(output or run.directory / REPORT, report_page(run))
+
+
+def check_report(path: Path, option: str = "") -> None:
+    """Raise InputError if a report must not replace what is at the path, or StoreError if its directory is missing."""
+    require_directory(path, "the report")
+    check_output(path, _REPORT, option)
+
+
+def write_page(path: Path, text: str) -> Path:
+    """Write a page atomically. Return the file. Raises the errors of `check_report`, or StoreError if writing fails."""
+    check_report(path)
+    with output_file(path, _REPORT) as file:
+        file.write(text)
+    return path
+
+
+def report_failure(result: "RunResult", results: dict[str, Any]) -> str | None:
+    """Write the report of a stored run that is invalid. Return an error message if that fails, else None.
+
+    results: as in `results.json`.
+    """
+    if result.run_directory is None or result.verdict != INVALID:
+        return None
+    try:
+        write_report(CheckedRun(result.run_directory, results, result.header, result.events))
+    except FencepostError as error:
+        return str(error)
+    return None
+
+
+def report_page(run: CheckedRun) -> str:
+    """Return the page for a run. It includes the shrunk or original run if that is in the same store."""
+    other = _counterpart(run)
+    shrunk, original = (run, other) if run.directory.name.endswith(SHRUNK) else (other, run)
+    pictures = []
+    room = MAX_BYTES
+    for name, one in (("Shrunk run", shrunk), ("Original run", original)):
+        if one is not None:
+            text, left_out = _fitting(one, room)
+            room -= len(text)
+            pictures.append(
+                {"name": name, "packed": text, "facts": _facts(one, original), "notes": [*_notes(one), *left_out]}
+            )
+    verdict = run.results.get("verdict", "unknown")
+    rules = dict.fromkeys(violation["rule"] for violation in run.results.get("violations", []))
+    title = f"{joined(rules)} in {run.directory.name}" if rules else run.directory.name
+    return page(f"{title} - Fencepost", {"title": title, "verdict": str(verdict), "pictures": pictures})
+
+
+def _counterpart(run: CheckedRun) -> CheckedRun | None:
+    """Return the original of a shrunk run or the shrunk version of an original; None if it cannot be read."""
+    directory = run.directory
+    name = directory.name.removesuffix(SHRUNK) if directory.name.endswith(SHRUNK) else directory.name + SHRUNK
+    if not directory.with_name(name).is_dir():
+        return None
+    with contextlib.suppress(InputError, HistoryError):
+        other = stored_run(directory.with_name(name))
+        shrunk, original = (run, other) if run.directory.name.endswith(SHRUNK) else (other, run)
+        if shrunk.results.get("shrunk_from") == original.results.get("digest"):
+            return other
+    return None
+
+
+def _fitting(run: CheckedRun, room: int) -> tuple[str, list[str]]:
+    """Return the packed picture of as many events as fit into `room` bytes, and a note if some were left out."""
+    with malformed_events_reported(run):
+        violations = explained_violations(run.header, run.events, run.results.get("violations", []))
+    lines = read_lines(run.directory)
+    for events in _shorter_and_shorter(run):
+        text = packed({**run_picture(run, events, violations), "output": lines})
+        if len(text) <= room:
+            break
+    missing = len(run.events) - len(events)
+    left_out = f"The history is long, so {count(missing, 'event')} of {len(run.events):,} are left out here"
+    return text, [f"{left_out}: routine events, and those farthest from the violation."] if missing else []
+
+
+def _shorter_and_shorter(run: CheckedRun) -> Iterator[Sequence[Event]]:
+    """Yield all events; then those that are not routine; then ever fewer around the first violation."""
+    yield run.events
+    violations = run.results.get("violations", [])
+    holders = [holder for violation in violations for holder in (violation, *violation.get("steps", ()))]
+    evidence = {index for holder in holders for index in holder.get("events") or ()}
+    events = [event for event in run.events if event.f not in TRAFFIC or event.index in evidence]
+    yield events
+    broken_us = violations[0]["time_us"] if violations else 0
+    while len(events) > 1:
+        nearest = sorted(events, key=lambda event: abs(event.time_us - broken_us))[: len(events) * 2 // 3]
+        events = sorted(nearest, key=lambda event: event.index)
+        yield events
+
+
+def run_picture(
+    run: CheckedRun, events: Sequence[Event] | None = None, violations: Sequence[dict[str, Any]] = ()
+) -> dict[str, Any]:
+    """Return the picture of a run or of some of its events. Raises HistoryError if an event lacks required fields."""
+    with malformed_events_reported(run):
+        return picture(run.header, run.events if events is None else events, violations)
+
+
+@contextlib.contextmanager
+def malformed_events_reported(run: CheckedRun) -> Iterator[None]:
+    """Convert the errors that a malformed event causes inside the block into a HistoryError."""
+    try:
+        yield
+    except (AssertionError, AttributeError, IndexError, KeyError, TypeError, ValueError) as error:
+        raise HistoryError(
+            f"{run.directory}: the history cannot be drawn, because an event does not match "
+            f"docs/reference/history-format.md ({type(error).__name__}: {error})"
+        ) from None
+
+
+def _facts(run: CheckedRun, original: CheckedRun | None) -> str:
+    """Return the line that summarises the run.
+
+    original: the run that it was shrunk from, or itself.
+    """
+    results, end_us = run.results, run.events[-1].time_us if run.events else 0
+    bugs = results["bugs"] if isinstance(results.get("bugs"), list) else []
+    seed, before = results.get("seed", "?"), (original or run).results.get("seed", "?")
+    return " · ".join(
+        [
+            f"{run.header.mode or 'history'}, seed {seed}"
+            + (f" (shrinking changed it from {before})" if before != seed else ""),
+            *_cluster_words(results.get("judged")),
+            *([f"with the known bug {joined(bugs)}"] if bugs else []),
+            f"{duration(end_us)}, {count(len(run.events), 'event')}",
+            f"fencepost {'check' if run.header.target else 'replay'} {_shown(run.directory)}",
+        ]
+    )
+
+
+def _cluster_words(config: Any) -> list[str]:
+    """Return the release, the nodes and the generated settings. Old results and those of real clusters lack them."""
+    if not isinstance(config, dict) or not isinstance(config.get("drawn"), list | tuple):
+        return []
+    settings = [str(words) for words in config["drawn"] if "=" in str(words)]
+    return [
+        f"Kafka {config.get('release')}, {config.get('nodes')}",
+        *([f"{GENERATED_WORDS}: {', '.join(settings)}"] if settings else []),
+    ]
+
+
+def _shown(directory: Path) -> str:
+    """Return the path relative to the working directory if possible, because the page may be shared."""
+    here = Path.cwd()
+    return str(directory.relative_to(here) if directory.is_relative_to(here) else directory)
+
+
+def _notes(run: CheckedRun) -> list[str]:
+    crash = run.results.get("crash")
+    if isinstance(crash, dict) and isinstance(crash.get("time_us"), int):
+        return [*run.notes, f"The model crashed at {seconds(crash['time_us'])}: {crash.get('error')}"]
+    return list(run.notes)

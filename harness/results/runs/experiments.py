@@ -1,0 +1,135 @@
+"""Varies a failing run in one respect at a time, to find out what its violation needs.
+
+Each experiment leaves out one fault, leaves out the operations of one kind, or injects one fault at another time.
+Everything else, the random streams too, stays as it is. The work is counted and not timed, so the results are the same
+on every machine.
+"""
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from typing import Any, NamedTuple
+
+from fencepost.harness.results.analysis.past import Past, fault_nodes
+from fencepost.harness.results.runs.online_checker import OnlineChecker
+from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.simulation.spec import RunSpec
+from fencepost.histories.durations import rounded_duration, seconds
+from fencepost.histories.event import Event
+from fencepost.histories.plurals import count
+from fencepost.histories.vocabulary import Injected
+
+#: The results of an experiment: no violation, the same rule is broken, or only other rules are.
+PASSES, FAILS, FAILS_OTHERWISE = "passes", "fails", "fails otherwise"
+#: Recording and checking an event takes as long as this many callbacks of the scheduler.
+_EVENT_WORK = 8
+_SLICE_US = 200_000
+_BATCH_EVENTS = 256
+#: A fault is moved by its own duration, but at least by this much.
+_MIN_SHIFT_US = 500_000
+
+
+class Budget:
+    """The work that is left, in callbacks of the scheduler. 100,000 take about a second."""
+
+    def __init__(self, work: int) -> None:
+        self.left = work
+
+    def run(self, execution: Execution, until_us: int) -> bool:
+        """Advance a new run to `until_us` or its end. Return False if the budget ends first."""
+        scheduler, left = execution.cluster.simulation.scheduler, self.left
+        while self.left > 0 and not execution.is_over and execution.cluster.now_us < until_us:
+            execution.run_until(min(until_us, execution.cluster.now_us + _SLICE_US))
+            self.left = left - scheduler.events - _EVENT_WORK * len(execution.recorder.events)
+        return execution.is_over or execution.cluster.now_us >= until_us
+
+
+class Variation(NamedTuple):
+    """One change of a run.
+
+    without: the index of a fault to leave out.
+    """
+
+    words: str
+    spec: RunSpec
+    without: int | None = None
+
+
+class Experiment(NamedTuple):
+    """A variation with its result.
+
+    rules: those that it breaks.
+    skipped: how many other faults no longer happened.
+    """
+
+    variation: Variation
+    outcome: str
+    rules: list[str]
+    skipped: int
+    events: Sequence[Event]
+
+    def to_data(self) -> dict[str, Any]:
+        """Return the experiment as `results.json` stores it."""
+        also = f" (and {count(self.skipped, 'fault')} that depended on it)" if self.skipped > 0 else ""
+        return {"change": self.variation.words + also, "outcome": self.outcome, "rules": self.rules}
+
+
+def variations(spec: RunSpec, past: Past, until_us: int) -> Iterator[Variation]:
+    """Yield the changes of what happens up to `until_us`, the most informative first."""
+    # `past.faults` are the events of the injected faults. Their field `fault` is the index in the schedule.
+    injected = {fault.fault: fault for fault in past.faults if fault.time_us <= until_us and fault.fault is not None}
+    for index, fault in injected.items():
+        yield Variation(f"without {_fault_name(fault, past)}", spec, index)
+    workload = spec.workload or []
+    kinds: dict[str, list[dict[str, Any]]] = {}
+    for operation in workload:
+        # Every run needs its topics, and the operations of the recovery period, which have the field `quiet`.
+        if operation["at_us"] <= until_us and operation["f"] != "create-topic" and "quiet" not in operation:
+            kinds.setdefault(operation["f"], []).append(operation)
+    for name, operations in sorted(kinds.items(), key=lambda kind: len(kind[1])):
+        last = seconds(operations[-1]["at_us"])
+        words = f"{name} at {last}" if len(operations) == 1 else f"the {len(operations)} {name} operations up to {last}"
+        gone = set(map(id, operations))
+        yield Variation(f"without {words}", replace(spec, workload=[one for one in workload if id(one) not in gone]))
+    for index, fault in reversed(injected.items()):
+        faults = list(spec.faults or ())
+        shift_us = max(_MIN_SHIFT_US, faults[index].get("duration_us", 0))
+        # Only a fault with a fixed time is moved, and only within the fault period.
+        if faults[index].get("at_us", spec.duration_us) + shift_us < spec.duration_us:
+            faults[index] = {**faults[index], "at_us": faults[index]["at_us"] + shift_us}
+            words = f"with {_fault_name(fault, past)} moved {rounded_duration(shift_us)} later"
+            yield Variation(words, replace(spec, faults=faults))
+
+
+def _fault_name(fault: Injected, past: Past) -> str:
+    nodes = fault_nodes(fault)
+    target = f" of {past.names(nodes[0])}" if len(nodes) == 1 else ""
+    return f"the {fault.f} fault{target} at {seconds(fault.time_us)}"
+
+
+def try_variation(variation: Variation, rule: str, faults: set[int], budget: Budget) -> Experiment | None:
+    """Run a variation. Return None if it has no result: it cannot be run, the model crashes, or the budget ends.
+
+    faults: the indexes of the faults that were injected before the violation.
+    """
+    try:
+        execution = Execution(variation.spec)
+        if variation.without is not None:
+            execution.injector.leave_out(variation.without)
+        checker = OnlineChecker(execution, (rule,), _BATCH_EVENTS)
+        if not budget.run(execution, execution.phases.latest_us + 1):
+            return None
+    except Exception:  # The failure that is being explained must still be reported.
+        return None
+    results, events = checker.results(), execution.recorder.events
+    rules = list(dict.fromkeys(violation.rule for result in results for violation in result.violations))
+    if not rules and any(result.crashed for result in results):
+        return None
+    happened = {fault.fault for fault in Past(execution.header, events).faults}
+    if rule in rules:
+        outcome = FAILS
+    elif rules:
+        outcome = FAILS_OTHERWISE
+    else:
+        outcome = PASSES
+    skipped = 0 if outcome == FAILS else len(faults - happened - {variation.without})
+    return Experiment(variation, outcome, rules, skipped, events if outcome == PASSES else ())

@@ -1,0 +1,82 @@
+"""Explains a failing simulated run: replays it with a trace, and varies it if it is small.
+
+The trace shows which event caused which, and gives the steps that led to the violation. An experiment is the same run
+with one variation, such as one fault less. If it passes, that fault was needed, and the parting is where the two runs
+begin to differ. A budget of simulation work limits the replay and the experiments.
+"""
+
+from typing import Any
+
+from fencepost.harness.results.analysis.causes import Causes
+from fencepost.harness.results.analysis.causes.contrast import PassingRun
+from fencepost.harness.results.analysis.causes.trace import Trace
+from fencepost.harness.results.runs.experiments import FAILS, PASSES, Budget, Experiment, try_variation, variations
+from fencepost.harness.results.runs.run import RunResult, step_fields, violations_of
+from fencepost.harness.runtime.gc_tuning import infrequent_gc
+from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
+from fencepost.harness.simulation.execution import Execution
+
+#: The work for the replay and all experiments together (see `Budget`).
+WORK = 200_000
+#: A run with more faults before its violation is not varied, because few of them would be needed. Shrink it first.
+MAX_FAULTS = 8
+
+
+def explain(result: RunResult, rule: str | None = None, watch: ProgressListener = NO_PROGRESS) -> None:
+    """Explain the first violation of `rule`, or the first of all. `report` and `store_run` then include that."""
+    violations = violations_of(result.results)
+    violation = next((one for one in violations if rule in (None, one["rule"])), None)
+    if violation is None or not WORK:
+        return
+    watch.begin("explaining")
+    with infrequent_gc():
+        budget = Budget(WORK)
+        causes = Causes(result.header, result.events, _trace(result, violation["time_us"], budget))
+        experiments, untried = _experiments(result, causes, violation, budget)
+        result.explained[violations.index(violation)] = explanation(causes, violation, experiments, untried)
+
+
+def explanation(
+    causes: Causes, violation: dict[str, Any], experiments: list[Experiment], untried: int
+) -> dict[str, Any]:
+    """Return the fields of a violation in `results.json` that explain it."""
+    passing = [PassingRun(one.variation.words, one.events) for one in experiments if one.outcome == PASSES]
+    # By the index of each fault that was left out: whether the violation then disappeared.
+    needed = {one.variation.without: one.outcome != FAILS for one in experiments if one.variation.without is not None}
+    return {
+        **step_fields(causes.steps(violation, passing, needed)),
+        "experiments": [one.to_data() for one in experiments],
+        "untried": untried,
+        "parting": causes.parting(violation, passing),
+    }
+
+
+def _trace(result: RunResult, until_us: int, budget: Budget) -> Trace | None:
+    """Replay the run up to a time, or until that has used most of the budget. Return None if the replay differs."""
+    execution = Execution(result.spec)
+    share = Budget(budget.left * 3 // 4)  # what the replay does not use is given back below
+    trace = Trace.of(execution)
+    budget.left -= share.left
+    try:
+        share.run(execution, until_us + 1)
+    except Exception:  # The model crashed, as it did in the run itself.
+        return None
+    budget.left += share.left
+    replayed = execution.recorder.events
+    return trace if all(one == other for one, other in zip(replayed, result.events, strict=False)) else None
+
+
+def _experiments(
+    result: RunResult, causes: Causes, violation: dict[str, Any], budget: Budget
+) -> tuple[list[Experiment], int]:
+    """Return the experiments that have a result, and the number of the others."""
+    past, time_us = causes.past, violation["time_us"]
+    faults = {fault.fault or 0 for fault in past.faults if fault.time_us <= time_us}
+    changes = list(variations(result.spec, past, time_us))
+    if len(faults) > MAX_FAULTS:
+        return [], len(changes)
+    tried = [
+        try_variation(change, violation["rule"], faults, budget) if budget.left > 0 else None for change in changes
+    ]
+    experiments = [one for one in tried if one is not None]
+    return experiments, len(changes) - len(experiments)

@@ -1,0 +1,65 @@
+"""Check a stored history again. Nothing is simulated: the checkers see only the file.
+
+This is `fencepost check RUN_DIR`. A file with events missing could pass every checker. So each sign of damage becomes a
+*gap*: a reason why the verdict is `unknown` even without a violation.
+"""
+
+from pathlib import Path
+from typing import Any
+
+from fencepost.checkers.core.gaps import Gap, GapKind
+from fencepost.checkers.suite.conclusion import conclude
+from fencepost.harness.results.runs.replay import stored_results
+from fencepost.harness.results.runs.run import check_events, verdict_report
+from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
+from fencepost.histories.header import Header
+from fencepost.histories.history import History, read_history
+from fencepost.histories.plurals import count
+from fencepost.histories.store import RESULTS, history_file
+
+
+def recheck(path: Path, excuses: bool | None = None, watch: ProgressListener = NO_PROGRESS) -> dict[str, Any]:
+    """Return the report on a history file, or on the history in a run directory.
+
+    excuses: whether expected losses are tolerated; None keeps the setting in the history's header.
+    Raises InputError if the history cannot be read. An unfinished or edited history is never `valid`.
+    """
+    watch.begin(f"reading {path}")
+    history = read_history(history_file(path))
+    header = history.header if excuses is None else history.header.updated(Header(excuses=excuses))
+    results = check_events(header, history.events, watch)
+    gaps = [Gap(GapKind.DAMAGED, gap) for gap in _gaps(history) or _mismatch(path, history)]
+    conclusion = conclude(header, history.events, results, gaps)
+    report = verdict_report(conclusion, history.digest, header, history.events, results)
+    return {
+        **report,
+        "mode": header.mode or None,
+        "seed": header.seed,
+        "history": str(path),
+        "notes": history.notes,
+    }
+
+
+def _gaps(history: History) -> list[str]:
+    """Return the signs that the file is not the complete history of a run."""
+    events, gaps = history.events, []
+    # Fencepost's own histories name the profile of a simulation or the target of a real run. Only they must end with
+    # the event "quiet-end", and have consecutive indexes.
+    is_recorded = history.header.profile is not None or history.header.target is not None
+    if not history.finished:
+        gaps.append("the history is unfinished: it has no end line")
+    elif is_recorded and all(event.f != "quiet-end" for event in reversed(events)):
+        gaps.append("the run ended before its final reads: it was stopped, or it crashed")
+    missing = events[-1].index + 1 - len(events) if is_recorded and events else 0
+    if missing > 0:
+        gaps.append(f"the history lacks {count(missing, 'event')}: their indexes are skipped")
+    if is_recorded and not gaps and history.is_edited:
+        gaps.append("the history was changed after the run: it does not match the digests in its end line")
+    return gaps
+
+
+def _mismatch(path: Path, history: History) -> list[str]:
+    """Return a gap if `path` is a run directory whose results are about another history."""
+    if not (path / RESULTS).is_file() or stored_results(path).get("digest", history.digest) == history.digest:
+        return []
+    return [f"the history is not that of this run: {RESULTS} has another digest"]

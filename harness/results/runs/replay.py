@@ -1,0 +1,274 @@
+"""Replay a stored run: compare it event by event, or show the cluster at one moment.
+
+The model changes between versions, and runs change with it. Such a difference is not a failure of determinism, so the
+stored violations and history are shown instead.
+"""
+
+import contextlib
+from dataclasses import dataclass
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+from fencepost.checkers.core.findings import INVALID, UNKNOWN, VALID
+from fencepost.harness.results.analysis.known_state import state_at
+from fencepost.harness.results.runs.fingerprint import written_by
+from fencepost.harness.results.runs.run import RunResult
+from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
+from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.spec_reading import spec_from_data
+from fencepost.histories.errors import FencepostError, InputError
+from fencepost.histories.event import Event
+from fencepost.histories.header import Header
+from fencepost.histories.history import read_history
+from fencepost.histories.recorder import digest, event_line
+from fencepost.histories.store import HISTORY, RECORDING, RESULTS, SPEC, read_json, run_file
+
+#: How many events are shown before a moment, or for a violation.
+LAST_EVENTS = 5
+#: How the model that wrote a run compares with the current one. Unknown: the run has no fingerprint.
+SAME, CHANGED, UNKNOWN_MODEL = "same", "changed", "unknown"
+#: Why a replay may differ from the stored run.
+SINCE = {
+    CHANGED: "the model has changed since this run was stored",
+    UNKNOWN_MODEL: "this run does not record which version of the model wrote it",
+}
+
+
+@dataclass(frozen=True, slots=True)
+class Replay:
+    """The result of a replay.
+
+    spec: the complete spec, or None if the current model rejects it.
+    difference: the index of the first event that differs, or None.
+    stored, replayed: the two events at that index, as lines; None where a history has ended.
+    notes: irregularities in the stored history.
+    model: `same`, `changed` or `unknown`.
+    refused: why the current model cannot run the spec, or None. If it is set, nothing was replayed.
+    header, results: those of the stored run.
+    breaking: the stored events of the first violation.
+    """
+
+    spec: RunSpec | None
+    events: int
+    digest: str | None
+    stored_digest: str
+    difference: int | None
+    stored: str | None
+    replayed: str | None
+    notes: tuple[str, ...]
+    model: str
+    refused: str | None
+    results: dict[str, Any]
+    header: Header
+    breaking: list[Event]
+
+    @property
+    def verdict(self) -> str:
+        """`valid` if the runs are identical, `invalid` if they differ with the same model, otherwise `unknown`."""
+        if self.difference is None and self.refused is None:
+            return VALID
+        return INVALID if self.model == SAME else UNKNOWN
+
+
+@dataclass(frozen=True, slots=True)
+class Moment:
+    """The state of every node at one moment of a run.
+
+    why: a description of the moment.
+    is_replayed: False if the replay differs from the stored run; the state then comes from the stored history.
+    """
+
+    time_us: int
+    why: str
+    state: dict[str, Any]
+    header: Header
+    last_events: list[Event]
+    is_replayed: bool = True
+
+
+def stored_spec(run_directory: Path) -> RunSpec:
+    """Read the spec of a stored run. Raises InputError."""
+    path = run_file(run_directory, SPEC)
+    return spec_from_data(read_json(path), str(path))
+
+
+def stored_execution(run_directory: Path, results: dict[str, Any]) -> Execution:
+    """Return the stored run at its start. That of a real application takes the recorded requests. Raises InputError."""
+    if "application" not in results:
+        return Execution(stored_spec(run_directory))
+    from fencepost.harness.wire.execution import WireExecution
+    from fencepost.harness.wire.recording import read_recording
+
+    if not (run_directory / RECORDING).is_file():
+        raise InputError(
+            f"{run_directory}: this run was stored without the application's records, so it cannot be "
+            "repeated; `fencepost report` and `fencepost check` work without them"
+        )
+    return WireExecution.replaying(read_recording(run_directory / RECORDING))
+
+
+def stored_results(run_directory: Path) -> dict[str, Any]:
+    """Read the results of a stored run. Raises InputError if they are malformed."""
+    path = run_file(run_directory, RESULTS)
+    results = read_json(path)
+    if not isinstance(results, dict):
+        raise InputError(f"{path}: a run's results are a JSON object, not {type(results).__name__}")
+    stopped_at, violations = results.get("stopped_at"), results.get("violations", [])
+    if stopped_at is not None and not _is_count(stopped_at):
+        raise InputError(f"{path}: stopped_at is {stopped_at!r:.60}; it must be a whole number from 0, or null")
+    if not isinstance(violations, list):
+        raise InputError(f"{path}: violations is {violations!r:.60}; it must be a list")
+    for number, one in enumerate(violations):
+        if not (
+            isinstance(one, dict)
+            and isinstance(one.get("rule"), str)
+            and isinstance(one.get("message"), str)
+            and _is_count(one.get("time_us"))
+        ):
+            raise InputError(f"{path}: violation {number} must be an object with a rule, a message and a time_us")
+        events = one.get("events") or []
+        if not (isinstance(events, list) and all(map(_is_count, events))):
+            raise InputError(
+                f"{path}: the events of violation {number} are {events!r:.60}; they must be a list of whole numbers"
+            )
+    return results
+
+
+def is_virtual(run_directory: Path) -> bool:
+    """Return whether a stored run is that of an application in virtual time. Raises InputError."""
+    about = stored_results(run_directory).get("application") if (run_directory / RESULTS).is_file() else None
+    return isinstance(about, dict) and about.get("virtual_time") is True
+
+
+def _is_count(value: Any) -> bool:
+    return isinstance(value, int) and not isinstance(value, bool) and value >= 0
+
+
+def model_of(results: dict[str, Any]) -> str:
+    """Compare the model that wrote the results with the current one: `same`, `changed` or `unknown`."""
+    writer = results.get("written_by")
+    model = writer.get("model") if isinstance(writer, dict) else None
+    if model is None:
+        return UNKNOWN_MODEL
+    return SAME if model == written_by()["model"] else CHANGED
+
+
+def replay(run_directory: Path, watch: ProgressListener = NO_PROGRESS, again: RunResult | None = None) -> Replay:
+    """Run a stored spec again and compare the histories. Raises InputError if the directory has no complete run.
+
+    again: the run to compare it with instead.
+    """
+    read_json(run_file(run_directory, SPEC))
+    watch.begin(f"reading {run_directory}")
+    history = read_history(run_file(run_directory, HISTORY))
+    results = stored_results(run_directory)
+    model = model_of(results)
+    events: list[Event] = []
+    spec = refused = difference = stored = replayed = None
+    try:
+        if again is None:
+            execution = stored_execution(run_directory, results).with_progress(watch)
+            spec, events = execution.spec, _run(execution, results)
+        else:
+            spec, events = again.spec, list(again.events)
+    except Exception as error:
+        if model == SAME:
+            raise
+        refused = str(error) if isinstance(error, FencepostError) else f"{type(error).__name__}: {error}"
+    else:
+        watch.begin("comparing")
+        difference = first_difference(history.events, events)
+    if difference is not None:
+        stored = _line(history.events, difference)
+        replayed = _line(events, difference)
+    broken = next((violation.get("events") for violation in results.get("violations", [])), None)
+    breaking = [event for event in history.events if isinstance(broken, list) and event.index in broken]
+    return Replay(
+        spec=spec,
+        events=len(events),
+        digest=digest(events) if refused is None else None,
+        stored_digest=history.digest,
+        difference=difference,
+        stored=stored,
+        replayed=replayed,
+        notes=tuple(history.notes),
+        model=model,
+        refused=refused,
+        results=results,
+        header=history.header,
+        breaking=breaking[-LAST_EVENTS:],
+    )
+
+
+def first_difference(stored: list[Event], replayed: list[Event]) -> int | None:
+    """Return the position of the first event that differs between the histories, or None."""
+    for position, (one, other) in enumerate(zip(stored, replayed, strict=False)):
+        if one != other and event_line(one) != event_line(other):
+            return position
+    return None if len(stored) == len(replayed) else min(len(stored), len(replayed))
+
+
+def moment(run_directory: Path, at: str, time_us: int | None, watch: ProgressListener = NO_PROGRESS) -> Moment:
+    """Run a stored spec up to a moment, and return the state of every node.
+
+    time_us: the moment; None means the first violation.
+    at: the moment as the user wrote it. If the model has changed and the replay differs, the state comes from the
+        stored history.
+    Raises InputError if the directory has no complete run, or if `time_us` is None and the run has no violation.
+    """
+    results = stored_results(run_directory)
+    why = f"at {at}"
+    if time_us is None:
+        violations = results.get("violations", [])
+        if not violations:
+            raise InputError(f"{run_directory}: this run has no violation; give --at a time, such as 12.5s")
+        time_us = int(violations[0]["time_us"])
+        why = f"at the first violation: {violations[0]['rule']}: {violations[0]['message']}"
+    if model_of(results) == SAME:
+        return _replayed_moment(stored_execution(run_directory, results).with_progress(watch, time_us), time_us, why)
+    history = read_history(run_file(run_directory, HISTORY))
+    with contextlib.suppress(Exception):  # the current model may be unable to run this spec
+        execution = stored_execution(run_directory, results).with_progress(watch, time_us)
+        replayed = _replayed_moment(execution, time_us, why)
+        pairs = zip(history.events, execution.recorder.events, strict=False)
+        if all(one == other or event_line(one) == event_line(other) for one, other in pairs):
+            return replayed
+    known = [event for event in history.events if event.time_us <= time_us]
+    return Moment(
+        time_us, why, state_at(history.header, known), history.header, known[-LAST_EVENTS:], is_replayed=False
+    )
+
+
+def _replayed_moment(execution: Execution, time_us: int, why: str) -> Moment:
+    execution.run_until(time_us)
+    cluster = execution.cluster
+    return Moment(cluster.now_us, why, cluster.describe(), execution.header, execution.recorder.events[-LAST_EVENTS:])
+
+
+def stop_as_stored(execution: Execution, results: dict[str, Any]) -> None:
+    """If the stored run was stopped early, make the execution stop at the same event."""
+    if (stop_at := results.get("stopped_at")) is not None:
+        execution.recorder.subscribe(partial(_stop_after, execution, int(stop_at)))
+
+
+def _stop_after(execution: Execution, events: int, event: Event) -> None:
+    if event.index + 1 >= events:
+        execution.stop()
+
+
+def _run(execution: Execution, results: dict[str, Any]) -> list[Event]:
+    """Run up to the point where the stored run ended, also if it crashed or was stopped early."""
+    events = execution.recorder.events
+    stop_as_stored(execution, results)
+    try:
+        execution.run_to_end()
+    except Exception:
+        if "crash" not in results:
+            raise
+    return events
+
+
+def _line(events: list[Event], position: int) -> str | None:
+    return event_line(events[position]) if position < len(events) else None

@@ -1,0 +1,167 @@
+"""What a valid run or campaign has shown: a line for each guarantee, and the checks that were skipped.
+
+A claim is something that a run was to show, with counts of what it saw. A guarantee is a claim about the system, such
+as a single controller. It was challenged if something happened that could have broken it, and is waived if there was
+a reason not to check it.
+
+VALID: 24 runs with 588 faults
+  single controller      held through 41 elections
+  epoch fencing          held; 212 stale requests were refused
+"""
+
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Any
+
+from fencepost.checkers.core.claims import APPLICATION, Checks, Claim, ClaimKind, Count, Status, checks_by_rule
+from fencepost.checkers.policy import causes
+from fencepost.harness.results.terminal.layout import Rank
+from fencepost.harness.results.terminal.screen import Screen
+from fencepost.histories.plurals import count
+
+#: Without --verbose, a rule is named if at least this share of its checks was skipped.
+NOTABLE_SHARE = 0.1
+#: The titles are padded to this width. A longer one takes the room that it needs.
+_TITLE = 21
+#: What never happened if a guarantee was not challenged.
+_NEVER = {
+    ClaimKind.SINGLE_CONTROLLER: "no failover",
+    ClaimKind.EPOCH_FENCING: "no stale request",
+    ClaimKind.COMMITTED_OFFSETS: "no failover",
+    ClaimKind.ACKNOWLEDGED_RECORDS: "no failover",
+    ClaimKind.METADATA_CONSISTENCY: "no failover or restart",
+    ClaimKind.REPLICATED_LOGS: "no failover or restart",
+    ClaimKind.TRANSACTIONS: "none was disturbed",
+    ClaimKind.CONSUMER_GROUPS: "none was disturbed",
+}
+
+
+def claims_in(data: Mapping[str, Any]) -> list[Claim]:
+    """Return the claims of a result as `--json` prints it. Those that an earlier release stored have none."""
+    return [Claim.from_json(claim) for claim in data.get("claims", ())]
+
+
+def leading(claims: Iterable[Claim]) -> list[Claim]:
+    """Return the guarantees that the user asked about: those of the user's program, or else those of the cluster."""
+    guarantees = [claim for claim in claims if claim.kind.is_guarantee]
+    return [claim for claim in guarantees if _is_of_program(claim)] or guarantees
+
+
+def _is_of_program(claim: Claim) -> bool:
+    own_kinds = (ClaimKind.PIPELINE, ClaimKind.VERIFY, ClaimKind.CLIENT_LIBRARY)
+    return claim.subject == APPLICATION or claim.kind in own_kinds
+
+
+def faults_in(claims: Iterable[Claim]) -> int:
+    """Return the number of faults that were injected."""
+    return sum(claim.counts[Count.INJECTED] for claim in claims)
+
+
+def runs_words(runs: int, faults: int) -> str:
+    """Return "24 runs with 588 faults", or "1 run without any fault"."""
+    return f"{count(runs, 'run')} {faults_words(faults)}"
+
+
+def faults_words(faults: int) -> str:
+    """Return "with 588 faults", or "without any fault"."""
+    return f"with {count(faults, 'fault')}" if faults else "without any fault"
+
+
+def add_guarantees(screen: Screen, claims: Sequence[Claim], has_faults: bool) -> None:
+    """Add a line for each of these claims. A client library has a table of its own."""
+    shown = [claim for claim in claims if claim.kind != ClaimKind.CLIENT_LIBRARY]
+    width = max([_TITLE, *(len(claim.title) for claim in shown)])
+    for claim in shown:
+        screen.table_row(f"  {claim.title:<{width}}  {claim_words(claim, has_faults)}", hang=_TITLE + 4)
+
+
+def claim_words(claim: Claim, has_faults: bool) -> str:
+    """Return how hard a claim that has held, or is waived, was tried."""
+    if claim.status == Status.WAIVED:
+        reasons = [reason for reason in claim.waived if reason != causes.NOTHING_TO_COMPARE.name]
+        return f"not tried: {', '.join(reasons) or 'nothing to compare'}"
+    words = _held_words(claim)
+    if allowed := claim.waivers[causes.ALLOWED.name]:
+        words += f", {count(allowed, 'finding')} allowed"
+    # None means that this claim does not count its challenges. Then any fault is taken as one.
+    challenges = claim.counts.get(Count.CHALLENGES)
+    if challenges or (has_faults and challenges is None):
+        return words
+    if _is_of_program(claim):
+        return f"{words}; not tried under a fault"
+    untried = f"not tried: {_NEVER.get(claim.kind, 'no fault')}"
+    return f"{words}; {untried}" if claim.counts[Count.ACKNOWLEDGED] else untried
+
+
+def _held_words(claim: Claim) -> str:
+    counts = claim.counts
+    match claim.kind:
+        case ClaimKind.SINGLE_CONTROLLER if counts[Count.ELECTIONS]:
+            return f"held through {count(counts[Count.ELECTIONS], 'election')}"
+        case ClaimKind.EPOCH_FENCING if refused := counts[Count.CHALLENGES]:
+            return f"held; {count(refused, 'stale request')} {'was' if refused == 1 else 'were'} refused"
+        case ClaimKind.COMMITTED_OFFSETS if counts[Count.ACKNOWLEDGED]:
+            lost = _expected_losses(claim) or ["none lost"]
+            return ", ".join([count(counts[Count.ACKNOWLEDGED], "commit"), *lost, *_not_read(claim)])
+        case ClaimKind.ACKNOWLEDGED_RECORDS if counts[Count.ACKNOWLEDGED]:
+            written = f"{counts[Count.ACKNOWLEDGED]:,} written, {counts[Count.READ_BACK]:,} read back"
+            return ", ".join([written, *_expected_losses(claim), *_not_read(claim)])
+        case ClaimKind.ACKNOWLEDGED_RECORDS | ClaimKind.COMMITTED_OFFSETS:
+            return "not tried: none was acknowledged to a client"
+        case ClaimKind.TRANSACTIONS if counts[Count.COMMITTED] or counts[Count.ABORTED]:
+            return f"held for {counts[Count.COMMITTED]:,} committed and {counts[Count.ABORTED]:,} aborted"
+        case ClaimKind.PIPELINE:
+            return f"held for {count(counts[Count.RECORDS], 'record')}"
+        case ClaimKind.VERIFY:
+            return "succeeded" if claim.comparisons == 1 else f"succeeded {claim.comparisons:,} times"
+    return f"held in {count(claim.comparisons, 'comparison')}"
+
+
+def _expected_losses(claim: Claim) -> list[str]:
+    losses = claim.counts[Count.EXPECTED_LOSSES]
+    return [count(losses, "expected loss")] if losses else []
+
+
+def _not_read(claim: Claim) -> list[str]:
+    deleted = min(claim.waivers[causes.DELETED_TOPIC.name], claim.counts[Count.NOT_READ])
+    parts = {
+        "expired": claim.counts[Count.EXPIRED],
+        "deleted": deleted,
+        "not read": claim.counts[Count.NOT_READ] - deleted,
+    }
+    return [f"{number:,} {words}" for words, number in parts.items() if number]
+
+
+def notable_skips(claims: Iterable[Claim]) -> list[str]:
+    """Return one line with the rules of which a notable share of the checks was skipped, or no line."""
+    notable = [(rule, checks) for rule, checks in by_skipped_share(claims) if checks.skipped_share >= NOTABLE_SHARE]
+    return [", ".join(f"{share_words(checks)} of {rule}" for rule, checks in notable)] if notable else []
+
+
+def add_rule_table(screen: Screen, claims: Iterable[Claim]) -> None:
+    """For --verbose, add the checks that were made and skipped of every rule, with the reasons."""
+    rules = by_skipped_share(claims)
+    width = max((len(rule) for rule, _ in rules), default=0)
+    if rules:
+        screen.heading(f"  {'rule':<{width}}  {'checked':>9}  {'skipped':>7}  share", rank=Rank.VERBOSE, style="bold")
+    for rule, checks in rules:
+        share = f"  {share_words(checks):>5}" if checks.skipped else ""
+        row = f"  {rule:<{width}}  {checks.compared:>9,}  {checks.skipped.total():>7,}{share}"
+        screen.heading(row, rank=Rank.VERBOSE)
+        if checks.skipped:
+            screen.heading(f"    skipped: {reasons_words(checks)}", hang=6, rank=Rank.VERBOSE, style="dim")
+
+
+def by_skipped_share(claims: Iterable[Claim]) -> list[tuple[str, Checks]]:
+    """Return the checks of each rule, those with the largest share of skipped ones first."""
+    return sorted(checks_by_rule(claims).items(), key=lambda one: (-one[1].skipped_share, one[0]))
+
+
+def reasons_words(checks: Checks) -> str:
+    """Return why checks were skipped: "37 lost-with-log, 4 deleted-topic"."""
+    return ", ".join(f"{number:,} {reason}" for reason, number in checks.skipped.most_common())
+
+
+def share_words(checks: Checks) -> str:
+    """Return the share of skipped checks. Neither a few skipped ones nor a few that were made are rounded away."""
+    percent = round(100 * checks.skipped_share)
+    return "<1%" if not percent else f"{min(percent, 99) if checks.compared else 100}%"

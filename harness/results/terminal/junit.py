@@ -1,0 +1,119 @@
+"""JUnit XML, the format in which CI systems read test results.
+
+`invalid` is a failure and `unknown` is an error, so a job that reads only this file never passes without evidence.
+The notes that the terminal shows are in the `system-out` of their case.
+"""
+
+import re
+from collections import Counter
+from collections.abc import Callable, Iterable, Mapping
+from html import escape
+from pathlib import Path
+from typing import Any, NamedTuple
+from xml.etree.ElementTree import Element, SubElement, tostring
+
+from fencepost.harness.results.terminal.notes import expected_losses, notes_of
+from fencepost.harness.runtime.output_files import OutputKind, check_output, output_file, remove_output
+from fencepost.histories.escaping import printable
+
+JUNIT = OutputKind(
+    "a JUnit report", rb'<\?xml version="1\.0" encoding="utf-8"\?>\r?\n<testsuites>\r?\n<testsuite name="fencepost '
+)
+_OPTION = "--junit"
+#: The verdict of a case that does not count.
+SKIPPED = "skipped"
+_ELEMENTS = {"invalid": "failure", "unknown": "error", SKIPPED: "skipped"}
+#: XML cannot hold these characters, and `printable` leaves them.
+_NOT_XML = re.compile("[\ud800-\udfff\ufffe\uffff]")
+
+
+class Case(NamedTuple):
+    """One test case.
+
+    message: why it is not valid, in one line.
+    details: further lines, such as the replay command.
+    seconds: how long it took.
+    notes: what it did not test, a line each; they are shown with any verdict.
+    """
+
+    name: str
+    verdict: str
+    message: str = ""
+    details: tuple[str, ...] = ()
+    seconds: float = 0.0
+    notes: tuple[str, ...] = ()
+
+
+def case_of(name: str, results: Mapping[str, Any], replay: str, seconds: float = 0.0) -> Case:
+    """Return the case for a verdict with `violations` and `evidence`, as `--json` prints it."""
+    lines = []
+    for violation in results["violations"]:
+        lines += [
+            f"{violation['rule']}: {violation['message']}",
+            *(f"  because {cause}" for cause in violation.get("because", ())),
+        ]
+    lines = lines or list(results["evidence"]["gaps"])
+    notes = [
+        *results.get("notes", ()),
+        *notes_of(results),
+        *expected_losses(excuse["reason"] for excuse in results.get("excused", ())),
+    ]
+    return Case(
+        name,
+        results["verdict"],
+        next(iter(lines), ""),
+        (*lines, f"replay: {replay}"),
+        seconds,
+        tuple(dict.fromkeys(notes)),
+    )
+
+
+def check_junit(path: Path) -> None:
+    """Raise InputError if the report could not be written, or would replace another file. It changes nothing."""
+    check_output(path, JUNIT, _OPTION)
+
+
+def remove_junit(path: Path | None) -> None:
+    """Remove an earlier report, so that a command that crashes leaves no old results. Raises InputError.
+
+    A command calls it when all of its arguments are accepted, before its work begins.
+    """
+    if path is not None:
+        remove_output(path, JUNIT, _OPTION)
+
+
+def write_junit(path: Path | None, command: str, cases: Callable[[], Iterable[Case]]) -> None:
+    """Write one suite, unless `path` is None. `cases` is called twice, so they need not fit in memory.
+
+    Raises InputError if another file has that name, and StoreError if it cannot be written.
+    """
+    if path is None:
+        return
+    verdicts, seconds, suite = Counter[str](), 0.0, f"fencepost {command}"
+    for case in cases():
+        verdicts[case.verdict] += 1
+        seconds += case.seconds
+    totals = (
+        f'tests="{verdicts.total()}" failures="{verdicts["invalid"]}" errors="{verdicts["unknown"]}" '
+        f'skipped="{verdicts[SKIPPED]}" time="{seconds:.3f}"'
+    )
+    with output_file(path, JUNIT, _OPTION) as file:
+        file.write(
+            f'<?xml version="1.0" encoding="utf-8"?>\n<testsuites>\n<testsuite name="{escape(suite)}" {totals}>\n'
+        )
+        file.writelines(f"{tostring(_element(case, command), encoding='unicode')}\n" for case in cases())
+        file.write("</testsuite>\n</testsuites>\n")
+
+
+def _element(case: Case, command: str) -> Element:
+    element = Element("testcase", classname=f"fencepost.{command}", name=_text(case.name), time=f"{case.seconds:.3f}")
+    if case.verdict != "valid":
+        outcome = SubElement(element, _ELEMENTS[case.verdict], message=_text(case.message), type=case.verdict)
+        outcome.text = "\n".join(map(_text, case.details))
+    if case.notes:
+        SubElement(element, "system-out").text = "\n".join(f"note: {_text(note)}" for note in case.notes)
+    return element
+
+
+def _text(line: str) -> str:
+    return _NOT_XML.sub("\ufffd", printable(line))

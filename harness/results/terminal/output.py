@@ -1,0 +1,294 @@
+"""Print the verdict of a run, as text or as JSON.
+
+`data` is the run's result, as in `results.json`. The `add_` functions put rows on a screen, each with a rank, by which
+the screen drops rows if room is short. The `print_` functions print at once.
+
+In `data`, `away` is the downtime, `judged` the configuration, and `excused` the expected losses. A *claim* is something
+that the run was to show, and a *gap* is a reason why the verdict cannot be valid.
+"""
+
+import shlex
+from collections import Counter
+from collections.abc import Iterable, Mapping, Sequence
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+from fencepost.checkers.core.claims import Claim
+from fencepost.checkers.core.rule import ENSEMBLE
+from fencepost.harness.results.analysis.coverage import checked_words
+from fencepost.harness.results.analysis.outages.totals import outage_lines
+from fencepost.harness.results.analysis.skips import skip_line
+from fencepost.harness.results.terminal import guarantees
+from fencepost.harness.results.terminal.layout import Rank
+from fencepost.harness.results.terminal.notes import by_reason_words, notes_of
+from fencepost.harness.results.terminal.screen import Screen
+from fencepost.harness.results.terminal.violations import add_explanation, add_message, rules
+from fencepost.harness.runtime.text.plain import say
+from fencepost.harness.runtime.text.printer import Printer
+from fencepost.harness.runtime.text.results import COLOURS as COLOURS
+from fencepost.harness.runtime.text.results import MAX_SHOWN as MAX_SHOWN
+from fencepost.harness.runtime.text.results import print_json as print_json
+from fencepost.harness.runtime.text.words import joined
+from fencepost.histories.durations import duration
+from fencepost.histories.plurals import count
+from fencepost.histories.store import REPORT
+
+if TYPE_CHECKING:
+    from fencepost.harness.results.runs.cluster_under_test import ClusterUnderTest
+    from fencepost.harness.results.runs.run import RunResult
+
+
+def warn_unstored(lines: Iterable[str | None]) -> None:
+    """Print on stderr which files could not be stored and why, each once. This does not fail the command."""
+    for line in dict.fromkeys(filter(None, lines)):
+        say(f"fencepost: {line}", err=True)
+
+
+def replay_line(run_directory: str, can_replay: bool = True) -> str:
+    """Return the command that replays a stored run.
+
+    can_replay: False for a run that was stored without its records. The command then checks its history again.
+    """
+    return f"fencepost {'replay' if can_replay else 'check'} {shlex.quote(run_directory)}"
+
+
+def debug_line(replay: str) -> str:
+    """Turn a `fencepost replay` command into the `fencepost debug` command for the same run."""
+    return replay.replace("fencepost replay", "fencepost debug", 1)
+
+
+def print_run(
+    result: "RunResult",
+    data: dict[str, Any],
+    verbose: bool = False,
+    cluster: "ClusterUnderTest | None" = None,
+    warnings: Iterable[str] = (),
+    setup: Screen | None = None,
+) -> None:
+    """Print the verdict of a run with its cause, what was checked, and the commands that show more.
+
+    warnings: about the user's settings that had no effect.
+    setup: has the rows about a real cluster.
+    """
+    screen, verdict = Screen(verbose=verbose), data["verdict"]
+    add_verdict(screen, data)
+    add_caveats(screen, verdict, "warning", warnings, "yellow")
+    add_caveats(screen, verdict, "note", cluster.surprises if cluster else (), "yellow")
+    with screen.verbose_if(verdict == "invalid"):
+        screen.extend(setup or Screen())
+        _add_run(screen, result, data, with_nodes=cluster is None or not cluster.is_own)
+    if cluster is not None:
+        with screen.verbose_if(verdict == "invalid" and not cluster.is_own):
+            add_cluster(screen, cluster)
+    with screen.verbose_if(verdict == "invalid"):
+        _add_run_details(screen, result, data)
+    add_commands(screen, data["replay"], data["run_directory"], bool(data["violations"]))
+    guarantees.add_rule_table(screen, result.claims)
+    screen.show(verdict)
+
+
+def _add_run(screen: Screen, result: "RunResult", data: dict[str, Any], with_nodes: bool) -> None:
+    """Add what was checked, and the size of the run.
+
+    with_nodes: the row `config` does not count them.
+    """
+    spec, coverage = result.spec, data["coverage"]
+    operations = count(sum(coverage["operations"].values()), "operation")
+    with screen.verbose_if(data["verdict"] == "valid" and spec.mode != ENSEMBLE):
+        screen.listed("checked", [operations if spec.mode == ENSEMBLE else checked_words(coverage["checked"])])
+    faults = f"{count(sum(coverage['faults'].values()), 'fault')} in {duration(spec.duration_us)}"
+    nodes = f", {spec.nodes}" if with_nodes else ""
+    screen.listed("run", [f"{spec.mode}, seed {spec.seed}{nodes}; {faults}"], Rank.RUN)
+
+
+def _add_run_details(screen: Screen, result: "RunResult", data: dict[str, Any]) -> None:
+    """Add the coverage of a run, its downtime, and the faults that were skipped."""
+    coverage = data["coverage"]
+    screen.listed("migration", coverage.get("migrations", ()), Rank.IMPORTANT)
+    for label, lines in data.get("figures", {}).items():
+        screen.listed(label, lines, Rank.USEFUL)
+    add_downtime(screen, data["away"], data["judged"]["times_divided_by"])
+    screen.listed("faults", [", ".join(coverage["faults"])] if coverage["faults"] else [], Rank.DETAIL)
+    covered = [f"{count(data['events'], 'event')} in {duration(result.end_us)}"]
+    if result.spec.mode != ENSEMBLE:
+        covered.append(count(coverage["controller_fail_overs"], "controller failover"))
+        covered.append(count(coverage["isr_changes"], "ISR change"))
+    screen.listed("coverage", [", ".join([*covered, count(len(coverage["errors"]), "error code")])], Rank.VERBOSE)
+    screen.listed("fenced", shortened(data["fenced"], "request", screen.verbose), Rank.HINT)
+    # They may be the reason for UNKNOWN.
+    skipped = shortened([skip_line(skip) for skip in data["skipped"]], "fault", screen.verbose)
+    screen.listed("skipped", skipped, Rank.NOTE if data["verdict"] == "unknown" else Rank.VERBOSE)
+    screen.listed("digest", [data["digest"]], Rank.VERBOSE)
+
+
+def add_cluster(screen: Screen, cluster: "ClusterUnderTest") -> None:
+    """Add the release and the nodes, then the user's settings; with --verbose, the generated ones too."""
+    first, *settings = cluster.lines(with_generated=screen.verbose)
+    row = screen.listed("config", [first], Rank.CONFIG)
+    screen.listed("config", settings, Rank.USEFUL, below=row)
+
+
+def add_downtime(screen: Screen, away: dict[str, Any], times_divided_by: int) -> None:
+    """Add the longest outage; with --verbose, the figures and the longest outage of every service."""
+    lines = outage_lines(away, screen.verbose, times_divided_by)
+    screen.listed("downtime", lines[:1], Rank.VERBOSE)
+    screen.listed("downtime", lines[1:], Rank.DOWNTIME)
+
+
+def add_caveats(screen: Screen, verdict: str, label: str, lines: Iterable[str], style: str = "") -> None:
+    """Add lines that qualify a verdict. Beside a violation, they are shown only if there is room."""
+    if verdict == "invalid":
+        for line in lines:
+            screen.listed(label, [line], Rank.NOTE if label in ("note", "warning") else Rank.DETAIL, style)
+    else:
+        screen.caveats(label, lines, style)
+
+
+def add_commands(screen: Screen, replay: str, run_directory: str | Path | None, has_failed: bool) -> None:
+    """Add the command that replays a run, and for a failure the debugger's command and the report."""
+    if run_directory is not None and shlex.quote(str(run_directory)) not in replay:
+        screen.path("stored", run_directory)
+    screen.command("replay", replay)
+    if has_failed and debug_line(replay) != replay:
+        screen.command("debug", debug_line(replay))
+    if (path := report_file(run_directory)) is not None:
+        screen.path("report", path)
+
+
+def print_detail(page: Printer, label: str, lines: Iterable[str], style: str = "") -> None:
+    """Print labelled lines, aligned with the other details of a run or a campaign."""
+    page.listed(f"{label:<9}", lines, style=style)
+
+
+def print_cluster(cluster: "ClusterUnderTest", warnings: Iterable[str] = ()) -> None:
+    """Print the configuration, its unexpected effects, and warnings about it."""
+    page = Printer()
+    print_detail(page, "config", cluster.lines())
+    print_detail(page, "note", cluster.surprises, "yellow")
+    print_detail(page, "warning", warnings, "yellow")
+
+
+def shortened(lines: list[str], what: str, verbose: bool) -> list[str]:
+    """Return the first lines and the number of the others; with `verbose`, all lines."""
+    if verbose or len(lines) <= MAX_SHOWN:
+        return lines
+    return [*lines[:MAX_SHOWN], f"and {count(len(lines) - MAX_SHOWN, f'more {what}')} (--verbose shows all)"]
+
+
+def print_check(data: dict[str, Any], verbose: bool = False, report: Path | None = None) -> None:
+    """Print the verdict on a stored run, then how many checkers came to each verdict; name those that object."""
+    add_verdict(screen := Screen(verbose=verbose), data, shown_by="--verbose shows them")
+    screen.listed("history", [f"{data['history']}, {count(data['events'], 'event')}"])
+    screen.caveats("note", data["notes"], "yellow")
+    by_verdict: dict[str, list[str]] = {}
+    for checker in data["checkers"]:
+        by_verdict.setdefault(checker["verdict"], []).append(checker["checker"])
+    each = [
+        f"{len(names)} {verdict}" + (f" ({', '.join(names)})" if verdict in ("invalid", "unknown") else "")
+        for verdict, names in sorted(by_verdict.items())
+    ]
+    screen.listed("checkers", [", ".join(each)] if each else [])
+    if report is not None:
+        screen.path("report", report)
+    guarantees.add_rule_table(screen, guarantees.claims_in(data))
+    screen.show(data["verdict"])
+
+
+def print_verdict(page: Printer, data: dict[str, Any], verbose: bool = False, label: str = "") -> None:
+    """Print the rows of `add_verdict`, however many lines they take."""
+    add_verdict(screen := Screen(page, verbose), data, label)
+    screen.show()
+
+
+def add_verdict(
+    screen: Screen, data: Mapping[str, Any], label: str = "", shown_by: str = "results.json has them"
+) -> None:
+    """Add the verdict after `label`, then the violations, the reasons for UNKNOWN, and what qualifies the verdict.
+
+    shown_by: where the user finds all violations.
+    """
+    violations, verdict = data["violations"], data["verdict"]
+    broken = f"  {joined(rules(violations))}" if violations else ""
+    claims = guarantees.claims_in(data)
+    shown = f": {guarantees.runs_words(1, guarantees.faults_in(claims))}" if verdict == "valid" and claims else ""
+    screen.heading(label, (verdict.upper(), COLOURS[verdict]), broken, shown, hang=9)
+    add_guarantees(screen, verdict, claims)
+    for place, violation in enumerate(violations if screen.verbose else violations[:MAX_SHOWN]):
+        if place == 0:
+            rank = Rank.ALWAYS
+        elif violation["rule"] in rules(violations[:place]):
+            rank = Rank.DETAIL
+        else:
+            rank = Rank.OTHER_VIOLATION
+        add_message(screen, violation, rank)
+        if screen.verbose or place == 0:
+            add_explanation(screen, violation)
+    if len(violations) > 1 and not screen.verbose:
+        screen.listed("in all", [f"{count(len(violations), 'violation')} ({shown_by})"], Rank.USEFUL)
+    _add_evidence(screen, data)
+    add_tolerated(screen, verdict, data["excused"])
+    add_unchecked(screen, verdict, claims)
+
+
+def add_guarantees(screen: Screen, verdict: str, claims: Sequence[Claim]) -> None:
+    """Add what a valid result has shown. Beside the user's program, only --verbose has the cluster's guarantees."""
+    if verdict == "valid":
+        shown = guarantees.leading(claims)
+        if screen.verbose:
+            shown += [claim for claim in claims if claim.kind.is_guarantee and claim not in shown]
+        guarantees.add_guarantees(screen, shown, guarantees.faults_in(claims) > 0)
+
+
+def add_unchecked(screen: Screen, verdict: str, claims: Sequence[Claim]) -> None:
+    """Add the rules of which a notable share of the checks was skipped."""
+    add_caveats(screen, verdict, "not checked", guarantees.notable_skips(guarantees.leading(claims)))
+
+
+def _add_evidence(screen: Screen, data: Mapping[str, Any]) -> None:
+    """Add why a run is unknown and what its workload did not test; with --verbose, what was left out."""
+    # Results that an earlier version stored have no `evidence`.
+    undecided = [checker for checker in data.get("checkers", ()) if checker["verdict"] == "unknown"]
+    gaps = [f"{checker['checker']}: {note}" for checker in undecided for note in checker["notes"]]
+    evidence = data.get("evidence") or {"left_out": {}, "gaps": gaps}
+    for place, gap in enumerate(evidence["gaps"]):
+        screen.listed("unknown", [gap], Rank.IMPORTANT if place or data["violations"] else Rank.ALWAYS)
+    add_caveats(screen, data["verdict"], "note", notes_of(data))
+    left_out = ", ".join(f"{what}: {number}" for what, number in evidence["left_out"].items())
+    screen.listed("left out", [left_out] if left_out else [], Rank.VERBOSE)
+
+
+def add_tolerated(screen: Screen, verdict: str, excused: Iterable[Mapping[str, Any]]) -> None:
+    """Add the losses that are expected with this configuration: their number by reason, or each with --verbose."""
+    if not screen.verbose:
+        reasons = Counter(excuse["reason"] for excuse in excused)
+        add_caveats(screen, verdict, "tolerated", by_reason_words(reasons, "expected loss"))
+        return
+    by_reason: dict[str, list[str]] = {}
+    for excuse in excused:
+        by_reason.setdefault(excuse["reason"], []).append(f"{excuse['reason']}: {excuse['message']}")
+    screen.listed("tolerated", [line for lines in by_reason.values() for line in lines])
+
+
+def print_replay_lines(page: Printer, replay: str, explains: bool, indent: int = 2) -> None:
+    """Print the replay command and, if `explains`, the command that opens the run in the debugger."""
+    page.command("replay", replay, indent)
+    if explains and debug_line(replay) != replay:
+        page.command("debug", debug_line(replay), indent)
+
+
+def report_file(run_directory: str | Path | None) -> Path | None:
+    """Return the HTML report of a stored run, or None if it has none."""
+    path = None if run_directory is None else Path(run_directory) / REPORT
+    return path if path is not None and path.is_file() else None
+
+
+def print_report_line(
+    page: Printer, run_directory: str | Path | None, indent: int = 2, shown: Path | None = None
+) -> None:
+    """Print the path of a run's HTML report, if it has one.
+
+    shown: the directory to print instead of the real one.
+    """
+    path = report_file(run_directory)
+    if path is not None:
+        page.listed("report", [str(path if shown is None else shown / REPORT)], indent)

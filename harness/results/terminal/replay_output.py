@@ -1,0 +1,163 @@
+"""The output of `fencepost replay`: the result of the comparison, or the state of every node at one moment.
+
+A replay simulates a stored run again, and compares the two histories; a digest is a history's hash. The verdict of a
+`Replay` is about that comparison, not about Kafka. It is valid if they are identical, and invalid if they differ. It is
+unknown if they differ and the model may have changed since the run was stored. Then the stored `results` are shown
+instead, with the events of the violation (`breaking`).
+
+A `Moment` is the state of the cluster at the time that `replay --at` names.
+"""
+
+from typing import TYPE_CHECKING, Any
+
+from fencepost.harness.results.terminal.layout import Rank
+from fencepost.harness.results.terminal.output import add_verdict
+from fencepost.harness.results.terminal.screen import Screen
+from fencepost.harness.runtime.text.printer import Printer
+from fencepost.harness.runtime.text.words import NodeNames
+from fencepost.histories.durations import seconds
+from fencepost.histories.event import Event
+from fencepost.histories.plurals import count
+
+if TYPE_CHECKING:
+    from fencepost.harness.results.runs.replay import Moment, Replay
+
+#: Without --verbose, this much of a digest is shown.
+_DIGEST_DIGITS = 16
+_PARTITION_FACTS = ("role", "leader_epoch", "partition_epoch", "isr", "high_watermark", "log_end_offset")
+
+
+def replay_data(result: "Replay") -> dict[str, Any]:
+    """Return the JSON of a replay. If the model has changed and the replay differs, it has the stored violations."""
+    shows_stored = result.verdict == "unknown"
+    return {
+        "verdict": result.verdict,
+        "identical": result.verdict == "valid",
+        "model": result.model,
+        "written_by": result.results.get("written_by"),
+        "refused": result.refused,
+        "digest": result.digest,
+        "stored_digest": result.stored_digest,
+        "events": result.events,
+        "violations": result.results.get("violations", []) if shows_stored else [],
+        "excused": result.results.get("excused", []) if shows_stored else [],
+        "difference": result.difference,
+        "stored": result.stored,
+        "replayed": result.replayed,
+        "notes": list(result.notes),
+    }
+
+
+def print_replay(result: "Replay", verbose: bool = False) -> None:
+    """Print "identical" or the first difference. If the model has changed and they differ, print the stored verdict."""
+    screen = Screen(verbose=verbose)
+    if result.verdict == "unknown":
+        _add_stored(screen, result)
+    else:
+        add_comparison(screen, result)
+    screen.show(result.verdict)
+
+
+def add_comparison(screen: Screen, result: "Replay") -> None:
+    """Add "identical", or the first difference."""
+    if result.difference is None:
+        digest = result.digest if screen.verbose else f"{result.digest:.{_DIGEST_DIGITS}}"
+        screen.heading(("identical", "green"), f"  {count(result.events, 'event')}  digest {digest}", hang=11)
+    else:
+        screen.heading(("different", "bold red"), f"  from event {result.difference} on")
+        for what, event in (("stored", result.stored), ("replayed", result.replayed)):
+            screen.listed(what, [event if event is not None else "(the history ends here)"])
+    screen.caveats("note", result.notes, "yellow")
+
+
+def _add_stored(screen: Screen, result: "Replay") -> None:
+    """Add why the replay is not the stored run, then the stored verdict."""
+    from fencepost.harness.results.runs.replay import SINCE
+
+    now = (
+        f"this version cannot run it again: {result.refused}"
+        if result.refused is not None
+        else f"the replay differs from event {result.difference} on"
+    )
+    screen.heading(f"{SINCE[result.model]}; {now}", style="yellow", hang=0)
+    screen.caveats("note", result.notes, "yellow")
+    results = {"checkers": [], "excused": [], "violations": [], "verdict": "unknown", **result.results}
+    add_verdict(screen, results, label="stored   ")
+    names = NodeNames(result.header)
+    screen.quote("events", [event_words(event, names).strip() for event in result.breaking], Rank.NEXT_STEP)
+
+
+def moment_data(moment: "Moment") -> dict[str, Any]:
+    """Return the JSON of `replay --at`."""
+    return {"time_us": moment.time_us, "why": moment.why, "replayed": moment.is_replayed, **moment.state}
+
+
+def print_moment(moment: "Moment") -> None:
+    """Print every node's roles, epochs, ISRs, high watermarks and log end offsets."""
+    page = Printer()
+    names = NodeNames(moment.header)
+    page.line((f"{seconds(moment.time_us)}", "bold"), f"  {moment.why}", hang=2)
+    if not moment.is_replayed:
+        page.line(
+            "the model has changed and the replay differs; this state comes from the stored history:", style="yellow"
+        )
+    rows: list[tuple[str, ...]] = []
+    for node_id, node in moment.state["nodes"].items():
+        name = names(int(node_id))
+        if node.get("paused"):
+            process = "paused"
+        elif node.get("running"):
+            process = "running"
+        else:
+            process = "stopped"
+        page.line((f"{name:<22}", "bold"), process)
+        broker = dict(node.get("broker") or {})
+        partitions = broker.pop("partitions", None) or {}
+        known = broker.pop("cache", None)
+        if known is not None:
+            # The whole metadata cache would fill the screen; --json has it.
+            broker |= {"knows_controller": known["controller"], "knows_brokers": known["brokers"]}
+        for part, state in (("quorum", node.get("raft")), ("controller", node.get("controller")), ("broker", broker)):
+            if state:
+                page.line(f"  {part:<14}{facts(state)}", hang=16)
+        for partition, state in partitions.items():
+            shown = state if state.get("role") == "leader" else {**state, "isr": None}  # only a leader maintains an ISR
+            rows.append((partition, name, *(plain(shown.get(fact)) for fact in _PARTITION_FACTS)))
+    if rows:
+        page.line()
+        page.table(("partition", "node", *(fact.replace("_", " ") for fact in _PARTITION_FACTS)), sorted(rows))
+    page.line()
+    page.line("last events")
+    for event in moment.last_events:
+        page.line(f"  {event_words(event, names)}", hang=24)
+
+
+def event_words(event: Event, names: NodeNames) -> str:
+    """Format an event as one line."""
+    who = f"process {event.process}" if event.process is not None else "nemesis"
+    if event.node is not None:
+        who = names(event.node)
+    facts = (event.key, event.error, event.epochs, event.value)
+    about = " ".join(plain(fact) for fact in facts if fact is not None)
+    return f"{event.index:>7}  {seconds(event.time_us):>12}  {who:<14} {event.type} {event.f} {about[:140]}"
+
+
+def facts(state: dict[str, Any]) -> str:
+    """Format a component's state as one line. False and empty values are left out."""
+    return ", ".join(f"{name.replace('_', ' ')} {plain(value)}" for name, value in state.items() if _is_shown(value))
+
+
+def _is_shown(value: Any) -> bool:
+    return value is not False and value not in ([], {})
+
+
+def plain(value: Any) -> str:
+    """Format a value of a node's state briefly."""
+    if value is None:
+        return "-"
+    if isinstance(value, dict):
+        return f"({facts({str(name): item for name, item in value.items()})})"
+    if isinstance(value, list | tuple):
+        return f"[{', '.join(plain(item) for item in value)}]"
+    text = str(value)
+    return f"{text[:12]}..." if len(text) > 40 and text.isalnum() else text

@@ -1,0 +1,101 @@
+"""The rows of a violation: what happened, the steps that led to it, and what the experiments showed.
+
+A step is an event on the way to the violation. It is a mistake ("contrary") if a node acted against the cluster's true
+state. An experiment is the same run with one change, such as a fault less. Each row has a rank, by which the screen
+drops rows if room is short.
+"""
+
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Any
+
+from fencepost.harness.results.analysis.sentences import plain_message
+from fencepost.harness.results.terminal.layout import Rank
+from fencepost.harness.results.terminal.screen import Row, Screen
+from fencepost.harness.runtime.text.details import Detail, DetailKind
+from fencepost.harness.runtime.text.words import joined
+from fencepost.histories.durations import seconds
+
+#: The label and the rank of each outcome of an experiment.
+_OUTCOMES = {
+    "passes": ("passes", Rank.USEFUL),
+    "fails": ("fails", Rank.VERBOSE),
+    "fails otherwise": ("differs", Rank.VERBOSE),
+}
+
+
+def rules(violations: Iterable[Mapping[str, Any]]) -> list[str]:
+    """Return the violated rules, each once, in the order of their first violation."""
+    return list(dict.fromkeys(violation["rule"] for violation in violations))
+
+
+def add_message(screen: Screen, violation: Mapping[str, Any], rank: Rank = Rank.ALWAYS) -> Row:
+    """Add the rule and what happened."""
+    message, when = plain_message(violation["message"]), seconds(violation["time_us"])
+    when = "" if when in message else f" at {when}"
+    return screen.heading((f"  {violation['rule']}", "bold"), f"{when}: {message}", hang=4, rank=rank)
+
+
+def add_explanation(screen: Screen, violation: Mapping[str, Any]) -> None:
+    """Add the steps to a violation, each with its remarks, then the experiments and where the runs part."""
+    if "steps" not in violation:  # an earlier version stored it
+        screen.listed("because", violation.get("because", ()), Rank.IMPORTANT)
+    _add_steps(screen, violation.get("steps", ()))
+    for outcome, (label, rank) in _OUTCOMES.items():
+        experiments = [one for one in violation.get("experiments", ()) if one["outcome"] == outcome]
+        breaks = [f": breaks {joined(one['rules'])}" if label == "differs" else "" for one in experiments]
+        screen.listed(
+            label, [one["change"] + more for one, more in zip(experiments, breaks, strict=True)], rank, hang=2
+        )
+    # The first moment at which the failing run differs from an experiment that passes.
+    if parting := violation.get("parting"):
+        lines = [f"at {seconds(parting['time_us'])} from the run {parting['run']}"]
+        lines += [f"only here: {line}" for line in parting["failing"][:1]]
+        lines += [f"only there: {line}" for line in parting["passing"][:1]]
+        screen.listed("parts", lines, Rank.VERBOSE, hang=2)
+
+
+def _add_steps(screen: Screen, steps: Sequence[Mapping[str, Any]]) -> None:
+    """If room is short, the last mistake and the faults come first, then the other steps from the latest on."""
+    mistakes = [step for step in steps if step["kind"] == "contrary"]
+    for number, step in enumerate(steps, 1):
+        is_mistake = step["kind"] == "contrary"
+        if is_mistake and step is mistakes[-1]:
+            rank, main_rank = Rank.LAST_MISTAKE, Rank.LAST_MISTAKE_REMARK
+        elif is_mistake:
+            rank, main_rank = Rank.STEP, Rank.MISTAKE_REMARK
+        else:
+            rank = Rank.FAULT_STEP if step["kind"] == "fault" else Rank.STEP
+            main_rank = Rank.STEP_REMARK
+        row = screen.listed("because", [f"{number}. {step['words']}"], rank, hang=3)
+        # Earlier releases did not store which remark matters most.
+        main = step.get("main_remark", next(iter(step["remarks"]), None))
+        for place, remark in enumerate(step["remarks"]):
+            rank = main_rank if remark == main else Rank.STEP_REMARK
+            # The first remark may say what triggered the step. Keep that for the last mistake and for the last step.
+            if place == 0 and step.get("has_trigger") and step in (*mistakes[-1:], steps[-1]):
+                rank = Rank.LAST_MISTAKE_REMARK
+            screen.listed("because", [f"   {remark}"], rank, "yellow" if is_mistake else "dim", hang=5, below=row)
+
+
+def add_details(screen: Screen, details: Iterable[Detail]) -> None:
+    """Add the details of an application's failure, those of one kind together."""
+    by_label: dict[DetailKind, list[str]] = {}
+    for kind, line in details:
+        by_label.setdefault(kind, []).append(line)
+    for label, lines in by_label.items():
+        if label is DetailKind.STACK:
+            screen.listed(label, lines[:1], Rank.PROGRAM_OUTPUT)
+            screen.listed(label, lines[1:], Rank.OTHER_STACKS)
+        elif label is DetailKind.STORY:
+            screen.listed(label, lines, Rank.IMPORTANT, hang=3)
+        elif label is DetailKind.LOGGED:
+            # If room is short, the last line that is no frame stays: it names the exception.
+            kept = [line for line in lines if not line[:1].isspace()][-1:]
+            for line in lines:
+                screen.listed(label, [line], Rank.PROGRAM_OUTPUT if line in kept else Rank.OTHER_STACKS)
+        elif label is DetailKind.CONFIRMED:
+            screen.listed(label, lines)
+        elif label is DetailKind.KEYS:
+            screen.listed(label, lines, Rank.PROGRAM_OUTPUT)
+        else:
+            screen.quote(label, lines, Rank.PROGRAM_OUTPUT)

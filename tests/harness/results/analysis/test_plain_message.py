@@ -1,0 +1,13 @@
+"""How a violation's message is shown."""
+
+from fencepost.harness.results.analysis.sentences import plain_message
+
+OLD, NEW = "orders@69a482fb2a5d3d65", "orders@b13d55e97cac288d"
+
+
+def test_ids_and_lists_of_names_are_left_out():
+    assert plain_message(f"{OLD}-1 is held by ['m-1', 'm-2'], ISR [1, 2]") == "orders-1 is held by m-1, m-2, ISR [1, 2]"
+
+
+def test_two_topics_of_one_name_keep_their_ids():
+    assert plain_message(message := f"broker 1 serves {OLD}-0 as {NEW}-0") == message

@@ -1,0 +1,175 @@
+"""The explanations of the known bugs' schedules. Only these tests know where a bug decides wrongly.
+
+A step *names* a decision if it is no fault, is on the same node, and is at most 10 ms of virtual time away.
+"""
+
+import io
+import json
+import re
+from dataclasses import replace
+from functools import cache
+from pathlib import Path
+from typing import Any
+
+import pytest
+from command_line import in_process
+from documents import words
+from report_data import violations_on
+from wrong_decisions import Decision, is_first_harmful, wrong_decisions
+
+from fencepost.harness.results.analysis.causes import Causes
+from fencepost.harness.results.runs import explanation
+from fencepost.harness.results.runs.explanation import explain
+from fencepost.harness.results.runs.run import RunResult, report, run, run_seeking
+from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction
+from fencepost.model.bugs.catalogue import all_bugs
+
+pytestmark = pytest.mark.explains
+_TOLERANCE_US = 10_000
+
+
+@cache
+def _explained(bug_id: str) -> tuple[RunResult, dict[str, Any]]:
+    result = run(bug_reproduction(bug_id).run)
+    explain(result)
+    return result, report(result)["violations"][0]
+
+
+def _names(violation: dict[str, Any], decision: Decision) -> bool:
+    assert len(violation["steps"]) <= 6
+    return any(
+        step["kind"] != "fault"
+        and step["node"] == decision.node
+        and abs(step["time_us"] - decision.time_us) <= _TOLERANCE_US
+        for step in violation["steps"]
+    )
+
+
+def _decisions(bug_id: str, result: RunResult, violation: dict[str, Any]) -> list[Decision]:
+    return wrong_decisions(all_bugs()[bug_id], result.spec, result.events, violation["time_us"])
+
+
+@pytest.mark.soak
+def test_the_steps_name_the_wrong_decision_of_four_bugs_in_five() -> None:
+    """Only the first wrong decision counts. Where that was harmless, the output says if the first harmful is named."""
+    bugs = [bug for bug in all_bugs().values() if bug.patches]
+    first, harmful, missed = [], [], []
+    for bug in bugs:
+        result = run_seeking(bug_reproduction(bug.bug_id).run, ())
+        explain(result)
+        violation = report(result)["violations"][0]
+        decisions = _decisions(bug.bug_id, result, violation)
+        named = [one for one in decisions if _names(violation, one)]
+        if named and named[0] is decisions[0]:
+            first.append(bug.bug_id)
+        elif named and is_first_harmful(bug, result.spec, violation["rule"], named[0].time_us, violation["time_us"]):
+            harmful.append(bug.bug_id)
+        else:
+            missed.append(bug.bug_id)
+    print(f"of {len(bugs)}: {len(first)} first decisions; first harmful ones of {harmful}; missed {missed}")
+    assert len(first) >= 0.8 * len(bugs), harmful + missed
+
+
+@pytest.mark.parametrize(
+    ("bug_id", "said"),
+    [
+        ("KAFKA-7164", "it had not truncated before it fetched"),
+        ("KAFKA-14616", "wrote the deletion of the topic orders"),
+        ("KAFKA-15221", "broker 1 proposed the ISR [1, 2]"),
+        ("LATE-ALTER-PARTITION", "a newer one had overtaken it"),
+        ("KAFKA-10661", "before that it was the leader of epoch"),
+        ("ZK-LOST-NEW-PARTITION", "the reply to that write was lost"),
+    ],
+)
+def test_the_steps_name_the_first_wrong_decision(bug_id: str, said: str) -> None:
+    result, violation = _explained(bug_id)
+    first = _decisions(bug_id, result, violation)[0]
+    assert _names(violation, first)
+    assert not _names(violation, first._replace(node=999))
+    assert said.lower() in " ".join(violation["because"]).lower()
+
+
+@pytest.mark.parametrize(
+    ("bug_id", "message"),
+    [
+        ("KAFKA-10661", r"Vote \(candidate epoch \d"),
+        ("KAFKA-16530", r"RaftFetch \(current leader epoch \d"),
+        ("ZOOKEEPER-3911", r"NewLeader \(zxid \w+ of epoch \d"),
+    ],
+)
+def test_a_wrong_step_in_raft_or_zab_has_its_message_and_that_has_its_epoch(bug_id: str, message: str) -> None:
+    assert re.search(f"It acted on {message}", _explained(bug_id)[1]["because"][-1])
+
+
+def test_a_liveness_failure_says_what_is_retried_since_when() -> None:
+    (line,) = [line for line in _explained("LATE-REGISTRATION")[1]["because"] if "retried" in line]
+    assert "broker 1 sent BrokerHeartbeat" in line
+    assert " got STALE_BROKER_EPOCH " in line
+    assert " times, from " in line
+
+
+@pytest.mark.parametrize("bug_id", ["KAFKA-7164", "KAFKA-14616", "LATE-REGISTRATION"])
+def test_the_steps_do_not_depend_on_the_message(bug_id: str) -> None:
+    result, violation = _explained(bug_id)
+    causes = Causes(result.header, result.events)
+    reworded = violation | {"message": "Broker 3 has been without offset 1 of payments-0 since 0.100 s"}
+    assert causes.steps(violation) == causes.steps(reworded) != []
+
+
+def test_experiments_tell_what_is_needed_from_what_is_not() -> None:
+    spec = bug_reproduction("KAFKA-14616").run
+    idle = {"kind": "pause", "at_us": 200_000, "duration_us": 1_000, "target": {"role": "node", "id": 1}}
+    result = run(replace(spec, faults=[*(spec.faults or ()), idle]))
+    explain(result)
+    violation = report(result)["violations"][0]
+    outcomes = {one["change"]: one["outcome"] for one in violation["experiments"]}
+    assert outcomes["without the pause fault of broker 1 at 0.200 s"] == "fails"
+    assert outcomes["without the kill fault of broker 2 at 1.500 s"] == "passes"
+    assert outcomes["without delete-topic at 2.700 s"] == "passes"
+    assert not any("paused" in line for line in violation["because"])
+    assert violation["parting"]["passing"]
+
+
+@pytest.mark.soak
+def test_the_steps_leave_out_what_is_no_mistake_and_what_says_nothing_new() -> None:
+    stray, rejoin = (_explained(bug_id)[1]["steps"] for bug_id in ("KAFKA-13127", "KAFKA-19233"))
+    (mistake,) = [step for step in stray if step["kind"] == "contrary"]
+    assert "the broker itself removed 1 committed record" in mistake["remarks"][0]
+    assert rejoin[-1]["words"].count("FENCED_MEMBER_EPOCH") == 1
+
+
+def test_the_id_of_the_bug_is_not_used(monkeypatch: pytest.MonkeyPatch) -> None:
+    """The same mistake, patched into the model without a known bug, gets the same explanation."""
+    result, violation = _explained("KAFKA-7164")
+    (patch,) = all_bugs()["KAFKA-7164"].patches
+    monkeypatch.setattr(patch.__base__, "must_truncate_first", vars(patch)["must_truncate_first"])
+    anonymous = run(bug_reproduction("KAFKA-7164").run_without_bug)
+    explain(anonymous)
+    assert (anonymous.spec.bugs, anonymous.digest) == ((), result.digest)
+    assert report(anonymous)["violations"][0] == violation
+
+
+def test_without_a_budget_for_experiments_none_is_claimed(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(explanation, "WORK", 1_000)
+    result = run(bug_reproduction("KAFKA-7164").run)
+    explain(result)
+    violation = report(result)["violations"][0]
+    assert (violation["experiments"], violation["parting"]) == ([], None)
+    assert violation["untried"] > 0
+    assert violation["steps"]
+
+
+def test_the_terminal_the_debugger_and_the_page_have_the_same_steps(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    command = in_process(monkeypatch, capsys)
+    _, printed, _ = command("bugs", "replay", "KAFKA-14616", "--store", tmp_path, "--verbose")
+    (directory,) = tmp_path.glob("kraft-*")
+    steps = json.loads((directory / "results.json").read_text())["violations"][0]["steps"]
+    chain = " ".join(" ".join([f"{number}. {step['words']}", *step["remarks"]]) for number, step in enumerate(steps, 1))
+    monkeypatch.setattr("sys.stdin", io.StringIO("why"))
+    assert len(steps) > 3
+    assert chain in words(printed)
+    assert chain in words(command("debug", directory)[1])
+    shown = violations_on(directory / "report.html")[0]["steps"]
+    assert [(step["words"], step["remarks"]) for step in shown] == [(step["words"], step["remarks"]) for step in steps]

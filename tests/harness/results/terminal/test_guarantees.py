@@ -1,0 +1,37 @@
+"""The lines with which a valid result leads."""
+
+import json
+import re
+from pathlib import Path
+
+import pytest
+from command_line import in_process
+
+from fencepost.checkers.core.claims import Claim, ClaimKind
+from fencepost.harness.results.terminal.guarantees import notable_skips
+
+
+def test_only_a_failover_tries_the_controller_and_its_fencing(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.chdir(tmp_path)
+
+    def lines(*faults: object) -> list[str]:
+        Path("faults.json").write_text(json.dumps({"faults": faults, "workload": []}))
+        options = ("--seed", 1, "--duration", "4s", "--schedule", "faults.json")
+        return in_process(monkeypatch, capsys)("run", *options)[1].splitlines()
+
+    assert lines()[:2] == ["VALID: 1 run without any fault", "  single controller      not tried: no failover"]
+    first, controller, fencing, *_ = lines(
+        {"kind": "pause", "at": "1s", "duration": "2s", "target": "active-controller"}
+    )
+    assert (first, controller) == ("VALID: 1 run with 1 fault", "  single controller      held through 2 elections")
+    assert re.fullmatch(r"  epoch fencing +held; [1-9]\d* stale requests were refused", fencing)
+
+
+def test_skipped_checks_are_shown_where_their_share_matters() -> None:
+    claim = Claim(ClaimKind.RECOVERY)
+    for rule, compared in (("Often", 3), ("Seldom", 99)):
+        claim.checks(rule).compared = compared
+        claim.checks(rule).skipped["postponed-by-fault"] = 1
+    assert notable_skips([claim]) == ["25% of Often"]
