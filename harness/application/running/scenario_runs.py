@@ -18,7 +18,6 @@ from fencepost.checkers.core.series import OF_SCENARIOS, Series, is_accepted, is
 from fencepost.checkers.kafka.application.facts import Facts
 from fencepost.harness.application.deployment.scenarios import GROUPS, SCENARIOS, TRANSACTIONS, Schedule
 from fencepost.harness.application.results.profile import profile_of
-from fencepost.harness.application.results.reduced import Reduced
 from fencepost.harness.application.results.verdict import ApplicationResult, data_without_records
 from fencepost.harness.application.running.aims import Aimed
 from fencepost.harness.application.running.campaign import ApplicationSubject, outcome_of, with_faults_of
@@ -34,6 +33,7 @@ from fencepost.harness.runtime.pool import ending_cleanly
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign
+from fencepost.harness.search.shrinking.reduced import Reduced
 from fencepost.harness.search.subject import About, Case, Keeping, Round
 from fencepost.histories.errors import InputError
 

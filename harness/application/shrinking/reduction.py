@@ -16,7 +16,6 @@ from dataclasses import dataclass, replace
 from typing import Any, NamedTuple
 
 from fencepost.checkers.kafka.run.requested_faults import injected_faults
-from fencepost.harness.application.results.reduced import Reduced
 from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.application.running.campaign import ApplicationSubject
 from fencepost.harness.application.running.generated_faults import without
@@ -34,6 +33,7 @@ from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.runtime.workers import Workers
 from fencepost.harness.search.results import Campaign
 from fencepost.harness.search.shrinking.minimise import minimise
+from fencepost.harness.search.shrinking.reduced import Reduced
 from fencepost.histories.errors import FencepostError, InputError
 from fencepost.histories.plurals import count
 from fencepost.nemesis.core.faults import Fault

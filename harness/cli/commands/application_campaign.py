@@ -17,7 +17,6 @@ from fencepost.harness.application.deployment.scenarios import Schedule
 from fencepost.harness.application.results import summary
 from fencepost.harness.application.results.durations import add_durations
 from fencepost.harness.application.results.outcome_rows import add_outcomes
-from fencepost.harness.application.results.reduced import Reduced
 from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.application.running.campaign import ApplicationSubject, applicable
 from fencepost.harness.application.running.generated_faults import application_kinds
@@ -37,6 +36,7 @@ from fencepost.harness.results.terminal.screen import Screen
 from fencepost.harness.runtime.text.plain import say
 from fencepost.harness.search.campaign import available_cpus
 from fencepost.harness.search.results import UNLIMITED, Campaign
+from fencepost.harness.search.shrinking.reduced import Reduced
 from fencepost.histories.durations import clock
 from fencepost.histories.errors import InputError
 from fencepost.histories.plurals import count

@@ -21,7 +21,6 @@ from fencepost.checkers.policy.causes import ALLOWED
 from fencepost.harness.application.results import summary
 from fencepost.harness.application.results.durations import add_durations
 from fencepost.harness.application.results.outcome_rows import add_outcomes
-from fencepost.harness.application.results.reduced import Reduced
 from fencepost.harness.application.running.plan import Plan
 from fencepost.harness.application.running.scenario_runs import NOT_APPLICABLE, NOT_RUN, Outcome, combine
 from fencepost.harness.application.shrinking.reduction import Attempt, reduce_failure
@@ -35,6 +34,7 @@ from fencepost.harness.results.terminal.violations import rules
 from fencepost.harness.runtime.text.fault_words import scheduled_fault_words
 from fencepost.harness.runtime.text.printer import Printer
 from fencepost.harness.search.results import Campaign
+from fencepost.harness.search.shrinking.reduced import Reduced
 from fencepost.histories.durations import clock, rounded_duration
 from fencepost.histories.errors import InputError
 from fencepost.histories.plurals import count

@@ -26,10 +26,10 @@ def conform(run_dir: Path | None, store: Path, seeds: int, jobs: int, as_json: b
     """
     require_packages("kafka-python", "kazoo")
     from fencepost.harness.cli.commands import conform_output
-    from fencepost.harness.conform.comparison import compare
-    from fencepost.harness.conform.facts import facts
-    from fencepost.harness.conform.real_run import read_real_run
-    from fencepost.harness.conform.simulation import simulate
+    from fencepost.harness.real.conform.comparison import compare
+    from fencepost.harness.real.conform.facts import facts
+    from fencepost.harness.real.conform.real_run import read_real_run
+    from fencepost.harness.real.conform.simulation import simulate
     from fencepost.harness.results.terminal import output
     from fencepost.harness.results.terminal.progress import Progress
 

@@ -5,8 +5,8 @@ from pathlib import Path
 from typing import Any
 
 from fencepost.checkers.core.findings import INVALID, VALID
-from fencepost.harness.conform.comparison import ERRORS, RECOVERIES, ROLES, Comparison
-from fencepost.harness.conform.real_run import RealRun
+from fencepost.harness.real.conform.comparison import ERRORS, RECOVERIES, ROLES, Comparison
+from fencepost.harness.real.conform.real_run import RealRun
 from fencepost.harness.runtime.text.printer import Printer
 from fencepost.harness.runtime.text.words import shape_words
 from fencepost.histories.plurals import count

@@ -15,11 +15,11 @@ from fencepost.harness.cli.commands import campaign_output
 from fencepost.harness.cli.commands.application_output import add_reduced
 from fencepost.harness.cli.commands.campaigns import campaign_config, run_with_progress
 from fencepost.harness.cli.commands.ending import Results, conclude
+from fencepost.harness.real.campaign.one_run import Job
+from fencepost.harness.real.campaign.shrinking import Shrinking
+from fencepost.harness.real.campaign.subject import RealSubject
 from fencepost.harness.real.run.course import Request, Target
 from fencepost.harness.real.system.signals import interruptible
-from fencepost.harness.real_campaign.one_run import Job
-from fencepost.harness.real_campaign.shrinking import Shrinking
-from fencepost.harness.real_campaign.subject import RealSubject
 from fencepost.harness.results.terminal.layout import Rank
 from fencepost.harness.results.terminal.progress import Progress
 from fencepost.harness.results.terminal.screen import Screen

@@ -19,7 +19,7 @@ from real_sandbox import why_not
 
 from docs.transcripts import follow
 from fencepost import read_history
-from fencepost.harness.conform.real_run import read_real_run
+from fencepost.harness.real.conform.real_run import read_real_run
 from fencepost.harness.real.java.distributions import java_command, kafka_artifacts, kafka_class_path
 from fencepost.histories.errors import InputError
 

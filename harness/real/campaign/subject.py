@@ -10,7 +10,7 @@ from functools import partial
 from hashlib import sha256
 
 from fencepost.checkers.core.decision import INVALID, UNKNOWN, VALID
-from fencepost.harness.real_campaign.one_run import Job, perform
+from fencepost.harness.real.campaign.one_run import Job, perform
 from fencepost.harness.results.runs.program_files import digest_of
 from fencepost.harness.runtime.pool import ending_cleanly
 from fencepost.harness.search.outcome import SeedOutcome

@@ -6,9 +6,9 @@ from typing import Any
 
 import pytest
 
-from fencepost.harness.conform.comparison import ERRORS, MIN_SEEDS, RECOVERIES, ROLES, Comparison, compare
-from fencepost.harness.conform.facts import Facts, answer_of, facts
-from fencepost.harness.conform.real_run import STARTED_US, RealRun, downtimes, read_real_run
+from fencepost.harness.real.conform.comparison import ERRORS, MIN_SEEDS, RECOVERIES, ROLES, Comparison, compare
+from fencepost.harness.real.conform.facts import Facts, answer_of, facts
+from fencepost.harness.real.conform.real_run import STARTED_US, RealRun, downtimes, read_real_run
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.event import FAIL, FAULT, INFO, INVOKE, OK
 from fencepost.histories.recorder import Recorder

@@ -3,9 +3,9 @@
 import json
 from pathlib import Path
 
+from fencepost.harness.real.campaign.one_run import Job
+from fencepost.harness.real.campaign.shrinking import Shrinking
 from fencepost.harness.real.run.course import Request
-from fencepost.harness.real_campaign.one_run import Job
-from fencepost.harness.real_campaign.shrinking import Shrinking
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS
 from fencepost.harness.search.outcome import SeedOutcome
 

@@ -10,11 +10,11 @@ import time
 from collections.abc import Callable, Iterable
 from typing import Any
 
-from fencepost.harness.application.results.reduced import Reduced
-from fencepost.harness.real_campaign.one_run import Job, perform
+from fencepost.harness.real.campaign.one_run import Job, perform
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.shrinking.minimise import minimise
+from fencepost.harness.search.shrinking.reduced import Reduced
 from fencepost.histories.plurals import count
 from fencepost.nemesis.core.fields import FaultError
 from fencepost.nemesis.schedule.reading import schedule_from_data

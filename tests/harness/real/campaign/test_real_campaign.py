@@ -14,7 +14,7 @@ import pytest
 from command_line import in_process
 from real_sandbox import why_not
 
-from fencepost.harness.real_campaign import one_run
+from fencepost.harness.real.campaign import one_run
 from fencepost.harness.runtime import pool
 
 pytestmark = [pytest.mark.conformance, pytest.mark.skipif(why_not() is not None, reason=why_not() or "")]

@@ -17,7 +17,7 @@ from typing import Any
 
 from fencepost.checkers.kafka.run.gaps import is_recovery_checked
 from fencepost.checkers.state.timeline import CONTROLLER, ENSEMBLE, Timeline
-from fencepost.harness.conform.facts import Roles, holder_at, roles_in
+from fencepost.harness.real.conform.facts import Roles, holder_at, roles_in
 from fencepost.harness.real.kafka.managed.target import CLIENTS, known
 from fencepost.harness.real.zookeeper.ensemble import CONFIGURATION
 from fencepost.harness.results.analysis.past import fields_of

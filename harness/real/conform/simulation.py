@@ -7,7 +7,7 @@ clients' errors, and the leaders and recovery times after each fault. The caller
 
 from dataclasses import replace
 
-from fencepost.harness.conform.facts import Facts, facts
+from fencepost.harness.real.conform.facts import Facts, facts
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.runtime.workers import Workers

@@ -23,8 +23,8 @@ from dataclasses import dataclass, field
 from itertools import chain
 
 from fencepost.checkers.core.findings import INVALID, UNKNOWN, VALID
-from fencepost.harness.conform.facts import POLLING_DELAY_US, After, Facts, Succession, answer_of
-from fencepost.harness.conform.real_run import REPEATED, RealRun, downtimes
+from fencepost.harness.real.conform.facts import POLLING_DELAY_US, After, Facts, Succession, answer_of
+from fencepost.harness.real.conform.real_run import REPEATED, RealRun, downtimes
 from fencepost.histories.durations import rough_duration, seconds
 from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.plurals import count

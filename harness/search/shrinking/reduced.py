@@ -1,4 +1,4 @@
-"""The result of repeating and shrinking a failure of an application.
+"""The result of repeating and shrinking a failure of an application, or of real servers.
 
 After a run has violated a rule, it is repeated to see whether the violation returns. Then faults are removed for as
 long as it still does. This record is filled meanwhile, and printed at the end.
