@@ -138,7 +138,7 @@ $(BIN)/python:
 
 # The C extensions are built with the package, and again when their sources change. Without a compiler they are skipped.
 NATIVE := $(wildcard checkers/linearizability/native/*.[ch] checkers/anomalies/transactions/native/*.[ch] \
-  harness/real/hosts/*.c harness/skipping/native/*.[ch] harness/application/processes/native/*.c)
+  harness/real/hosts/*.c harness/application/skipping/native/*.[ch] harness/application/processes/native/*.c)
 PIP = $(BIN)/python -m pip install --quiet --disable-pip-version-check
 # A source distribution lacks the links of src/fencepost.
 LINK = for folder in checkers harness histories model nemesis; do \

@@ -33,7 +33,9 @@ extensions = [
 if sys.platform == "linux":
     extensions.append(extension("harness.real.hosts._preload", "harness/real/hosts", ["dl"]))
     extensions.append(extension("harness.application.processes._hosts", "harness/application/processes/native", ["dl"]))
-    extensions.append(extension("harness.skipping._clock", "harness/skipping/native", ["dl", "pthread", "rt"]))
+    extensions.append(
+        extension("harness.application.skipping._clock", "harness/application/skipping/native", ["dl", "pthread", "rt"])
+    )
 
 setup(
     packages=[*find_namespace_packages("src"), *(f"fencepost.{package}" for package in below)],

@@ -16,9 +16,9 @@ from collections.abc import Sequence
 from fencepost.harness.application.deployment.building import describe
 from fencepost.harness.application.running import real_time
 from fencepost.harness.application.running.plan import Plan, Run
+from fencepost.harness.application.virtual.launch import close_fork_servers
+from fencepost.harness.application.virtual.virtual_time import in_virtual_time
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS
-from fencepost.harness.virtual.launch import close_fork_servers
-from fencepost.harness.virtual.virtual_time import in_virtual_time
 
 _PER_SECOND = 4
 _APPLICATION = f"""

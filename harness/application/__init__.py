@@ -1,5 +1,8 @@
 """Tests a user's own application against a simulated cluster that speaks Kafka's wire protocol.
 
 `deployment` says what is asked. `running` performs it with a `cluster` and the application's `processes`.
-`results` gives the verdict, and `shrinking` makes a failure smaller.
+`results` gives the verdict, and `shrinking` makes a failure smaller. `sweep` tries every error at every request.
+
+`virtual` and `skipping` are the two clocks beside real time. `real_brokers` puts real Kafka behind the cluster's nodes,
+and `client` tests a client library instead of an application.
 """

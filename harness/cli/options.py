@@ -315,7 +315,7 @@ def typed_command() -> str:
     """Return the current command as the user gave it, without the secrets that its options have."""
     words, context = sys.argv[1:], click.get_current_context(silent=True)
     if context and context.params.get("client_property"):
-        from fencepost.harness.client.driver import secrets_in
+        from fencepost.harness.application.client.driver import secrets_in
 
         for name, _, value in (text.partition("=") for text in context.params["client_property"]):
             if secrets_in({name: value}):

@@ -13,7 +13,7 @@ EXEMPT = (
     "checkers/linearizability/",
     "harness/advice/cluster_files/",  # the nodes of YAML and HCL files
     "harness/advice/fixes/patch/",
-    "harness/virtual/objects/",  # the objects of a user's test
+    "harness/application/virtual/objects/",  # the objects of a user's test
     "harness/wire/operations.py",  # the operations that it is about to record
 )
 

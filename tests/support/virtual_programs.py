@@ -8,9 +8,9 @@ from pathlib import Path
 
 from fencepost.harness.application.deployment.building import describe
 from fencepost.harness.application.processes.command import Command
-from fencepost.harness.virtual.cluster import VirtualCluster
-from fencepost.harness.virtual.launch import launch_command
-from fencepost.harness.virtual.supervisor import Launcher
+from fencepost.harness.application.virtual.cluster import VirtualCluster
+from fencepost.harness.application.virtual.launch import launch_command
+from fencepost.harness.application.virtual.supervisor import Launcher
 
 #: One line, so that a program's own lines begin with line 2.
 PRELUDE = "import asyncio, os, signal, socket, sys, time; SERVERS = os.environ['KAFKA_BOOTSTRAP_SERVERS']\n"

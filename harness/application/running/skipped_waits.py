@@ -20,10 +20,10 @@ from fencepost.harness.application.processes.stack_dumps import is_go
 from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.application.running.confirmation import confirmed
 from fencepost.harness.application.running.plan import Plan, Run, Time
+from fencepost.harness.application.skipping.clock import SkippingClock
+from fencepost.harness.application.skipping.support import library, why_unsupported
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.runtime.shell import ShellCommand
-from fencepost.harness.skipping.clock import SkippingClock
-from fencepost.harness.skipping.support import library, why_unsupported
 from fencepost.harness.wire.server import WireServer
 from fencepost.harness.wire.spec import WireSpec
 

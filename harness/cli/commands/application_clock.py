@@ -29,7 +29,7 @@ def on_its_clock(plan: Plan, options: Mapping[str, Any], arguments: list[str] | 
     if options["skip_waits"] and typed_parameters(["skip_waits"]):
         refuse(["virtual_time"], "it has a clock of its own; leave out --skip-waits")
     elif options["virtual_time"]:
-        from fencepost.harness.virtual.virtual_time import in_virtual_time
+        from fencepost.harness.application.virtual.virtual_time import in_virtual_time
 
         return in_virtual_time(plan, arguments)
     if not options["skip_waits"]:

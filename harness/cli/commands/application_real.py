@@ -31,8 +31,8 @@ def on_real_kafka(plan: Plan, options: dict[str, Any]) -> Plan:
         if options.get(name):
             raise InputError(f"{flag}: it needs the simulated cluster; leave it or --real-kafka out")
     require_packages("kafka-python", "kazoo")
-    from fencepost.harness.real_application.plan import OnRealKafka
-    from fencepost.harness.real_application.stand_ins import why_needs_model
+    from fencepost.harness.application.real_brokers.plan import OnRealKafka
+    from fencepost.harness.application.real_brokers.stand_ins import why_needs_model
 
     # Check the faults that the user asked for: the kinds in --faults (`draw_from`), and the faults of schedule files.
     # One with the field `draws` was generated for an earlier run, so it is no reason to refuse.

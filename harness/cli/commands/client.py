@@ -31,7 +31,7 @@ from fencepost.histories.errors import EXIT_UNKNOWN, InputError
 
 if TYPE_CHECKING:
     from fencepost.checkers.kafka.client_library.rules import Role
-    from fencepost.harness.client.protocol import Library
+    from fencepost.harness.application.client.protocol import Library
     from fencepost.harness.results.terminal.screen import Screen
     from fencepost.harness.search.results import Campaign
 
@@ -99,8 +99,8 @@ def client(words: tuple[str, ...], python: str | None, client_property: tuple[st
     in the manual. The first failure is repeated and shrunk; in virtual time that of each rule, and without --runs and
     --time-limit the search ends at the third failing seed. --verbose lists every guarantee.
     """
+    from fencepost.harness.application.client import driver, perform, sweep
     from fencepost.harness.cli.commands.application_campaign import Extras
-    from fencepost.harness.client import driver, perform, sweep
     from fencepost.harness.real.system.signals import interruptible
 
     words, properties = _command(words, python), _properties(client_property)
@@ -136,7 +136,7 @@ def client(words: tuple[str, ...], python: str | None, client_property: tuple[st
 
 def _command(words: Sequence[str], python: str | None) -> tuple[str, ...]:
     """Return the driver's command. Raises InputError."""
-    from fencepost.harness.client.driver import shipped_driver
+    from fencepost.harness.application.client.driver import shipped_driver
     from fencepost.histories.suggestions import did_you_mean
 
     name = words[0].lower().replace("_", "-")
@@ -204,7 +204,7 @@ def _fail(why: str, options: Mapping[str, Any]) -> int:
     from fencepost.checkers.core.claims import Claim, ClaimKind
     from fencepost.checkers.core.conclusion import Conclusion
     from fencepost.checkers.core.gaps import Gap, GapKind
-    from fencepost.harness.client.table import Table
+    from fencepost.harness.application.client.table import Table
     from fencepost.harness.results.terminal import junit, output
     from fencepost.harness.runtime.text.printer import Printer
 
@@ -224,8 +224,8 @@ def _fail(why: str, options: Mapping[str, Any]) -> int:
 
 
 def _report(campaign: "Campaign", screen: "Screen | None") -> Mapping[str, Any]:
-    from fencepost.harness.client import sweep
-    from fencepost.harness.client.table import Table
+    from fencepost.harness.application.client import sweep
+    from fencepost.harness.application.client.table import Table
 
     table, grid = Table(outcome.extra for outcome in campaign.all_outcomes()), sweep.grid_of(campaign)
     if screen is not None:

@@ -24,6 +24,9 @@ from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.application.running.plan import Plan
 from fencepost.harness.application.shrinking.exact_shrinking import began_us
 from fencepost.harness.application.shrinking.reduction import Attempt, reduce_failure
+from fencepost.harness.application.virtual.stored_command import StoredCommand, read_command
+from fencepost.harness.application.virtual.supervisor import LeftDebugger
+from fencepost.harness.application.virtual.virtual_time import VirtualTime
 from fencepost.harness.cli.commands.application_output import add_reduced, shrunk_data
 from fencepost.harness.cli.options import remark
 from fencepost.harness.real.system.signals import interruptible
@@ -32,9 +35,6 @@ from fencepost.harness.results.terminal import output, replay_output
 from fencepost.harness.results.terminal.progress import Progress
 from fencepost.harness.results.terminal.screen import Screen
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS
-from fencepost.harness.virtual.stored_command import StoredCommand, read_command
-from fencepost.harness.virtual.supervisor import LeftDebugger
-from fencepost.harness.virtual.virtual_time import VirtualTime
 from fencepost.histories.durations import read_duration, seconds
 from fencepost.histories.errors import EXIT_CODES, EXIT_UNKNOWN, EXIT_VALID, InputError
 from fencepost.histories.history import read_history

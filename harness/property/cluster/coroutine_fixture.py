@@ -32,6 +32,12 @@ from fencepost.harness.application.results.python_terms import in_python_terms
 from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.application.running import real_time
 from fencepost.harness.application.running.plan import Plan, Run, Time
+from fencepost.harness.application.virtual.cluster import VirtualCluster
+from fencepost.harness.application.virtual.coroutines import Application, Ending, Program, launch_coroutine
+from fencepost.harness.application.virtual.difference import difference
+from fencepost.harness.application.virtual.patches import find_patches, lifted
+from fencepost.harness.application.virtual.preparation import prepare
+from fencepost.harness.application.virtual.supervisor import Launcher
 from fencepost.harness.property.cluster.deployments import deployment_of
 from fencepost.harness.property.cluster.failed_runs import is_shown, store_failed_application
 from fencepost.harness.property.cluster.shared_objects import SharedObjects
@@ -42,12 +48,6 @@ from fencepost.harness.property.libraries import require_known_libraries
 from fencepost.harness.property.strategies.applications import application_faults
 from fencepost.harness.property.untraced import untraced
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
-from fencepost.harness.virtual.cluster import VirtualCluster
-from fencepost.harness.virtual.coroutines import Application, Ending, Program, launch_coroutine
-from fencepost.harness.virtual.difference import difference
-from fencepost.harness.virtual.patches import find_patches, lifted
-from fencepost.harness.virtual.preparation import prepare
-from fencepost.harness.virtual.supervisor import Launcher
 from fencepost.histories.errors import InputError
 from fencepost.nemesis.core.faults import Fault
 

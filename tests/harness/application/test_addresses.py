@@ -20,7 +20,7 @@ from fencepost.harness.application.dependencies.own_server import free_port
 from fencepost.harness.application.deployment.addresses import read_address
 from fencepost.harness.application.processes.complaints import Complaints
 from fencepost.harness.application.results import load
-from fencepost.harness.virtual.launch import close_fork_servers
+from fencepost.harness.application.virtual.launch import close_fork_servers
 from fencepost.histories.errors import InputError
 
 Exec = Callable[..., dict[str, Any]]

@@ -11,7 +11,7 @@ from command_line import in_process
 
 from fencepost.harness.application.processes.uncaught import Uncaught
 from fencepost.harness.application.results.client_bugs import suspects_in
-from fencepost.harness.virtual.launch import close_fork_servers
+from fencepost.harness.application.virtual.launch import close_fork_servers
 from fencepost.harness.wire.broker.api import RequestFrame
 from fencepost.harness.wire.broker.census import Sender, Tally
 from fencepost.harness.wire.broker.shared import Session

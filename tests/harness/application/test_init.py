@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 from command_line import Command, in_process
 
-from fencepost.harness.virtual.launch import close_fork_servers
+from fencepost.harness.application.virtual.launch import close_fork_servers
 
 COMPOSE = """
 services:

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 from command_line import in_process
 
-from fencepost.harness.virtual.launch import close_fork_servers
+from fencepost.harness.application.virtual.launch import close_fork_servers
 
 pytest.importorskip("aiokafka")
 

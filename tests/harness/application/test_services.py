@@ -14,7 +14,7 @@ from plugged_pytest import assert_only_these_fail, failures
 
 from fencepost.harness.application.processes import survivors
 from fencepost.harness.application.results import load
-from fencepost.harness.virtual.launch import close_fork_servers
+from fencepost.harness.application.virtual.launch import close_fork_servers
 
 pytest.importorskip("aiokafka")
 soak = pytest.mark.soak

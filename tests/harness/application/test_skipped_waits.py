@@ -19,9 +19,9 @@ from line_store import LineStore, serving
 from skipped_waits import needs_skipping
 
 from fencepost.harness.application.running import skipped_waits
+from fencepost.harness.application.skipping.support import library
+from fencepost.harness.application.skipping.threads import read_proc
 from fencepost.harness.cli.commands import application_clock
-from fencepost.harness.skipping.support import library
-from fencepost.harness.skipping.threads import read_proc
 
 SLEEPY = """
 import os, time

@@ -35,13 +35,13 @@ from fencepost.harness.application.sweep.order import in_turns, is_quick
 from fencepost.harness.application.sweep.planner import Planner, watching_script
 from fencepost.harness.application.sweep.reach import why_not_reached
 from fencepost.harness.application.sweep.words import grid_lines
+from fencepost.harness.application.virtual.launch import close_fork_servers
+from fencepost.harness.application.virtual.virtual_time import in_virtual_time
 from fencepost.harness.cli.commands import application, campaign_output
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign
 from fencepost.harness.search.subject import Keeping
-from fencepost.harness.virtual.launch import close_fork_servers
-from fencepost.harness.virtual.virtual_time import in_virtual_time
 
 pytest.importorskip("aiokafka")
 

@@ -1,0 +1,208 @@
+"""Performs one run of `fencepost client`, in which a driver uses a client library under faults.
+
+A *driver* is a small program that does a *job* with the library, and prints what it does. To the rest of the harness it
+is an application like any other, so campaigns and shrinking work unchanged; `ClientPlan` only says what differs.
+
+A run starts one instance for each job, and feeds their input topics. The `Conductor` puts their lines into the history,
+and decides when the faults end and when the run is over. Afterwards each violation gets the requests that led to it,
+from the `Transcript`. A *case* is a short run of the sweep, with one error in one request.
+"""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field, fields, replace
+from typing import Any
+
+from fencepost.checkers.core.details import Details
+from fencepost.checkers.core.gaps import Gap, GapKind
+from fencepost.checkers.kafka.client_library.checker import ClientLibrary
+from fencepost.checkers.kafka.client_library.facts import FED, INPUT, OUTPUT, PARTITIONS, PRODUCED, TOPICS, ClientFacts
+from fencepost.checkers.kafka.client_library.rules import GUARANTEES, SURVIVES, Role
+from fencepost.harness.application.client.cases import ON_CLOSE, error_of, is_case
+from fencepost.harness.application.client.conductor import UNTIL_HEALED_US, Conductor
+from fencepost.harness.application.client.driver import environments, hiding_secrets, secrets_in
+from fencepost.harness.application.client.evidence import ViolationSteps
+from fencepost.harness.application.client.jobs import Job, for_case, jobs_of
+from fencepost.harness.application.client.protocol import Library, Translator
+from fencepost.harness.application.client.table import Table, outcomes_of
+from fencepost.harness.application.client.transcript import Exchange, Transcript
+from fencepost.harness.application.cluster.feeder import Feeder
+from fencepost.harness.application.cluster.live_cluster import LiveCluster
+from fencepost.harness.application.deployment.feeds import Feed
+from fencepost.harness.application.results.verdict import ApplicationResult
+from fencepost.harness.application.running.plan import Plan, Run
+from fencepost.harness.application.running.series import NO_FAULTS
+from fencepost.harness.results.terminal.screen import Screen
+from fencepost.harness.runtime.gc_tuning import infrequent_gc
+from fencepost.harness.runtime.progress_listener import ProgressListener
+from fencepost.harness.wire.error_cases import ErrorClass
+from fencepost.harness.wire.generated_faults import kafka_errors
+from fencepost.histories.durations import duration
+
+#: The arguments of `LiveCluster` that a driver needs. Only a pipeline's topics get hashes of their values, so the
+#: other two are named as one.
+CLUSTER = {
+    "topics": [f"{topic}:{PARTITIONS}" for topic in TOPICS],
+    "pipelines": [f"{INPUT}:{OUTPUT}", f"{FED}:{PRODUCED}"],
+}
+#: How often a pipeline may give up in one run.
+_RESTARTS = 1000
+#: A driver has nothing to drain.
+_GRACE_US = 10_000_000
+_FEEDS = {Role.CONSUMER: Feed(FED, 3), Role.PIPELINE: Feed(INPUT, 3)}
+_LOOK_S = 0.5
+#: A run that has lost so much time to a busy machine cannot be valid, and only adds to the load.
+_HOPELESS_LAG_US = 45_000_000
+
+
+@dataclass(frozen=True, kw_only=True)
+class ClientPlan(Plan):
+    """What each run of `fencepost client` does.
+
+    library: as the driver has described it.
+    properties: the user's, for its clients.
+    roles: those that the user has chosen.
+    """
+
+    library: Library
+    is_aimed: bool = False
+    properties: Mapping[str, str] = field(default_factory=dict)
+    roles: Sequence[Role] = tuple(Role)
+
+    def jobs(self, run: Run) -> list[Job]:
+        """Return the job of each instance that runs. A case or a shrunk run keeps only those in `run.only`."""
+        jobs = jobs_of(
+            run.seed, self.library.unsupported, self.properties, is_plain=run.name == NO_FAULTS or is_case(run)
+        )
+        jobs = [job for job in jobs if job["role"] in self.roles]
+        if (error := error_of(run)) is not None:
+            jobs = [for_case(job, closes=error.request == ON_CLOSE) for job in jobs]
+        return [jobs[index] for index in run.only if index < len(jobs)] or jobs
+
+    def symptom(self, violation: Mapping[str, Any]) -> tuple[str, ...]:
+        """Several bugs can break one rule. They differ in the known bug that is named, or in the call or the error."""
+        return violation["rule"], violation.get("client_bug") or "", *Details.of(violation).symptom
+
+    def parts(self, run: Run, rule: str) -> dict[str, list[int]]:
+        """For shrinking: return the instances of the role that this rule is about, if the run has others too."""
+        role = next((one.role for known, one in GUARANTEES.items() if known.name == rule), None)
+        roles = [] if role is None or run.only else [job["role"] for job in self.jobs(run)]
+        own = [index for index, one in enumerate(roles) if one == role]
+        return {f"the {role}": own} if 0 < len(own) < len(roles) else {}
+
+    def errors_in(self, result: ApplicationResult) -> list[dict[str, Any]]:
+        """For shrinking: return the errors that brokers have sent, as fields of faults that inject them directly."""
+        assert isinstance(result, ClientResult)
+        # By API, the pairs (error, whether the request takes effect) that Kafka can give. A case is minimal already.
+        possible = {} if ClientFacts.of(result.run.header).is_case else kafka_errors()
+        return [
+            {"request": api, "error": error, "applied": False, "realistic": True}
+            for api, error in dict.fromkeys((one.api, error) for one in result.exchanges for error in one.errors)
+            if (error, False) in possible.get(api, ())
+        ]
+
+
+@dataclass(slots=True)
+class ClientResult(ApplicationResult):
+    """`data` also has the library and its guarantees, and each violation the requests that led to it."""
+
+    exchanges: Sequence[Exchange] = ()
+
+    def add_rows(self, screen: Screen) -> None:
+        ApplicationResult.add_rows(self, screen)
+        Table([self.data["extra"]]).add_rows(screen)
+
+
+def perform(plan: Plan, run: Run, watch: ProgressListener) -> ApplicationResult:
+    """Run the driver once in all its roles, and check it. Raises InputError."""
+    assert isinstance(plan, ClientPlan)
+    jobs = plan.jobs(run)
+    run = run._replace(instances=len(jobs))
+    with infrequent_gc(), hiding_secrets(plan.properties), plan.new_cluster(run, watch) as cluster:
+        plan = replace(plan, properties=cluster.security.client_properties() | dict(plan.properties))
+        jobs = [job | {"properties": plan.properties} for job in jobs]
+        watch.begin("running")
+        cluster.end_setup()
+        cluster.inject(*map(_until_healed, run.faults))
+        transcript = _conduct(plan, run, jobs, cluster, watch)
+        cluster.stop(watch)
+    return _explained(cluster.result(watch), transcript)
+
+
+def _until_healed(fault: Any) -> Any:
+    """The conductor ends a fault that would remain, to see the driver recover from that too."""
+    if not isinstance(fault, Mapping) or not fault.get("remains"):
+        return fault
+    kept = {name: value for name, value in fault.items() if name not in ("remains", "duration")}
+    return kept | {"duration_us": UNTIL_HEALED_US}
+
+
+def _facts(library: Library, run: Run, roles: list[str]) -> ClientFacts:
+    """Return what the checker must know of this run. A library must retry a retriable error that comes alone."""
+    facts = ClientFacts(library.name, library.version, roles, library.unsupported, has_faults=run.name != NO_FAULTS)
+    if (error := error_of(run)) is None:
+        return facts
+    is_retriable = error.error_class is ErrorClass.RETRIABLE and len(run.faults) == 1
+    return replace(
+        facts,
+        is_case=True,
+        retriable_error=f"{error.request}:{error.error}" if is_retriable else None,
+        has_final_error=error.error_class is ErrorClass.FINAL,
+        documented=library.documented,
+    )
+
+
+def _conduct(plan: ClientPlan, run: Run, jobs: list[Job], cluster: LiveCluster, watch: ProgressListener) -> Transcript:
+    """Start the drivers and their input, and poll the conductor until the run is over or out of time."""
+    server, roles = cluster.server, [job["role"] for job in jobs]
+    with server.locked() as execution:
+        assert execution.wire_spec.contents is not None
+        translator = Translator(execution.wire_spec.contents, secrets_in(plan.properties))
+        facts = _facts(plan.library, run, roles)
+        conductor, transcript = Conductor(execution, cluster.course, facts, translator, run.seed), Transcript(execution)
+        end_us = execution.cluster.now_us + plan.deployment.timeout_us
+
+    def hear(instance: int, lines: list[bytes]) -> None:
+        with server.locked():
+            conductor.hear(instance, lines)
+
+    command = plan.deployment.services[0].command._replace(output=None, restarts=_RESTARTS, grace_us=_GRACE_US)
+    supervisor = cluster.supervise(
+        command._replace(variables=environments(jobs), listener=hear, on_exit=conductor.note_exit)
+    )
+    with Feeder(server, [feed for role, feed in _FEEDS.items() if role in roles], plan.deployment.timeout_us) as feeder:
+        is_over = is_late = False
+        while not (is_over or is_late):
+            has_ended = supervisor.wait(_LOOK_S) or server.error is not None or feeder.failure is not None
+            has_ended |= server.lag.skipped_us > _HOPELESS_LAG_US
+            with server.locked() as execution:
+                is_over = conductor.look() or has_ended
+                is_late = execution.cluster.now_us > end_us
+            watch.at(0, conductor.words)
+    late = f"the run had not ended after {duration(plan.deployment.timeout_us)} ({conductor.words}); raise --timeout"
+    cluster.course.stuck = [index for index, role in enumerate(roles) if role in conductor.stalled]
+    reasons = (conductor.gap, feeder.failure) if is_over else (late,)
+    cluster.course.gaps += [Gap(GapKind.UNFINISHED, why) for why in reasons if why]
+    if server.lag.skipped_us > _HOPELESS_LAG_US:
+        cluster.course.environment_gap = (
+            "the run was ended early, because the machine was too slow to keep time; lower --jobs"
+        )
+        cluster.course.gaps.append(Gap(GapKind.ENVIRONMENT, cluster.course.environment_gap))
+    return transcript
+
+
+def _explained(checked: ApplicationResult, transcript: Transcript) -> ClientResult:
+    """Return the result with the requests behind each violation, and with the table of the library's guarantees."""
+    result = ClientResult(*(getattr(checked, one.name) for one in fields(checked)))
+    result.exchanges = transcript.exchanges
+    own = [one for one in result.data["violations"] if one["checker"] == ClientLibrary.name]
+    if own:
+        evidence = ViolationSteps(result.run.header, result.events, transcript.exchanges)
+        for violation in own:
+            violation |= evidence.fields(violation)
+    result.data["extra"] = outcomes_of(result.run)
+    result.data |= Table([result.data["extra"]]).to_data()
+    # What a library logs under faults says little, unless the driver has failed.
+    failures = [gap.message for gap in result.run.gaps if gap.kind == GapKind.COMMAND_FAILED]
+    has_aborted = any(rule.name in result.data["extra"]["violated"] for rule in SURVIVES.values())
+    result.data["application"] |= {"failures": failures} if failures or has_aborted else {"output": []}
+    return result

@@ -1,0 +1,226 @@
+"""Finds the processes and threads of a run in /proc, and tells whether any of them can run.
+
+With `--skip-waits`, the run's clock jumps to the next deadline when none can. *The library* is C code that is preloaded
+into the tested programs. It replaces libc's waits, and writes each thread's deadline to shared memory, as
+`page.tasks[tid].due_ns`; that is 0 outside such a wait. When the clock gets there, `wake` ends the wait with a signal.
+"""
+
+import contextlib
+import ctypes
+import os
+import threading
+import time
+from dataclasses import dataclass, field
+
+from fencepost.harness.application.skipping.page import WAKE_SIGNAL, Page, Task
+
+#: States of a thread, as in proc_pid_stat(5). One that waits for a disk counts as busy.
+ASLEEP, GONE, _BUSY = b"S", b"X", b"RD"
+#: The low bits of the id of a CPU clock, as clock_getcpuclockid and pthread_getcpuclockid make it.
+_OF_PROCESS, _OF_THREAD = 2, 6
+
+
+def read_proc(path: str) -> bytes:
+    """Return a file below /proc, or nothing if its process is gone or hidden."""
+    try:
+        with open(f"/proc/{path}", "rb", buffering=0) as file:
+            return file.readall()
+    except OSError:
+        return b""
+
+
+def _ids_in(folder: str) -> set[int]:
+    try:
+        return {int(name) for name in os.listdir(folder) if name.isdigit()}
+    except (FileNotFoundError, ProcessLookupError):
+        return set()
+
+
+def _cpu_ns(task_id: int, kind: int) -> int:
+    try:
+        return time.clock_gettime_ns(~task_id << 3 | kind)
+    except OSError:
+        return 0
+
+
+class Thread:
+    """One thread. Its files stay open, because they are read thousands of times a second. Raises OSError.
+
+    task: what the library notes about it.
+    woken_for_ns: the last deadline for which it got the signal.
+    """
+
+    def __init__(self, pid: int, tid: int, task: Task) -> None:
+        self.pid, self.tid, self.task, self.woken_for_ns = pid, tid, task, 0
+        self._stat = os.open(f"/proc/{pid}/task/{tid}/stat", os.O_RDONLY)
+        self._call: int | None = None
+
+    @property
+    def is_booked(self) -> bool:
+        """Whether it is in a wait of the library, and yet to be woken."""
+        return self.task.due_ns not in (0, self.woken_for_ns)
+
+    def state(self) -> bytes:
+        """Return the letter of its state."""
+        try:
+            # The file begins with "id (name) state", which fits into 40 bytes.
+            return os.pread(self._stat, 40, 0).rpartition(b") ")[2][:1]
+        except OSError:
+            return GONE
+
+    def call(self) -> bytes:
+        """Return the system call that it is blocked in, as in proc_pid_syscall(5); nothing if that is hidden."""
+        try:
+            if self._call is None:
+                self._call = os.open(f"/proc/{self.pid}/task/{self.tid}/syscall", os.O_RDONLY)
+            return os.pread(self._call, 256, 0)
+        except OSError:
+            return b""
+
+    def close(self) -> None:
+        """Close its files."""
+        os.close(self._stat)
+        if self._call is not None:
+            os.close(self._call)
+
+
+@dataclass(slots=True)
+class Process:
+    """One process.
+
+    task: what the library notes about it.
+    cpu_ns: the CPU time that it had used at the last look.
+    understood_cpu_ns: that time when its waits were last found safe to skip. They cannot change unless it runs.
+    """
+
+    pid: int
+    task: Task
+    threads: dict[int, Thread] = field(default_factory=dict)
+    cpu_ns: int = 0
+    understood_cpu_ns: int = -1
+
+    @property
+    def name(self) -> str:
+        """The name of its program."""
+        return read_proc(f"{self.pid}/comm").decode(errors="replace").strip() or "a program"
+
+
+class RunThreads:
+    """The calling thread, and all threads and processes that Fencepost starts from now on, with their descendants.
+
+    mark: a variable in their environment, by which those are found whose parents have ended.
+    programs: the processes apart from Fencepost's own, by id.
+    """
+
+    def __init__(self, page: Page, mark: bytes) -> None:
+        self._page, self._mark = page, mark
+        self.programs: dict[int, Process] = {}
+        self._own, self._leader = Process(os.getpid(), Task()), threading.get_native_id()
+        self._other_threads = _ids_in("/proc/self/task") - {self._leader}
+        self._other_processes = _ids_in("/proc")
+        self._of_programs: list[Thread] = []
+        #: The thread that was last seen busy, or was woken, comes first.
+        self._all: list[Thread] = []
+        self._load = os.open("/proc/loadavg", os.O_RDONLY)
+        self._used_ns = 0
+        self._tgkill = ctypes.CDLL(None).tgkill
+
+    @property
+    def leader(self) -> Thread | None:
+        """The thread that has begun the run, unless that one moves the clock."""
+        return self._own.threads.get(self._leader)
+
+    def leave_out_running(self) -> None:
+        """Do not count the processes that were started so far, or their descendants. Call it before `find`."""
+        self._other_processes = _ids_in("/proc")
+
+    def newest_id(self) -> bytes:
+        """Return the id that the machine gave to a thread last. While it stays, there is nothing new to find."""
+        return os.pread(self._load, 128, 0).rpartition(b" ")[2]
+
+    def find(self) -> bool:
+        """Bring the lists up to date, without the calling thread. Return whether they have changed. Raises OSError."""
+        pids, before = _ids_in("/proc"), set(self._all)
+        self._other_processes &= pids
+        for pid in sorted(pids - self._other_processes - self.programs.keys()):
+            self._sort_in(pid)
+        for process in list(self.programs.values()):
+            self._set_threads(process, _ids_in(f"/proc/{process.pid}/task"))
+            if not process.threads:
+                del self.programs[process.pid]
+        self._set_threads(self._own, _ids_in("/proc/self/task") - self._other_threads - {threading.get_native_id()})
+        self._of_programs = [thread for process in self.programs.values() for thread in process.threads.values()]
+        if before == {*self._of_programs, *self._own.threads.values()}:
+            return False
+        self._all = [*self._of_programs, *self._own.threads.values()]
+        return True
+
+    def is_busy(self) -> bool:
+        """Return whether a thread runs, or waits for a CPU or a disk."""
+        for thread in self._all:
+            if thread.state() in _BUSY:
+                self._suspect(thread)
+                return True
+        return False
+
+    def is_suspect_busy(self) -> bool:
+        """Return whether the thread that was last seen busy, or was woken, still is."""
+        return bool(self._all) and self._all[0].state() in _BUSY
+
+    def programs_cpu_ns(self) -> int:
+        """Return the CPU time that the programs have used."""
+        for process in self.programs.values():
+            if (cpu_ns := _cpu_ns(process.pid, _OF_PROCESS)) > process.cpu_ns:
+                self._used_ns += cpu_ns - process.cpu_ns
+                process.cpu_ns = cpu_ns
+        return self._used_ns
+
+    def own_cpu_ns(self) -> int:
+        """Return the CPU time of the run's living threads in Fencepost."""
+        return sum([_cpu_ns(tid, _OF_THREAD) for tid in self._own.threads])
+
+    def sleepers(self) -> list[tuple[int, Thread]]:
+        """Return (deadline, thread) for each thread that is yet to be woken."""
+        return [
+            (due_ns, one) for one in self._of_programs if (due_ns := one.task.due_ns) and due_ns != one.woken_for_ns
+        ]
+
+    def wake(self, thread: Thread, due_ns: int) -> None:
+        """End the wait with this deadline. A paused thread gets the signal when it continues."""
+        thread.woken_for_ns = due_ns
+        # `find` may have dropped it since `sleepers`. Its file or its id may be another's by now.
+        if thread in self._all and thread.state() != GONE:
+            self._tgkill(thread.pid, thread.tid, WAKE_SIGNAL)
+            self._suspect(thread)
+
+    def close(self) -> None:
+        """Close all files."""
+        for process in (self._own, *self.programs.values()):
+            self._set_threads(process, set())
+        os.close(self._load)
+
+    def _suspect(self, thread: Thread) -> None:
+        """Move a thread that is probably busy to the front, so that `is_busy` reads few files."""
+        self._all.remove(thread)
+        self._all.insert(0, thread)
+
+    def _sort_in(self, pid: int) -> None:
+        """Decide whether a new process belongs to the run. If that is not clear yet, the next `find` tries again."""
+        if not (fields := read_proc(f"{pid}/stat").rpartition(b") ")[2].split()):
+            return
+        parent, group, session = map(int, fields[1:4])
+        is_related = parent == self._own.pid or not self.programs.keys().isdisjoint((parent, group, session))
+        if is_related or self._mark in (variables := read_proc(f"{pid}/environ")).split(b"\0"):
+            self.programs[pid] = Process(pid, self._page.tasks[pid])
+        elif variables or fields[0] not in _BUSY:  # in the middle of exec it has none
+            self._other_processes.add(pid)
+
+    def _set_threads(self, process: Process, tids: set[int]) -> None:
+        for tid in process.threads.keys() - tids:
+            ended = process.threads.pop(tid)
+            ended.task.due_ns = 0
+            ended.close()
+        for tid in tids - process.threads.keys():
+            with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+                process.threads[tid] = Thread(process.pid, tid, self._page.tasks[tid])
+                process.understood_cpu_ns = -1

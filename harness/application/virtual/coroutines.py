@@ -1,0 +1,216 @@
+"""Runs a coroutine of a test as an instance of the application: in a fork of the test's process.
+
+The fork joins the simulation, which replaces its clock and network. It reports to the test's process how the coroutine
+has ended, and what it has changed in the test's objects.
+"""
+
+import asyncio
+import contextlib
+import gc
+import inspect
+import logging
+import os
+import pickle
+import sys
+import threading
+import traceback
+import unittest
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
+from types import FrameType
+from typing import Any, NamedTuple, NoReturn
+
+import pytest
+from hypothesis.errors import UnsatisfiedAssumption
+
+from fencepost.harness.application.virtual.assertions import assertion_after, watching_assertions
+from fencepost.harness.application.virtual.forks import fork
+from fencepost.harness.application.virtual.guest import channel, frames, guards, start, unhandled
+from fencepost.harness.application.virtual.guest.patching import set_attribute
+from fencepost.harness.application.virtual.guest.scheduler import scheduler
+from fencepost.harness.application.virtual.launch import Child, Descriptors
+from fencepost.harness.application.virtual.objects.inventory import Inventory
+from fencepost.harness.application.virtual.objects.recording import record_changes
+from fencepost.harness.application.virtual.patches import Patch, show_to_application
+from fencepost.harness.runtime.frameworks import of_pytest
+
+#: A coroutine, or a function that returns one. That may take the bootstrap servers.
+Application = Awaitable[Any] | Callable[..., Awaitable[Any]]
+#: These end an example or a test on purpose. pytest's cannot be pickled, so each is made anew from its message.
+_OUTCOMES: dict[str, type[BaseException]] = {
+    "assume": UnsatisfiedAssumption,
+    "skip": pytest.skip.Exception,
+    "skipTest": unittest.SkipTest,
+    "xfail": pytest.xfail.Exception,
+    "exit": pytest.exit.Exception,
+}
+
+
+class Ending(NamedTuple):
+    """How a coroutine has ended.
+
+    value: what it returned, or the arguments of its outcome.
+    error: the names of the exception's classes, or nothing.
+    text: it, and its traceback through the user's own code.
+    is_unhandled: the exception has ended another task, a callback or a thread.
+    unreached: FILE:LINE of an assertion before which it was stopped.
+    waiting: of one before which another task was.
+    outcome: the function with which it has ended the test on purpose, such as `skip`.
+    """
+
+    value: Any = None
+    error: tuple[str, ...] = ()
+    text: str = ""
+    is_unhandled: bool = False
+    unreached: str | None = None
+    waiting: str | None = None
+    outcome: str | None = None
+
+    def raise_outcome(self) -> None:
+        """End the example or the test, if the coroutine has asked for that."""
+        __tracebackhide__ = True
+        if self.outcome is not None:
+            raise _OUTCOMES[self.outcome](*self.value)
+
+    @property
+    def is_assertion(self) -> bool:
+        """Whether an `assert` or `pytest.fail` has ended it."""
+        return not {"AssertionError", "Failed"}.isdisjoint(self.error)
+
+
+class Program(NamedTuple):
+    """What each process of a run takes from the test.
+
+    objects: those whose changes it reports.
+    patches: the test's, which are lifted during the run.
+    instances: how many run at a time.
+    """
+
+    application: Application
+    objects: Inventory
+    patches: list[Patch]
+    instances: int
+
+
+def launch_coroutine(program: Program, variables: Mapping[str, str], files: Descriptors) -> Child:
+    """Fork, and run the coroutine there. It sends an `Ending` at its start, at its end, and for each failure."""
+    if (pid := fork()) == 0:
+        _run(program, variables, files)
+    return Child(pid, lambda: os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]))
+
+
+def _run(program: Program, variables: Mapping[str, str], files: Descriptors) -> NoReturn:
+    """Be the fork: join the simulation, give the coroutine the test's patches, run it, and report its end."""
+    code = 1
+    try:
+        _leave_the_test(variables)
+        start.attach(**start.take_descriptors(*files), can_simulate_sqlite=start.install())
+        guards.refuse_open_connections()
+        show_to_application(program.patches)
+        record_changes(program.objects, has_peers=program.instances > 1)
+        ending = _ending(program.application, variables["KAFKA_BOOTSTRAP_SERVERS"])
+        _tell(ending)
+        # A failed assertion is a result for the test, not a crash of the application.
+        code = 1 if ending.error and not (ending.is_assertion or ending.outcome) else 0
+    except BaseException:
+        traceback.print_exc()
+    finally:
+        os._exit(code)
+
+
+def _leave_the_test(variables: Mapping[str, str]) -> None:
+    """Undo what pytest and Hypothesis have done to the process, and do what a new one gets from its environment."""
+    os.environ.update(variables)
+    gc.callbacks.clear()
+    threading.excepthook = threading.__excepthook__
+    sys.stdout, sys.stderr = (open(number, "w", 1, errors="replace", closefd=False) for number in (1, 2))  # noqa: SIM115
+    root = logging.getLogger()
+    root.handlers = [one for one in root.handlers if not of_pytest.is_built_in(type(one))]
+
+
+def _tell(ending: Ending) -> None:
+    scheduler.tell(channel.RESULT, pickle.dumps(ending))
+
+
+def _ending(application: Application, servers: str) -> Ending:
+    async def main() -> Ending:
+        work: Any = application
+        if callable(work):
+            work = work(servers) if inspect.signature(work).parameters else work()
+        _watch_for_stop(work)
+        return Ending(await work, waiting=_waiting(asyncio.get_running_loop()))
+
+    _tell(Ending())  # a new start outdates the end of the last one
+    unhandled.on_error.append(lambda error: _tell(_raised(error)._replace(is_unhandled=True)))
+    try:
+        with watching_assertions(lambda text: _tell(Ending(None, ("AssertionError",), text)), outermost=_run.__code__):
+            ending = asyncio.run(main())
+    except BaseException as error:
+        is_exit = isinstance(error, SystemExit) and not error.code
+        return _stopped(traceback.walk_tb(error.__traceback__)) if is_exit else _raised(error)
+    if (value := ending.value) is not None and _picklable(value) is None:
+        return Ending(None, ("TypeError",), f"TypeError: it returned a {type(value).__name__}, which cannot be pickled")
+    return ending
+
+
+def _watch_for_stop(work: Any) -> None:
+    """A signal and `os._exit` leave no traceback, so say before them where the coroutine is."""
+    real_exit, loop = os._exit, asyncio.get_running_loop()
+
+    def tell_place() -> None:
+        _tell(_stopped(_stack_of(work))._replace(waiting=_waiting(loop)))
+
+    def tell_and_exit(status: int) -> NoReturn:
+        if status == 0 and getattr(work, "cr_frame", None) is not None:
+            tell_place()
+        real_exit(status)
+
+    unhandled.on_termination.append(tell_place)
+    set_attribute(os, "_exit", tell_and_exit)
+
+
+def _stack_of(coroutine: Any) -> Iterator[tuple[FrameType, int]]:
+    while (frame := getattr(coroutine, "cr_frame", None)) is not None:
+        yield frame, frame.f_lineno
+        coroutine = coroutine.cr_await
+
+
+def _waiting(loop: asyncio.AbstractEventLoop) -> str | None:
+    """Return FILE:LINE of an assertion that a task has not reached yet."""
+    places = (_stopped(_stack_of(task.get_coro())).unreached for task in asyncio.all_tasks(loop))
+    return min(filter(None, places), default=None)
+
+
+def _stopped(stack: Iterable[tuple[FrameType, int]]) -> Ending:
+    """Return the ending of a coroutine that was stopped before it had returned.
+
+    stack: where it was, with the lines.
+    """
+    return Ending(unreached=next(filter(None, (assertion_after(frame, line) for frame, line in stack)), None))
+
+
+def _raised(error: BaseException) -> Ending:
+    first = _first_of(error)
+    outcome = next((name for name, kind in _OUTCOMES.items() if isinstance(first, kind)), None)
+    arguments = (first.msg, first.returncode) if isinstance(first, pytest.exit.Exception) else outcome and (str(first),)
+    return Ending(
+        arguments, tuple(kind.__name__ for kind in type(first).__mro__), _own_traceback(first), outcome=outcome
+    )
+
+
+def _first_of(error: BaseException) -> BaseException:
+    """A task group wraps what its tasks raise. A skip does not hide a failure."""
+    if not isinstance(error, BaseExceptionGroup):
+        return error
+    return min(map(_first_of, error.exceptions), key=lambda one: isinstance(one, tuple(_OUTCOMES.values())))
+
+
+def _picklable(value: Any) -> Any:
+    with contextlib.suppress(Exception):
+        pickle.loads(pickle.dumps(value))
+        return value
+    return None
+
+
+def _own_traceback(error: BaseException) -> str:
+    stack = [frame for frame in traceback.extract_tb(error.__traceback__) if frames.is_own(frame.filename)]
+    return "".join([*traceback.format_exception_only(error), *traceback.format_list(stack)]).rstrip()

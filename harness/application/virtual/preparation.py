@@ -1,0 +1,80 @@
+"""`--setup` in virtual time.
+
+The setup may use any client, so it runs in real time, against a cluster of its own. The run then gets a copy of that
+cluster's topics and records, which does not depend on when the setup wrote them.
+"""
+
+import time
+from collections import Counter
+from dataclasses import dataclass, field, replace
+
+from fencepost.harness.application.cluster.live_cluster import DeployedCluster
+from fencepost.harness.application.cluster.topic_access import NOW_MS, read_client_records, topics_of
+from fencepost.harness.application.deployment.description import Deployment, Expectations
+from fencepost.harness.application.running.plan import Run
+from fencepost.harness.application.running.real_time import run_setup
+from fencepost.harness.application.virtual.launch import boot_variables
+from fencepost.harness.runtime.progress_listener import ProgressListener
+from fencepost.harness.wire.codec.batches import ClientRecord
+from fencepost.harness.wire.spec import Topic
+
+#: What a setup may do to a cluster that the copy would lack, by the request.
+_NOT_COPIED = {
+    "offset_commit": "commits offsets",
+    "txn_offset_commit": "commits offsets",
+    "delete_records": "deletes records",
+    "create_acls": "creates ACLs",
+}
+
+
+@dataclass(slots=True)
+class Prepared:
+    """What a setup has left.
+
+    records: by topic and partition.
+    failures, output: of a setup that has failed.
+    """
+
+    topics: list[Topic] = field(default_factory=list)
+    records: list[tuple[str, int, list[ClientRecord]]] = field(default_factory=list)
+    failures: list[str] = field(default_factory=list)
+    output: list[str] = field(default_factory=list)
+
+    def is_like(self, other: "Prepared") -> bool:
+        """Return whether both have the same topics and keys. Values may hold the time, and partitions be random."""
+        return not self.failures and self.topics == other.topics and self._keys() == other._keys()
+
+    def _keys(self) -> Counter[tuple[str, bytes | None]]:
+        return Counter((topic, record.key) for topic, _, records in self.records for record in records)
+
+
+def prepare(deployment: Deployment, output: int | None, run: Run, watch: ProgressListener) -> Prepared | None:
+    """Run the setup, if there is one.
+
+    output: as that of `Plan`.
+    Raises InputError.
+    """
+    if deployment.setup is None:
+        return None
+    began_ms = time.time_ns() // 1_000_000
+    with DeployedCluster(replace(deployment, expected=Expectations()), run.seed, directory=run.directory) as cluster:
+        # A setup in Python then chooses the same random ids and partitions every time.
+        cluster.variables |= boot_variables({"seed": "setup"})
+        run_setup(cluster, None if run.is_quiet else output, watch)
+        with cluster.server.locked() as execution:
+            topics, requests = topics_of(execution), execution.gateway.application_requests()
+        uncopied = dict.fromkeys(what for request, what in _NOT_COPIED.items() if request in requests)
+        failures = [
+            f"--setup {what}, which virtual time cannot copy; run the application in real time" for what in uncopied
+        ]
+        if failures := cluster.course.failures or failures:
+            return Prepared(failures=failures, output=cluster.course.output)
+        shares: dict[tuple[str, int], list[ClientRecord]] = {}
+        for topic in topics:
+            for partition, _, record in read_client_records(cluster.server, topic.name):
+                # A timestamp from the real clock would differ in each run. NOW_MS has the copy stamped when it is
+                # written.
+                is_now = began_ms <= record.timestamp_ms <= cluster.server.time_ms()
+                copy = record._replace(offset_delta=0, timestamp_ms=NOW_MS if is_now else record.timestamp_ms)
+                shares.setdefault((topic.name, partition), []).append(copy)
+    return Prepared(topics, [(*place, records) for place, records in shares.items()])

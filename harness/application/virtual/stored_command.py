@@ -1,0 +1,149 @@
+"""`command.json` of a stored run: what `replay` needs to run the application again.
+
+A stored run may come from anybody, and its command may do anything. So the file is signed with a key that only this
+user has, and the command of a file without that signature runs only if the user asks for it.
+"""
+
+import base64
+import contextlib
+import hmac
+import json
+import os
+import re
+import secrets
+import tempfile
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from fencepost.harness.application.deployment.scenarios import faults_from_json
+from fencepost.harness.application.deployment.script import script_from_json
+from fencepost.harness.application.processes.command_secrets import secrets_in_command
+from fencepost.harness.application.processes.output_tail import without_secrets
+from fencepost.harness.application.running.plan import Run
+from fencepost.harness.application.virtual.preparation import Prepared
+from fencepost.harness.wire.codec.batches import ClientRecord
+from fencepost.harness.wire.spec import Topic
+from fencepost.histories.errors import InputError
+from fencepost.histories.store import COMMAND, read_json
+
+#: A run with a script has the second format, because a reader of the first would repeat it without.
+_FORMAT, _SCRIPTED_FORMAT = 1, 2
+_KEY_BYTES = 32
+
+
+class StoredCommand(NamedTuple):
+    """What `command.json` keeps, so that a replay can run the application again.
+
+    arguments: those of `fencepost`.
+    directory: where it was started.
+    sources: the digest of the application's source files.
+    run: its seed and its faults.
+    prepared: the topics and records that the setup had made.
+    """
+
+    arguments: list[str]
+    directory: str
+    sources: str
+    run: Run
+    prepared: Prepared | None
+
+
+def may_store(arguments: list[str]) -> bool:
+    """Return whether the command line has nothing that looks like a password or a token."""
+    return not secrets_in_command(arguments, {}) and all(without_secrets(word) == word for word in arguments)
+
+
+def write_command(command: StoredCommand, path: Path) -> None:
+    """Write the file. Raises OSError."""
+    run, prepared = command.run, command.prepared
+    content: dict[str, Any] = {
+        "format": _SCRIPTED_FORMAT if run.script else _FORMAT,
+        "arguments": command.arguments,
+        "directory": command.directory,
+        "sources": command.sources,
+        "name": run.name,
+        "seed": run.seed,
+        "faults": run.faults,
+        "instances": run.instances,
+        "baseline": run.baseline,
+        "only": run.only,
+    }
+    if run.script:
+        content |= {"script": run.script, "committing": run.committing}
+    if prepared is None:
+        content |= {"topics": None, "records": None}
+    else:
+        topics = [[topic.name, topic.partitions, topic.replication_factor, topic.configs] for topic in prepared.topics]
+        content |= {"topics": topics, "records": prepared.records}
+    # Sign what a reader will get, in which bytes are Base64.
+    content = json.loads(json.dumps(content, default=lambda data: base64.b64encode(data).decode()))
+    path.write_text(json.dumps({"signature": _signature(content, _key(creates=True)), **content}) + "\n")
+
+
+def read_command(run_directory: Path) -> tuple[StoredCommand, bool] | None:
+    """Return a run's command and whether this user has stored it, or None if it has none. Raises InputError."""
+    if not (path := run_directory / COMMAND).is_file():
+        return None
+    data = read_json(path)
+    try:
+        signature = data.pop("signature")
+        if data["format"] not in (_FORMAT, _SCRIPTED_FORMAT):
+            raise InputError(f"{path}: format {data['format']!r:.20} cannot be read; this Fencepost reads 1 and 2")
+        command = _command_of(data)
+    except (AttributeError, KeyError, TypeError, ValueError):
+        raise InputError(f"{path}: the stored command is damaged; delete this file to replay without it") from None
+    own = _signature(data, _key(creates=False))
+    return command, own is not None and signature == own
+
+
+def _command_of(data: dict[str, Any]) -> StoredCommand:
+    """Raises one of several errors if the data is not what `write_command` writes."""
+    if not isinstance(data["arguments"], list) or not data["arguments"]:
+        raise TypeError
+    texts = [*data["arguments"], data["directory"], data["sources"], data["name"]]
+    if any(type(one) is not str for one in texts) or not re.fullmatch(r"[^/\\]+", data["name"]):
+        raise TypeError
+    baseline = data["baseline"] and {
+        topic: [(_bytes(key), _bytes(value)) for key, value in records] for topic, records in data["baseline"].items()
+    }
+    faults = faults_from_json(data["faults"])
+    run = Run(data["name"], abs(int(data["seed"])), faults, int(data["instances"]), baseline)
+    run = run._replace(only=[abs(int(one)) for one in data.get("only", ())])
+    if "script" in data:
+        run = run._replace(script=script_from_json(data["script"]), committing=list(map(str, data["committing"])))
+    prepared = None
+    if data["topics"] is not None:
+        records = [(topic, int(index), [_record(*one) for one in share]) for topic, index, share in data["records"]]
+        prepared = Prepared([Topic(*one) for one in data["topics"]], records)
+    return StoredCommand(list(data["arguments"]), data["directory"], data["sources"], run, prepared)
+
+
+def _record(offset_delta: int, timestamp_ms: int, key: str | None, value: str | None, headers: Any) -> ClientRecord:
+    pairs = tuple((base64.b64decode(name), _bytes(content)) for name, content in headers)
+    return ClientRecord(int(offset_delta), int(timestamp_ms), _bytes(key), _bytes(value), pairs)
+
+
+def _bytes(text: str | None) -> bytes | None:
+    return None if text is None else base64.b64decode(text)
+
+
+def _signature(content: dict[str, Any], key: bytes | None) -> str | None:
+    return hmac.new(key, json.dumps(content).encode(), "sha256").hexdigest() if key else None
+
+
+def _key(creates: bool) -> bytes | None:
+    """Return this user's key, or None if there is none and none can be made."""
+    with contextlib.suppress(OSError, RuntimeError):
+        state = os.environ.get("XDG_STATE_HOME", "")
+        path = Path(state if os.path.isabs(state) else Path.home() / ".local/state", "fencepost", "replay-key")
+        if creates and not path.exists():
+            path.parent.mkdir(0o700, parents=True, exist_ok=True)
+            # Several processes may get here at once. The first link wins.
+            with (
+                tempfile.NamedTemporaryFile(dir=path.parent, buffering=0) as file,
+                contextlib.suppress(FileExistsError),
+            ):
+                file.write(secrets.token_bytes(_KEY_BYTES))
+                os.link(file.name, path)
+        return key if len(key := path.read_bytes()) == _KEY_BYTES else None
+    return None

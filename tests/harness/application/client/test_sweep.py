@@ -1,0 +1,96 @@
+"""The sweep of `fencepost client`, with aiokafka in virtual time."""
+
+import json
+import sys
+from functools import partial
+from pathlib import Path
+
+import pytest
+from command_line import Command, in_process
+
+from fencepost.harness.application.client import driver
+from fencepost.harness.application.client.cases import error_of
+from fencepost.harness.application.client.protocol import Library
+from fencepost.harness.application.running.plan import Run
+from fencepost.harness.cli.commands import client
+
+pytest.importorskip("aiokafka")
+
+#: A driver whose library takes one retriable error for fatal.
+IMPATIENT = f"""
+import aiokafka.errors, runpy
+aiokafka.errors.NotEnoughReplicasError.retriable = False
+runpy.run_path({driver.shipped_driver("aiokafka", None)[1]!r}, run_name="__main__")
+"""
+PRODUCER = ("client", "--virtual-time", "--role", "producer", "--jobs", 1, "--budget", 0)
+
+
+@pytest.fixture
+def fencepost(monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str], tmp_path: Path) -> Command:
+    monkeypatch.chdir(tmp_path)
+    return in_process(monkeypatch, capfd)
+
+
+def test_a_library_that_gives_up_fails_only_that_case(fencepost: Command) -> None:
+    Path("impatient.py").write_text(IMPATIENT)
+    code, out, _ = fencepost(*PRODUCER, "--case", "NOT_ENOUGH_*", "--", sys.executable, "impatient.py", "aiokafka")
+    assert (code, "2 cases: 1 failed, 1 passed" in out) == (1, True), out
+    assert "ProducerRetries in 1: --case producer/Produce/NOT_ENOUGH_REPLICAS\n" in out
+
+
+@pytest.mark.soak
+def test_the_time_limit_counts_after_the_sweep(fencepost: Command) -> None:
+    data = json.loads(fencepost(*PRODUCER, "aiokafka", "--json", "--sweep", "--time-limit", "100ms")[1])
+    states = {case["name"]: case["state"] for case in data["cases"]}
+    assert states["producer/Produce/REQUEST_TIMED_OUT:applied"] == "passed"
+    assert states["producer/Produce/MESSAGE_TOO_LARGE"] == "passed"
+    assert [run["schedule"] for run in data["runs"]] == [*(f"sweep/{name}" for name in states), "generated"]
+    assert {row["reason"] for row in data["guarantees"] if row["role"] != "producer"} == {"role not chosen"}
+
+
+@pytest.mark.soak
+def test_a_case_that_is_misspelt_or_not_reached_does_not_pass(fencepost: Command) -> None:
+    code, _, err = fencepost(*PRODUCER, "aiokafka", "--case", "Prodcue")
+    assert (code, "did you mean Produce" in err) == (254, True)
+    unsent = "consumer/OffsetForLeaderEpoch/NOT_LEADER_OR_FOLLOWER"
+    code, out, _ = fencepost("client", "aiokafka", "--virtual-time", "--role", "consumer", "--case", unsent)
+    assert (code, "no OffsetForLeaderEpoch came" in out) == (2, True), out
+
+
+@pytest.fixture
+def old_library(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Nothing is run. The exit code is 1 if there would be a sweep."""
+    monkeypatch.setattr(driver, "describe", lambda *_: Library("old", "1.9.0", ("transactions",), "1.10"))
+    monkeypatch.setattr(client, "run_plan", lambda _, options, extras: int(isinstance(extras.subject, partial)))
+
+
+@pytest.mark.usefixtures("old_library")
+@pytest.mark.parametrize(
+    ("options", "code"),
+    [
+        ("", 1),
+        ("--sweep --runs 2", 1),
+        ("--case Fetch", 1),
+        ("--no-sweep", 0),
+        ("--runs 2", 0),
+        ("--schedule lost-ack", 0),
+        ("--sweep --schedule lost-ack", 254),
+        ("--case Fetch --runs 2", 254),
+        ("--real-kafka", 0),
+        ("--real-kafka --sweep", 254),
+        ("--role pipeline", 254),
+    ],
+)
+def test_which_commands_sweep(fencepost: Command, options: str, code: int) -> None:
+    assert fencepost("client", "aiokafka", *options.split())[0] == code
+
+
+@pytest.mark.usefixtures("old_library")
+def test_a_version_that_the_driver_does_not_support_is_named(fencepost: Command) -> None:
+    assert "supports 1.10 and later" in fencepost("client", "aiokafka")[2]
+    assert not any(Library("a", one, (), "2.0.0").is_too_old for one in ("2.0", "10.1.0 (lib 1.0)", "unknown"))
+
+
+def test_the_class_of_an_error_depends_on_the_role() -> None:
+    runs = [Run(f"sweep/{role}/Produce/MESSAGE_TOO_LARGE", 1) for role in ("producer", "pipeline")]
+    assert [error_of(run).error_class for run in runs] == ["final", "abortable"]
