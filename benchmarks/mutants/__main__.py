@@ -10,7 +10,6 @@ order; the time limit decides how many. Progress goes to standard error. It need
 
 import argparse
 import json
-import pkgutil
 import random
 import sys
 import textwrap
@@ -18,20 +17,15 @@ from collections import Counter
 from collections.abc import Sequence
 from contextlib import closing, suppress
 from dataclasses import asdict
-from importlib import import_module
-from types import ModuleType
 from typing import Any
 
-import fencepost.model
 from benchmarks.mutants.mutations import GUARD, Mutant
-from benchmarks.mutants.patching import LoadedCode
+from benchmarks.mutants.patching import LoadedCode, model_modules
 from benchmarks.mutants.processes import cpu_used_s
 from benchmarks.mutants.reach import SERVERS, measure
 from benchmarks.mutants.search import MutantResult, Outcome, baselines, try_mutants
 from fencepost.harness.simulation.spec import RunSpec
 
-#: The known bugs are off, and a generated run reads no configuration files.
-_LEFT_OUT = ("model/bugs/", "model/configuration/")
 _MEANINGS = {
     Outcome.CAUGHT: "a rule was violated",
     Outcome.UNKNOWN: "the model crashed or hung, or the verdict was UNKNOWN for another reason",
@@ -53,7 +47,7 @@ def main(arguments: Sequence[str] | None = None) -> None:
 
 
 def _print_reach(options: argparse.Namespace, parser: argparse.ArgumentParser) -> None:
-    code = LoadedCode(_model_modules(tuple(options.only or SERVERS)))
+    code = LoadedCode(model_modules(tuple(options.only or SERVERS)))
     if options.mutant:
         parser.error("--reach: it runs no mutant; leave out --mutant")
     if not any(one.operator == GUARD for one in code.mutants()):
@@ -65,7 +59,7 @@ def _print_reach(options: argparse.Namespace, parser: argparse.ArgumentParser) -
 
 def _print_mutants(options: argparse.Namespace, parser: argparse.ArgumentParser) -> None:
     """Ctrl-C prints the results so far."""
-    code = LoadedCode(_model_modules(tuple(options.only or [""])))
+    code = LoadedCode(model_modules(tuple(options.only or [""])))
     population = code.mutants()
     mutants = _chosen(population, options, parser)
     specs = [
@@ -139,19 +133,6 @@ def _parser() -> argparse.ArgumentParser:
     parser.add_argument("--mutant", action="append", metavar="NAME", help="repeat this mutant of an earlier output")
     parser.add_argument("--json", action="store_true", help="print one JSON object with every mutant")
     return parser
-
-
-def _model_modules(prefixes: tuple[str, ...]) -> dict[str, ModuleType]:
-    names = {
-        f"{found.name.removeprefix('fencepost.').replace('.', '/')}.py": found.name
-        for found in pkgutil.walk_packages(fencepost.model.__path__, "fencepost.model.")
-        if not found.ispkg
-    }
-    return {
-        file: import_module(name)
-        for file, name in names.items()
-        if file.startswith(prefixes) and not file.startswith(_LEFT_OUT)
-    }
 
 
 def _chosen(population: list[Mutant], options: argparse.Namespace, parser: argparse.ArgumentParser) -> list[Mutant]:

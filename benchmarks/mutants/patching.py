@@ -4,13 +4,32 @@ import ast
 import gc
 import inspect
 import operator
+import pkgutil
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from importlib import import_module
 from types import CodeType, FunctionType, ModuleType
 from typing import Any
 
+import fencepost.model
 from benchmarks.mutants.mutations import COMPARE, REACHED, Mutant, mutants_of, mutated, with_probes
 
+#: The known bugs are off, and a generated run reads no configuration files.
+_LEFT_OUT = ("model/bugs/", "model/configuration/")
 _ORDERINGS = {"Lt": operator.lt, "LtE": operator.le, "Gt": operator.gt, "GtE": operator.ge}
+
+
+def model_modules(prefixes: tuple[str, ...]) -> dict[str, ModuleType]:
+    """Import the model's modules whose files begin with one of these paths, and return them by file."""
+    names = {
+        f"{found.name.removeprefix('fencepost.').replace('.', '/')}.py": found.name
+        for found in pkgutil.walk_packages(fencepost.model.__path__, "fencepost.model.")
+        if not found.ispkg
+    }
+    return {
+        file: import_module(name)
+        for file, name in names.items()
+        if file.startswith(prefixes) and not file.startswith(_LEFT_OUT)
+    }
 
 
 class LoadedCode:
@@ -35,6 +54,19 @@ class LoadedCode:
     def apply(self, mutant: Mutant) -> None:
         """Switch the mutant on."""
         self._replace(mutant.file, mutated(self._sources[mutant.file], mutant))
+
+    def switch(self, mutant: Mutant) -> Callable[[bool], None]:
+        """Return a function that switches the mutant on or off, also in the middle of a run. It is off at first."""
+        correct = {one: one.__code__ for one in self._functions.values()}
+        self.apply(mutant)
+        wrong = {one: one.__code__ for one, code in correct.items() if one.__code__ != code}
+
+        def switch(is_on: bool) -> None:
+            for function in wrong:
+                function.__code__ = (wrong if is_on else correct)[function]
+
+        switch(False)
+        return switch
 
     def add_probes(self, mutants: Sequence[Mutant], reached: Callable[[int], None]) -> None:
         """From now on, call `reached` with the index of each mutant that is reached."""
