@@ -79,13 +79,18 @@ def in_shell(command: str, folder: Path) -> tuple[int, str]:
     return done.returncode, done.stdout or done.stderr
 
 
-def follow(page: Path, folder: Path, shell: Shell = in_shell) -> Iterator[Step]:
-    """Write the files of a page into the folder, and yield each command after it has run."""
+def follow(page: Path, folder: Path, shell: Shell = in_shell, section: str = "") -> Iterator[Step]:
+    """Write the files of a page into the folder, and yield each command after it has run.
+
+    section: the title of the only `##` section to follow. Raises ValueError if the page has none of that title.
+    """
     text = page.read_text(encoding="utf-8")
-    if "examples/" in text:
+    start = text.index(f"\n## {section}\n") if section else 0
+    end = f"{text}\n## ".index("\n## ", start + 1) if section else len(text)
+    if "examples/" in text[start:end]:
         shutil.copytree(ROOT / "examples", folder / "examples", ignore=shutil.ignore_patterns("node_modules", "bin"))
     top = folder
-    for block in _BLOCK.finditer(text):
+    for block in _BLOCK.finditer(text, start, end):
         name, language, content = block.groups()
         if language == "console":
             for step in _STEP.finditer(text, *block.span(3)):

@@ -9,7 +9,7 @@ VARIANTS = ("-process", "-realtime")
 _EXAMPLES = "../../tests/checkers/anomalies/examples"
 
 _INTRODUCTION = f"""\
-`fencepost check FILE --model NAME` [looks for these anomalies](../how-to/find-anomalies.md). Set options with
+`fencepost check FILE --model NAME` [looks for these anomalies](../histories/check.md#transactions). Set options with
 `--option NAME=VALUE`; a name alone means `yes`. An anomaly that the checked guarantee permits is reported as *allowed*
 and does not affect the verdict. The tests have an example history of each anomaly of
 [logs]({_EXAMPLES}/kafka.txt), [lists]({_EXAMPLES}/list-append.txt) and [registers]({_EXAMPLES}/rw-register.txt).

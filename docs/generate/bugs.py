@@ -7,7 +7,7 @@ from docs.generate.markdown import page
 from fencepost.model.bugs.catalogue import all_bugs
 from fencepost.model.bugs.registry import KnownBug
 
-_FLAWS = Path("explanation", "flaws-found-in-kafka.md")
+_FLAWS = Path("findings", "flaws-found-in-kafka.md")
 
 _INTRODUCTION = """\
 `--bug ID` switches a bug on in the simulation. Some entries are bugs that Kafka had, and some remove a check that Kafka

@@ -29,7 +29,7 @@ def render() -> str:
     return page(
         "Files that describe a cluster",
         "`--cluster-file`, `--server-properties` and `--env-file` read these files, as in the "
-        "[tutorial](../tutorial/cluster.md). Every assumption is printed on standard error. `advise` shows as many "
+        "[tutorial](../clusters/tutorial.md). Every assumption is printed on standard error. `advise` shows as many "
         "as fit its screen, and all with `--verbose`.",
         *(f"## {title}\n\n{module_texts(_PACKAGE, *modules)}" for title, modules in _SECTIONS.items()),
     )

@@ -12,8 +12,8 @@ from fencepost.harness.cli.entry import GOALS, cli
 from fencepost.harness.cli.help import GroupedCommand
 
 _INTRODUCTION = """\
-`fencepost COMMAND --help` prints the same. [Verdicts and output](verdicts.md) explains what the commands print, and
-their exit codes. An option means the same in every command that takes it.
+`fencepost COMMAND --help` prints the same. [Verdicts](../results/verdicts.md) explains what the commands print,
+and their exit codes. An option means the same in every command that takes it.
 
 Without `RUN_DIR`, a command takes the latest stored run. Times (`500ms`, `30s`, `2m`, `1h`; by default seconds) and
 sizes (`500MB`, `2GiB`) have units."""

@@ -43,18 +43,19 @@ def render() -> str:
         "value in parentheses is that of `--profile campaign`, Fencepost's own cluster, which lowers its replication "
         f'if there are fewer brokers. "never" is {NEVER}.',
         "Names that start with `fencepost.` are constants in Kafka's code, or behaviour that differs between versions. "
-        "`fencepost.shortcuts=false` turns off the [shortcuts](../explanation/what-is-modelled.md#shortcuts). "
+        "`fencepost.shortcuts=false` turns off the [shortcuts](simulated-cluster.md#shortcuts). "
         "`fencepost.kafka.version` holds the [release](releases.md), which changes some of these defaults. "
         "`fencepost.log.directories` is the number of `log.dirs`, and `fencepost.metadata.log.directory` the index of "
         "the one with the metadata log (-1: a separate `metadata.log.dir`). "
         "Other names in a file are accepted and listed as not modelled. With [your own files]"
-        "(../how-to/own-configuration.md), all times except `metadata.max.idle.interval.ms` are divided by 10.",
+        "(../clusters/assess.md#try-your-settings-under-random-faults), all times except "
+        "`metadata.max.idle.interval.ms` are divided by 10.",
         *sections,
         "## Topics",
         "`--topic-config` applies " + ", ".join(f"`{name}`" for name in MODELLED_OF_TOPICS) + ". Kafka's other topic "
         "properties are accepted and listed as not modelled.",
         "## Offset storage",
         "`--consumer-property` also sets properties of consumers before Kafka 0.9, in ZooKeeper mode only. They select "
-        "[where offsets are kept](../explanation/where-offsets-are-kept.md). Up to 0.8.2, `offsets.storage` was "
-        "`zookeeper` by default, and `kafka` enabled dual commit by default.",
+        "[where offsets are kept](../protocol/schedules-and-workloads.md#offsets-in-zookeeper). Up to 0.8.2, "
+        "`offsets.storage` was `zookeeper` by default, and `kafka` enabled dual commit by default.",
     )

@@ -14,7 +14,8 @@ def render() -> str:
         parts += [f"## {method} {path}", from_docstring(function.__doc__)]
     return page(
         "Control port",
-        "With these HTTP requests, [a test in any language](../how-to/test-from-any-language.md) steers the cluster.",
+        "With these HTTP requests, [a test in any language]"
+        "(../applications/other-languages.md#inject-faults-from-your-test-suite) steers the cluster.",
         *parts,
         "## Errors and limits",
         module_texts("fencepost.harness.application.cluster", "control_port"),

@@ -33,7 +33,7 @@ _SECTIONS = {
 def render() -> str:
     return page(
         "Formats of histories",
-        f"[`fencepost check`](../how-to/check-your-own-history.md) and `convert` read {names_in_code(FORMATS)}. "
+        f"[`fencepost check`](../histories/check.md) and `convert` read {names_in_code(FORMATS)}. "
         "The format is detected from the first lines, unless you give `--format`. In Python, "
         "`fencepost.histories.formats` has `read_operations`, `write_edn` and `write_json_lines`.",
         *(f"## {title}\n\n{module_texts('fencepost.histories', *modules)}" for title, modules in _SECTIONS.items()),

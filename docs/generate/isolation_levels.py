@@ -14,8 +14,9 @@ def render() -> str:
     weak = [one for one in models() if not any(not_looked_for([one], lists=lists) for lists in (True, False))]
     return page(
         "Isolation levels",
-        "`list-append` and `rw-register` check [the levels that you name](../how-to/find-anomalies.md). INVALID means "
-        "that the level forbids the history, and VALID that it permits it. A check that cannot decide gives UNKNOWN, "
+        "`list-append` and `rw-register` check [the levels that you name](../histories/check.md#transactions). "
+        "INVALID means that the level forbids the history, and VALID that it permits it. "
+        "A check that cannot decide gives UNKNOWN, "
         "and names the level in `incomplete` of `--json`. [Anomalies](anomalies.md) defines the cycles.",
         module_texts(_PACKAGE, "definitions"),
         "## Weak levels",

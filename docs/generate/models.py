@@ -60,7 +60,7 @@ def render() -> str:
         "Models",
         "`fencepost check FILE --model NAME` checks that a history is linearizable with respect to one of these "
         "objects. Each key is checked separately. [Anomalies](anomalies.md) lists the other models, and you can "
-        "[write your own](../how-to/own-model.md).",
+        "[write your own](../histories/own-system.md#write-your-own-model).",
         'A failed operation is dropped, unless the model uses it as evidence. Nil and "not found" are '
         "[answers](formats.md#negative-answers). Objects start empty (nil, 0, or one "
         "permit), unless `--initial` gives other content as JSON: by default their value, or a list of their elements.",

@@ -7,12 +7,13 @@ from fencepost.harness.wire.requests.missing_groups import FEATURES
 from fencepost.model.configuration.releases import TABLE, Release
 
 _REQUESTS = """\
-The requests of the [wire protocol](wire-protocol.md), and the [operations](history-format.md) that they record.
-The brokers take the versions of their [release](releases.md). They leave out those that Kafka 4.0 removed or that
+The requests of the [wire protocol](simulated-cluster.md#real-clients), and the [operations](history-format.md)
+that they record. The brokers take the versions of their [release](releases.md). They leave out those that
+Kafka 4.0 removed or that
 came after 4.2, and those of AddPartitionsToTxn that only brokers send."""
 _COLUMNS = {"3.9": "3.9", "4.0": "4.0", "4.1": "4.1", "4.2": "4.2 to 4.4"}
 _ERRORS = """\
-A generated [`fail`](wire-protocol.md#faults) gives a request only these errors, and only where Kafka could.
+A generated [`fail`](simulated-cluster.md#faults) gives a request only these errors, and only where Kafka could.
 For example, `NOT_ENOUGH_REPLICAS` needs `acks=all`, and an unknown topic id gets `UNKNOWN_TOPIC_ID`."""
 _LASTING = """\
 After an abortable error, a client must abort its transaction or join its group again. No retry helps against a final

@@ -45,11 +45,11 @@ def render() -> str:
         "## Expected losses",
         "A finding is a violation unless these steps, in order, decide otherwise:",
         "\n".join(f"{number}. {step.__doc__}" for number, step in enumerate(STEPS, 1)),
-        "Each reason covers [only what it concerns](../explanation/what-counts-as-lost.md), "
+        "Each reason covers [only what it concerns](../results/verdicts.md#expected-losses), "
         "and a check that it prevents is counted as not checked. "
         "The known reasons are these. Kafka accepts those with \\* by design.",
         "\n".join(f"- `{reason.name}`{'*' if reason.is_by_design else ''}: {reason.description}" for reason in REASONS),
-        "These reasons only waive a [claim](verdicts.md#what-valid-means) or a part of it:",
+        "These reasons only waive a [claim](../results/verdicts.md#what-valid-means) or a part of it:",
         "\n".join(f"- `{reason.name}`: {reason.description}" for reason in WAIVERS),
     )
 

@@ -9,13 +9,13 @@ def render() -> str:
     return page(
         "Scenarios",
         "A scenario is a named schedule that waits for a step of [your application]"
-        "(../how-to/test-your-application.md#choose-the-faults). Give it to `exec --schedule`, or to `inject`.",
+        "(../applications/faults.md#run-a-scenario). Give it to `exec --schedule`, or to `inject`.",
         table(("Scenario", "What happens", "The application must", "Instances"), rows),
         "## Faults for an instance",
         "In real time, `kill`, `shutdown` and `pause` signal the process group of your command. That holds for "
         "scenarios, schedule files and random faults. It reaches the children of a shell or of `nohup`, but not a "
         "client behind `setsid` or `docker run`, or a daemon. Those need "
-        "[commands of their own](deployment-file.md#containers). The run is UNKNOWN if:",
+        "[commands of their own](../applications/other-languages.md#containers). The run is UNKNOWN if:",
         "- a connection of the instance stays open after a kill, or after a `shutdown` has ended;\n"
         "- the client whose request triggered a scenario's kill goes on with the same member or producer id;\n"
         "- a process outside the group holds a connection during a pause; with a `pause` command, it must "

@@ -12,7 +12,7 @@ from fencepost.nemesis.sequences.beyond import BEYOND_SEQUENCES
 _FILE = """\
 A schedule is a JSON list of faults, or an object with that list as `faults`, such as a `spec.json`. The object's `mode`
 selects the cluster. `fencepost run` uses its [`workload`](operations.md) and `duration`. Other fields are comments, but
-settings such as `bug` are refused. [Write a schedule](../how-to/write-a-schedule.md) has examples.
+settings such as `bug` are refused. [Write a schedule](../protocol/schedules-and-workloads.md) has examples.
 
 ```json
 [{"kind": "pause", "at_us": 3000000, "duration_us": 9000000, "target": {"role": "active-controller"}}]
@@ -45,7 +45,7 @@ Unless `asked`, it is skipped if it would leave no majority of the controllers, 
 _KINDS = """\
 The fields are in parentheses, optional ones in brackets. "The end" is the end of the fault. An instant kind needs no
 duration. "Opt-in" kinds are generated if `--faults` names them, and most of them also by
-[a few default seeds](../explanation/what-it-takes-to-find-a-bug.md#what-a-seed-generates).
+[a few default seeds](../development/search.md#what-a-seed-generates).
 Kinds, roles and failpoints of another mode are
 refused; a migration has all of them. `fencepost faults` prints the real event that each kind stands for."""
 

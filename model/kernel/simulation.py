@@ -39,7 +39,7 @@ class Physics:
 class Simulation:
     """One run. The nemesis sets `failpoint_hook(name, node id)` if a fault waits for a failpoint.
 
-    takes_shortcuts: the model may skip work for speed. docs/explanation/what-is-modelled.md lists each such place.
+    takes_shortcuts: the model may skip work for speed. docs/reference/simulated-cluster.md lists each such place.
     """
 
     __slots__ = (

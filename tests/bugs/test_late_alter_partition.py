@@ -1,4 +1,4 @@
-"""The example that loses records on real Kafka with default timeouts (docs/explanation/late-alter-partition.md)."""
+"""The example that loses records on real Kafka with default timeouts (docs/findings/late-alter-partition.md)."""
 
 import pytest
 

@@ -1,7 +1,6 @@
 """The registry of anomaly models, and the page that lists what they can report."""
 
 import contextlib
-import doctest
 import json
 import re
 from inspect import signature
@@ -55,18 +54,8 @@ def test_words_show_the_first_cases_of_each_kind() -> None:
     assert len(many.to_json()["anomalies"]) == 8
 
 
-def test_the_how_to_does_what_it_says(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    page = ROOT / "docs" / "how-to" / "find-anomalies.md"
-    history = page.read_text(encoding="utf-8").split("```clojure\n")[1].split("```")[0]
-    (tmp_path / "history.edn").write_text(history)
-    monkeypatch.chdir(tmp_path)
-    result = doctest.testfile(str(page), module_relative=False)
-    assert result.attempted > 5
-    assert result.failed == 0
-
-
 def test_every_command_of_the_how_to_names_a_model_and_its_options() -> None:
-    page = (ROOT / "docs" / "how-to" / "find-anomalies.md").read_text(encoding="utf-8")
+    page = (ROOT / "docs" / "histories" / "check.md").read_text(encoding="utf-8").split("\n## Transactions\n")[1]
     for model, option in re.findall(r"--model ([\w-]+)(?: --option (\S+))?", page):
         assert ANOMALY_MODELS[model].read_options([option] if option else []) is not None
 

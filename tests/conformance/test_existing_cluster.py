@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from documents import HOW_TO, assert_as_shown
+from documents import DOCS, assert_as_shown
 from kafka import KafkaAdminClient, TopicPartition
 from kafka.admin import (
     ACL,
@@ -181,7 +181,7 @@ def test_the_how_to(
     monkeypatch.setenv("BROKERS", kafka.plain)
     (tmp_path / "kafka-1.pid").write_text(str(kafka.pid))
     try:
-        assert_as_shown(follow(HOW_TO / "test-an-existing-cluster.md", tmp_path))
+        assert_as_shown(follow(DOCS / "clusters" / "real-brokers.md", tmp_path, section="An existing cluster"))
     finally:
         os.kill(kafka.pid, signal.SIGCONT)
     report = json.loads((tmp_path / "store" / "real-kafka-1" / "results.json").read_text())

@@ -1,4 +1,4 @@
-"""The schedule of docs/how-to/change-the-voters.md that loses a majority of the quorum."""
+"""The schedule of docs/clusters/migrate.md that loses a majority of the quorum."""
 
 import json
 import re
@@ -10,7 +10,7 @@ from fencepost.harness.results.runs.run import run
 from fencepost.harness.simulation.schedules.schedule_file import asked, read_schedule
 from fencepost.harness.simulation.spec import RunSpec, with_required_quorum
 
-PAGE = (ROOT / "docs" / "how-to" / "change-the-voters.md").read_text(encoding="utf-8")
+PAGE = (ROOT / "docs" / "clusters" / "migrate.md").read_text(encoding="utf-8")
 SCHEDULE = re.findall(r"```json\n(.*?)```", PAGE.partition("## If a majority is lost")[2], re.DOTALL)[0]
 SPEC = RunSpec(1, duration_us=5_000_000, faults=asked(read_schedule(json.loads(SCHEDULE), "the page")))
 

@@ -6,7 +6,7 @@ import shlex
 import pytest
 from locations import ROOT
 
-_PAGE = (ROOT / "docs" / "explanation" / "flaws-found-in-kafka.md").read_text().replace("\\\n", "")
+_PAGE = (ROOT / "docs" / "findings" / "flaws-found-in-kafka.md").read_text().replace("\\\n", "")
 _CONFIRMED = _PAGE.partition("\n## Confirmed on real brokers\n")[2].partition("\n## ")[0]
 #: A flaw's heading -> its text.
 _FLAWS = dict(section.split("\n", 1) for section in _CONFIRMED.split("\n### ")[1:])

@@ -42,11 +42,12 @@ def test_the_example_schedules(command: Command, arguments: str, code: int, is_l
 
 
 def test_the_python_of_the_how_to_about_histories(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    page = ROOT / "docs" / "how-to" / "check-your-own-history.md"
+    page = ROOT / "docs" / "histories" / "check.md"
     (tmp_path / "history.jsonl").write_text(page.read_text().split("```json\n")[1].split("```")[0])
+    (tmp_path / "history.edn").write_text(page.read_text().split("```clojure\n")[1].split("```")[0])
     monkeypatch.chdir(tmp_path)
     result = doctest.testfile(str(page), module_relative=False)
-    assert (result.attempted, result.failed) == (3, 0)
+    assert (result.attempted, result.failed) == (9, 0)
 
 
 def test_the_readmes_histories(tmp_path: Path, command: Command) -> None:

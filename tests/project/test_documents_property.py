@@ -6,11 +6,10 @@ import shutil
 from pathlib import Path
 
 import pytest
-from documents import python_files, words
+from documents import DOCS, python_files, words
 from locations import ROOT
 from plugged_pytest import draw_less, run_pytest
 
-HOW_TO = ROOT / "docs" / "how-to"
 #: Shrinking takes hundreds of runs: `make soak` does it.
 SHRINKS = "FENCEPOST_SOAK_EXAMPLES" in os.environ
 
@@ -52,7 +51,7 @@ def test_the_readmes_property_test_fails_with_the_bug(tmp_path: Path) -> None:
 
 @pytest.mark.soak
 def test_the_how_to_about_property_tests(tmp_path: Path) -> None:
-    first, *others = python_files(HOW_TO / "property-tests.md")
+    first, *others = python_files(DOCS / "protocol" / "property-tests.md")
     assert len(others) == 2
     for number, source in enumerate(others):
         (tmp_path / f"test_further_{number}.py").write_text(source, encoding="utf-8")
@@ -63,7 +62,7 @@ def test_the_how_to_about_property_tests(tmp_path: Path) -> None:
 
 @pytest.mark.soak
 def test_the_counter_of_the_how_to_loses_an_update(tmp_path: Path) -> None:
-    counter, _ = python_files(HOW_TO / "own-system.md")
+    counter, _ = python_files(DOCS / "histories" / "own-system.md")
     assert len(counter.splitlines()) <= 20
     code, output = paste(tmp_path, counter)
     assert (code, "1 failed" in output) == (1, True), output
@@ -75,9 +74,9 @@ def test_the_counter_of_the_how_to_loses_an_update(tmp_path: Path) -> None:
 
 @pytest.mark.soak
 def test_the_how_tos_fix_for_the_counter_works(tmp_path: Path) -> None:
-    counter, _ = python_files(HOW_TO / "own-system.md")
+    counter, _ = python_files(DOCS / "histories" / "own-system.md")
     fix = "self.value += argument"
-    assert f"`{fix}` fixes the bug" in words((HOW_TO / "own-system.md").read_text(encoding="utf-8"))
+    assert f"`{fix}` fixes the bug" in words((DOCS / "histories" / "own-system.md").read_text(encoding="utf-8"))
     fixed = counter.replace("self.value = seen + argument", fix).replace("max_examples=1000", "max_examples=100")
     code, output = paste(tmp_path, fixed)
     assert (code, "1 passed" in output) == (0, True), output
@@ -87,6 +86,6 @@ def test_the_how_tos_fix_for_the_counter_works(tmp_path: Path) -> None:
 def test_the_process_of_the_how_to(tmp_path: Path) -> None:
     for name in ("store.py", "server.py"):
         shutil.copy(ROOT / "examples" / "replicated_store" / name, tmp_path / name)
-    _, process = python_files(HOW_TO / "own-system.md")
+    _, process = python_files(DOCS / "histories" / "own-system.md")
     code, output = paste(tmp_path, process)
     assert (code, "1 passed" in output) == (0, True), output

@@ -5,6 +5,7 @@ from pathlib import Path
 from xml.etree import ElementTree
 
 import pytest
+from inventory import file_keys
 from locations import ROOT
 
 from docs import build_site
@@ -24,6 +25,11 @@ def test_the_first_page_lists_every_page_once() -> None:
     assert sorted(path for path in listed if not path.startswith("repository/")) == sorted(
         build_site.place_of(page).as_posix() for page in PAGES
     )
+
+
+def test_one_page_has_every_key_of_the_deployment_file() -> None:
+    page = (ROOT / "docs" / "reference" / "fencepost-toml.md").read_text(encoding="utf-8")
+    assert [key for keys in file_keys().values() for key in keys if not re.search(rf"`{key}`|`\[{key}\.", page)] == []
 
 
 def test_every_command_of_a_page_shows_its_output() -> None:
@@ -81,7 +87,7 @@ def test_the_arguments_of_a_docstring_become_a_list() -> None:
 
 
 def test_the_page_about_unknown_has_each_kind_of_gap_and_quotes_real_messages() -> None:
-    page = (ROOT / "docs" / "how-to" / "unknown.md").read_text(encoding="utf-8")
+    page = (ROOT / "docs" / "results" / "unknown.md").read_text(encoding="utf-8")
     assert set(re.findall(r"^## `([\w-]+)`", page, re.M)) == {kind.reported for kind in GapKind}
     source = "".join(path.read_text("utf-8") for top in ("checkers", "harness") for path in (ROOT / top).rglob("*.py"))
     assert [quote for quote in re.findall(r'"([^"]+)"', page) if quote not in source] == []

@@ -9,7 +9,7 @@ from locations import ROOT
 from fencepost.checkers.linearizability import Inconsistent, Operation, linearizable
 from fencepost.checkers.linearizability.models import SequentialModel
 
-HOW_TO = ROOT / "docs" / "how-to" / "own-model.md"
+HOW_TO = ROOT / "docs" / "histories" / "own-system.md"
 
 
 def test_the_how_to_does_what_it_says() -> None:

@@ -9,30 +9,31 @@ from documents import assert_as_shown
 from examples_budget import spread
 from locations import ROOT
 
-from docs.transcripts import follow, in_shell
+from docs.transcripts import follow
 
-#: These pages have only quick commands of Fencepost, which run in the test's process.
-QUICK = ("README", "check-your-own-history", "find-anomalies", "read-a-failure", "write-a-schedule")
-#: These need a JVM. `make conformance` follows them, in the tests of `fencepost real`.
-REAL = ("real-clusters", "test-an-existing-cluster", "test-zookeeper")
+#: Pages, or sections of them, whose commands are quick, and can run in the test's process.
+QUICK = {
+    "README.md": "A failure",
+    "docs/histories/check.md": "",
+    "docs/protocol/schedules-and-workloads.md": "Write a schedule",
+    "docs/results/verdicts.md": "",
+}
+#: This needs a JVM. `make conformance` follows it, in the tests of `fencepost real`.
+REAL = "docs/clusters/real-brokers.md"
 SHOWING = [
-    page
+    page.relative_to(ROOT).as_posix()
     for page in (ROOT / "README.md", *sorted((ROOT / "docs").rglob("*.md")))
-    if page.stem not in REAL and "```console" in page.read_text(encoding="utf-8")
+    if "```console" in page.read_text(encoding="utf-8")
 ]
-SLOW = [page for page in SHOWING if page.stem not in QUICK and page.parent.name != "tutorial"]
-#: `make soak` follows the tutorials and a few other slow pages, and `make soak-all` all of them.
-PAGES = [
-    pytest.param(page, id=page.stem, marks=[] if page.stem in QUICK else [pytest.mark.soak])
-    for page in SHOWING
-    if page not in SLOW or page in spread(3, SLOW)
-]
+OTHERS = [page for page in SHOWING if page != REAL and QUICK.get(page) != ""]
+#: These wait in real time. `make soak` follows two of them, and `make soak-all` all.
+WAITING = [page for page in OTHERS if page.startswith("docs/applications/") and "tutorial" not in page]
 
 
 @pytest.mark.explains
-@pytest.mark.parametrize("page", PAGES)
-def test_a_page_shows_what_its_commands_print(
-    page: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+@pytest.mark.parametrize("page", QUICK)
+def test_quick_commands_print_what_is_shown(
+    page: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     def in_this_process(line: str, folder: Path) -> tuple[int, str]:
         monkeypatch.chdir(folder)
@@ -40,4 +41,11 @@ def test_a_page_shows_what_its_commands_print(
         code, output, _ = in_process(monkeypatch, capsys)(*shlex.split(line)[1:])
         return code, output
 
-    assert_as_shown(follow(page, tmp_path, in_this_process if page.stem in QUICK else in_shell))
+    assert_as_shown(follow(ROOT / page, tmp_path, in_this_process, QUICK[page]))
+
+
+@pytest.mark.soak
+@pytest.mark.explains
+@pytest.mark.parametrize("page", [page for page in OTHERS if page not in WAITING or page in spread(2, WAITING)])
+def test_a_page_shows_what_its_commands_print(page: str, tmp_path: Path) -> None:
+    assert_as_shown(follow(ROOT / page, tmp_path))

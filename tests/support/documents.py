@@ -10,7 +10,7 @@ from locations import ROOT
 
 from docs.transcripts import Step
 
-HOW_TO = ROOT / "docs" / "how-to"
+DOCS = ROOT / "docs"
 
 
 def examples(page: Path) -> list[list[str]]:

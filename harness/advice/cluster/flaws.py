@@ -1,6 +1,6 @@
 """Known flaws of Kafka's releases that lose data or cause lasting outages. The clean model does not have them.
 
-Sources: docs/explanation/flaws-found-in-kafka.md, and the KIP or JIRA issue that names the flaw. Each id is a known bug
+Sources: docs/findings/flaws-found-in-kafka.md, and the KIP or JIRA issue that names the flaw. Each id is a known bug
 of the model, so `fencepost bugs replay ID` shows it.
 """
 

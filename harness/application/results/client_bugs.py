@@ -2,7 +2,7 @@
 
 A violation can then be put down to the library, with a workaround. `_SIGNS` pairs each bug with the function that looks
 for it. A bug is a `Suspect`: its id, the library, what that does wrong, the workaround, and the rules that it can
-violate. `docs/explanation/bugs-found-in-clients.md` describes each.
+violate. `docs/findings/bugs-found-in-clients.md` describes each.
 
 Such a function gets the traffic of one instance, and returns the bug with the groups and topics that it has affected
 (`subjects`). Without any, the instance shows no sign of it.

@@ -14,7 +14,7 @@ from fencepost.checkers.core.findings import Violation
 from fencepost.checkers.state.fault_windows import Needs
 
 SECOND = 1_000_000
-PAGE = (ROOT / "docs" / "how-to" / "extend.md").read_text()
+PAGE = (ROOT / "docs" / "development" / "extend.md").read_text()
 (EXAMPLE,) = [code for code in re.findall(r"^```python\n(.*?)^```", PAGE, re.M | re.S) if "Deadline(" in code]
 
 

@@ -231,7 +231,7 @@ def test_wrong_options_are_refused(fencepost: Command, options: str, words: str)
 
 
 def test_the_manual_has_each_bug_that_can_be_accepted() -> None:
-    page = (ROOT / "docs/explanation/bugs-found-in-clients.md").read_text("utf-8")
+    page = (ROOT / "docs/findings/bugs-found-in-clients.md").read_text("utf-8")
     assert [name for name in BUG_IDS if f"`{name}`" not in page] == []
 
 

@@ -16,7 +16,7 @@ from fencepost.harness.wire.spec import Topic, wire_spec
 
 Load = Callable[[str], None]
 
-HOW_TO = (Path(__file__).parents[3] / "docs/how-to/extend.md").read_text()
+HOW_TO = (Path(__file__).parents[3] / "docs/development/extend.md").read_text()
 EXAMPLE = textwrap.dedent(re.findall(r"A wire request.*?```python\n(.*?) *```", HOW_TO, re.DOTALL)[0])
 REMOVES_A_SETTING = """
 from fencepost.harness.wire.broker.api import Change, api

@@ -1,4 +1,4 @@
-"""What the drivers share: their job, and the lines that they print. See docs/reference/driver-protocol.md.
+"""What the drivers share: their job, and the lines that they print. See docs/libraries/test-a-library.md.
 
 A *driver* is a small program that uses the client library under test. It prints a line of JSON for each thing that it
 does, and Fencepost compares these lines with what the cluster saw. Its *job* comes in the variable FENCEPOST_JOB. That

@@ -12,7 +12,7 @@ from typing import Any
 
 import pytest
 from declared_fields import differences
-from documents import HOW_TO, assert_as_shown
+from documents import DOCS, assert_as_shown
 from real_sandbox import why_not
 
 from docs.transcripts import follow
@@ -155,7 +155,7 @@ def _has_a_session_gone_back(events: list[Event]) -> bool:
 @pytest.mark.conformance
 def test_the_how_to(tmp_path: Path) -> None:
     """The servers race, so the stored history decides which verdicts are right."""
-    steps = list(follow(HOW_TO / "test-zookeeper.md", tmp_path))
+    steps = list(follow(DOCS / "clusters" / "real-brokers.md", tmp_path, section="ZooKeeper"))
     events = read_history(tmp_path / "store/real-zookeeper-1/history.jsonl").events
     run, check = ["INVALID ... every write to the disk of ..."], ["INVALID ... model versioned-register ..."]
     if not _has_a_session_gone_back(events):

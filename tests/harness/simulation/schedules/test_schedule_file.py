@@ -99,7 +99,7 @@ def test_the_examples_can_be_read(path: Path) -> None:
 
 
 def test_the_schedules_of_the_how_to_can_be_read() -> None:
-    page = (ROOT / "docs" / "how-to" / "write-a-schedule.md").read_text()
+    page = (ROOT / "docs" / "protocol" / "schedules-and-workloads.md").read_text()
     blocks = [block.split("```")[0] for block in page.split("```json\n")[1:]]
     assert blocks
     for block in blocks:

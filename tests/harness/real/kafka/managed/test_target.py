@@ -13,7 +13,7 @@ from typing import Any
 
 import pytest
 from declared_fields import differences
-from documents import HOW_TO, assert_as_shown
+from documents import DOCS, assert_as_shown
 from exhaustive import first_or_all
 from real_sandbox import why_not
 
@@ -121,7 +121,7 @@ def test_an_unclean_election_loses_acknowledged_records(tmp_path: Path) -> None:
 @pytest.mark.conformance
 def test_the_how_to(tmp_path: Path) -> None:
     races = {"conform": ["... run store/real-kafka-1: Kafka 4.4.0, ... model 20 seeds; ... agrees responses: 30 ..."]}
-    assert_as_shown(follow(HOW_TO / "real-clusters.md", tmp_path), races)
+    assert_as_shown(follow(DOCS / "clusters" / "real-brokers.md", tmp_path, section="Brokers on your machine"), races)
 
 
 @pytest.mark.conformance
