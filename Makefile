@@ -30,8 +30,8 @@ help:
 	@echo "make clean      remove $(VENV) and all generated output"
 
 campaign: $(VENV)/.installed
-	$(BIN)/fencepost campaign --mode kraft --seeds $(SEEDS)
-	$(BIN)/fencepost campaign --mode zk --seeds $(SEEDS)
+	$(BIN)/fencepost campaign --mode kraft --runs $(SEEDS)
+	$(BIN)/fencepost campaign --mode zk --runs $(SEEDS)
 
 # TESTS run by themselves, so that it is an error if they select nothing.
 quick: lint
@@ -83,7 +83,7 @@ soak-tests: $(VENV)/.installed-dev $(BIN)/uv
 
 soak-seeds: $(VENV)/.installed-dev
 	for mode in kraft zk; do for duration in 5s 30s 120s; do \
-	  $(BIN)/fencepost soak --mode $$mode --duration $$duration --seeds $$((($(SOAK_SEEDS) + 2) / 3)) || exit 1; \
+	  $(BIN)/fencepost soak --mode $$mode --duration $$duration --runs $$((($(SOAK_SEEDS) + 2) / 3)) || exit 1; \
 	done; done
 
 bench: $(VENV)/.installed-dev

@@ -32,7 +32,7 @@ MODEL_ALIASES = (
     ModelAlias("Knossos", "unordered-queue", "unordered-queue", _SAME_WITH_OPTION),
     ModelAlias("Knossos", "fifo-queue", "fifo-queue", _SAME_WITH_OPTION),
     ModelAlias("Knossos", "noop", "", "accepts everything"),
-    ModelAlias("Elle, elle-cli", "list-append", "list-append", "`--timeout` replaces `cycle-search-timeout`"),
+    ModelAlias("Elle, elle-cli", "list-append", "list-append", "`--time-limit` replaces `cycle-search-timeout`"),
     ModelAlias("Elle, elle-cli", "rw-register", "rw-register", "assumes the options that the isolation levels imply"),
     ModelAlias("Jepsen", "linearizable-register", "cas-register", "reads keys from the values"),
     ModelAlias("Jepsen", "append", "list-append", "jepsen.tests.cycle.append"),

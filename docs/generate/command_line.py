@@ -13,7 +13,11 @@ from fencepost.harness.cli.help import GroupedCommand
 
 _INTRODUCTION = """\
 `fencepost COMMAND --help` prints the same. [Verdicts](../results/verdicts.md) explains what the commands print,
-and their exit codes. An option means the same in every command that takes it.
+and their exit codes. An option means the same in every command that takes it. `-h` prints only the options to start
+with.
+
+Three options limit real time: `--time-limit` the whole search or check, `--budget` the shrinking of one failure, and
+`--timeout` one run of your own program.
 
 Without `RUN_DIR`, a command takes the latest stored run. Times (`500ms`, `30s`, `2m`, `1h`; by default seconds) and
 sizes (`500MB`, `2GiB`) have units."""

@@ -20,7 +20,7 @@ real clients meet 4.1, and simulated ones 4.0, or 4.1 in some generated seeds. O
 keeps its release, and one that names none keeps the defaults that it was run with.
 
 Another release is refused. Only `advise` takes any, and simulates the nearest. `real` and `--real-kafka` start any
-from 2.4 on."""
+from 2.4 on. Without a patch number, they take the first, or 3.9.1."""
 _LIMITS = """\
 A release decides the defaults and features above, the [versions of requests](requests.md), and which settings of topics
 and groups are valid. It does not bring back that release's bugs; `--bug` does. Share groups and Streams groups are not

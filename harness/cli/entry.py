@@ -8,6 +8,7 @@ from typing import NamedTuple, NoReturn, cast
 import click
 
 from fencepost import __version__
+from fencepost.harness.cli.help import WithBriefHelp
 from fencepost.harness.cli.values import example_for
 from fencepost.harness.runtime.gc_tuning import gc_for_a_command
 from fencepost.harness.runtime.text.plain import say
@@ -38,7 +39,7 @@ GOALS = (
     _Goal(
         "Test my application or client",
         ("exec", "client", "cluster"),
-        ("exec --topic orders:3 --schedule all -- python app.py", "client aiokafka --virtual-time"),
+        ("exec --init -- python app.py", "client aiokafka --virtual-time"),
     ),
     _Goal("Assess my cluster", ("advise", "real", "compare"), ("advise --server-properties server.properties",)),
     _Goal(
@@ -71,11 +72,17 @@ def _load(name: str) -> click.Command:
 _COMMANDS = OnDemand([name for goal in GOALS for name in goal.names], _load)
 
 
-class _ByGoal(click.Group):
+class _ByGoal(WithBriefHelp, click.Group):
     """Lists the commands by what the user wants."""
 
     def list_commands(self, ctx: click.Context) -> list[str]:
         return list(self.commands)
+
+    def format_brief(self, context: click.Context, formatter: click.HelpFormatter) -> None:
+        self.format_help_text(context, formatter)
+        for goal in GOALS:
+            formatter.write(f"\n{goal.title}: {', '.join(goal.names)}\n  $ fencepost {goal.examples[0]}\n")
+        formatter.write("\n--help describes each command. COMMAND -h shows its main options.\n")
 
     def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         for goal in GOALS:

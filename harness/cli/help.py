@@ -1,11 +1,14 @@
-"""Lists a command's options by purpose. The few that a newcomer needs come first."""
+"""Lists a command's options by purpose. The few that a newcomer needs come first, and `-h` has only those."""
 
+import copy
+import inspect
 from collections.abc import Sequence
 from typing import Any
 
 import click
 
 FIRST, OTHER = "Start with", "Other options"
+_BRIEF_EXAMPLES = 2
 #: The options of each purpose, in the order in which the sections are printed.
 _PURPOSES = {
     "Your program": "config init sample url "
@@ -16,21 +19,55 @@ _PURPOSES = {
     "expect input-ids output-ids verify allow recover-within strict permanent not-a-store "
     "must-survive must-stay-writable assume migration topics partitions model models level initial option engine",
     "Faults": "schedule sweep case never accept faults seed duration bug flaw control",
-    "Many runs": "runs seeds first until-failure jobs dask branches guide resume resume-campaign keep shrink",
+    "Many runs": "runs until-failure jobs dask branches resume keep shrink",
     "Limits": "timeout time-limit budget memory",
-    "The cluster": "mode brokers controllers zookeepers nodes combined first-broker-id profile kafka-version "
+    "The cluster": "mode brokers controllers zookeepers combined first-broker-id profile kafka-version "
     "real-kafka kafka-home upgrade-to zookeeper-version zookeeper-home",
     "The cluster's settings": "cluster-file server-properties env-file broker-property topic-config "
     "zookeeper-properties volume-size",
     "Clients and their settings": "clients workload rate transaction-version producer-properties producer-property "
     "consumer-properties consumer-property client-library spring-profile",
-    "A running cluster": "bootstrap-server command-config kill stop start pause",
+    "A running cluster": "bootstrap-server command-config kill stop start pause unpause",
     "Addresses and security": "host advertised-host port schema-registry-port tls client-certs user",
     "Output": "verbose json junit store records report explain patch reassignment",
 }
 
 
-class GroupedCommand(click.Command):
+class SpelledOnce(click.Option):
+    """An option whose help hides all long flags but the first."""
+
+    def get_help_record(self, ctx: click.Context) -> tuple[str, str] | None:
+        shown = copy.copy(self)
+        shown.opts = [self.opts[0], *(flag for flag in self.opts[1:] if not flag.startswith("--"))]
+        return click.Option.get_help_record(shown, ctx)
+
+
+class WithBriefHelp(click.Command):
+    """A command whose `--help` is longer than a screen. `-h` prints what `format_brief` writes."""
+
+    def __init__(self, *args: Any, **kwargs: Any) -> None:
+        super().__init__(*args, **kwargs)
+        self._brief = click.Option(["-h"], is_flag=True, is_eager=True, expose_value=False, callback=self._print_brief)
+
+    def get_help_option_names(self, ctx: click.Context) -> list[str]:
+        return ["--help"]
+
+    def get_params(self, ctx: click.Context) -> list[click.Parameter]:
+        return [*super().get_params(ctx), self._brief]
+
+    def format_brief(self, context: click.Context, formatter: click.HelpFormatter) -> None:
+        """Write what follows the line of usage."""
+        raise NotImplementedError
+
+    def _print_brief(self, context: click.Context, _: click.Parameter, is_given: bool) -> None:
+        if is_given and not context.resilient_parsing:
+            self.format_usage(context, formatter := context.make_formatter())
+            self.format_brief(context, formatter)
+            click.echo(formatter.getvalue(), nl=False)
+            context.exit()
+
+
+class GroupedCommand(WithBriefHelp):
     """A command with too many options for one list.
 
     first: the names of the options that a newcomer needs, without their dashes.
@@ -55,6 +92,16 @@ class GroupedCommand(click.Command):
             sections[title] = [records.pop(name) for name in listed]
         sections[OTHER] = list(records.values())
         return {title: rows for title, rows in sections.items() if rows}
+
+    def format_brief(self, context: click.Context, formatter: click.HelpFormatter) -> None:
+        lines = inspect.cleandoc(self.help or "").splitlines()
+        examples = [line for line in lines if line.startswith("fencepost ")][:_BRIEF_EXAMPLES]
+        formatter.write(f"\n  {self.get_short_help_str(formatter.width)}\n")
+        for example in examples:
+            formatter.write(f"  $ {example}\n")
+        with formatter.section(FIRST):
+            formatter.write_dl(self.sections(context)[FIRST], col_max=20)
+        formatter.write("\n--help lists all options.\n")
 
     def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         for title, rows in self.sections(ctx).items():

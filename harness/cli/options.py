@@ -11,6 +11,7 @@ import click
 from click.core import ParameterSource
 
 from fencepost.harness.cli import completion
+from fencepost.harness.cli.help import SpelledOnce
 from fencepost.harness.cli.values import FLAG, PATH, TIME, Choice, FileOrName, IntRange, Name, Text
 from fencepost.harness.runtime.text.plain import say
 from fencepost.histories.durations import duration
@@ -29,7 +30,8 @@ DEFAULT_BRANCHES = 16
 class Option:
     """The declaration of an option. As a decorator, it adds the option to a command.
 
-    names: its flags, and perhaps its parameter's name, with spaces between them.
+    names: its flags, and perhaps its parameter's name, with spaces between them. Of several long flags, the help shows
+        only the first. The others are earlier spellings, which keep working.
     unset: what applies without it, if that is not a fixed value.
     settings: further arguments of `click.option`.
     """
@@ -50,7 +52,7 @@ class Option:
         settings = {"is_flag": True} if self._kind is FLAG else {"type": self._kind}
         text = f"{self._meaning}  [default: {self._unset}]" if self._unset else self._meaning
         settings |= {"help": text, "show_default": not self._unset, **self._settings}
-        return click.option(*self._names.split(), **settings)(command)
+        return click.option(*self._names.split(), cls=SpelledOnce, **settings)(command)
 
 
 def declared(*options: Option) -> Callable[[Command], Command]:
@@ -183,11 +185,11 @@ def _or_all_cpus(_context: click.Context, _option: click.Parameter, jobs: int | 
 
 JOBS = Option("--jobs", IntRange(1, 4), "Number of processes.", "one for each CPU", callback=_or_all_cpus)
 DASK = Option("--dask", Text("ADDRESS|local"), "Run on this Dask scheduler. `local` starts --jobs workers on loopback.")
-SEEDS = Option("--seeds", IntRange(1, 60), "Number of seeds.")
-FIRST = Option("--first", IntRange(0, 100), "The first seed.", default=0)
+RUNS = Option("--runs --seeds runs", IntRange(1, 60), "Number of runs, each with its own seed.")
+FIRST_SEED = Option("--seed --first first", IntRange(0, 7), "The seed of the first run.", default=0)
 UNTIL_FAILURE = Option("--until-failure", FLAG, "Stop at the first failing seed.")
 TIME_LIMIT = Option("--time-limit", TIME, "Start no seed after this wall-clock time. Shrinking comes on top.")
-GUIDE = Option("--guide", Choice(["coverage"]), f"Switch branches on. A hunt then tries {DEFAULT_BRANCHES}.")
+GUIDE = Option("--guide", Choice(["coverage"]), "An earlier way to switch --branches on.", hidden=True)
 BRANCHES = Option(
     "--branches", IntRange(0, 16), "Copies of each run that get further faults at a handover, such as a failover."
 )

@@ -59,12 +59,14 @@ def _listing(title: str, names: Iterable[str]) -> str:
     return "\n".join(("\b", f"{title}:", *lines))
 
 
+#: The shared options that have other defaults here.
+_OWN = ("kafka_version", "brokers")
 _LISTS = f"{_listing('Rows', ROWS)}\n\n{_listing('Facts', FactName)}"
 
 
 @click.command(
     cls=GroupedCommand,
-    first=("cluster-file", "server-properties", "bootstrap-server", "must-survive"),
+    first=("cluster-file", "bootstrap-server", "must-survive"),
     beside={"format": "json"},
     short_help="Answer whether your cluster can lose data, and what to change.",
     epilog=_LISTS,
@@ -81,13 +83,14 @@ _LISTS = f"{_listing('Rows', ROWS)}\n\n{_listing('Facts', FactName)}"
 @Option("--migration", FLAG, "Assess a migration to KRaft instead: each step's time, worst crash and rollback.")
 @Option("--partitions", IntRange(1, 1000), "With --migration: number of partitions.", "1000")
 @Option("--topics", IntRange(1, 100), "With --migration: number of topics.", "a tenth of the partitions")
-@shared.SEEDS.here("They have random faults, and follow the enumerated failures.", default=12)
-@declared(shared.FIRST, shared.DURATION.here(default="15s"), shared.FAULTS.here(default="core"))
+@shared.RUNS.here("They have random faults, and follow the enumerated failures.", default=12)
+@declared(shared.FIRST_SEED, shared.DURATION.here(default="15s"), shared.FAULTS.here(default="core"))
 @shared.BUDGET.here("0 skips it.", f"{_SHRINK_SECONDS}s, and at most {_SHRINK_RUNS} runs", default=None)
 @Option("--format form", Choice(["text", "markdown", "json"]), "Markdown is for a ticket.", default="text")
 @Option("--verbose", FLAG, "Print all rows and groups of topics, the costs of changes, assumptions, stalls and flaws.")
 @shared.BOOTSTRAP_SERVER.here("Its brokers, racks, quorum, settings and topics are read; nothing is changed.")
-@declared(shared.COMMAND_CONFIG, *(one for one in shared.SIMULATED_CLUSTER if one.name != "kafka_version"))
+@declared(shared.COMMAND_CONFIG, *(one for one in shared.SIMULATED_CLUSTER if one.name not in _OWN))
+@shared.BROKERS
 @declared(shared.JOBS, shared.DASK, shared.STORE, shared.JUNIT, shared.JSON)
 def advise(migration: bool, partitions: int | None, topics: int | None, jobs: int, **options: Any) -> int:
     """Find out which failures lose data or stop your cluster, and which changes help.
@@ -201,7 +204,7 @@ def _plan(options: dict[str, Any], jobs: int, form: str) -> "Plan":
     if options["permanent"] and (must_survive or options["must_stay_writable"]):
         must_survive = tuple(dict.fromkeys((*must_survive, EXPIRED_RECORDS)))
     return Plan(
-        range(first, first + options["seeds"]),
+        range(first, first + options["runs"]),
         jobs,
         options["store"],
         _SHRINK_SECONDS if budget_us is None else budget_us / 1_000_000,

@@ -49,7 +49,7 @@ if TYPE_CHECKING:
 CLUSTER = (
     Option("--topic topics", Text("NAME[:PARTITIONS[:REPLICAS]]"), "Create this topic first.", multiple=True),
     shared.SCHEDULE.here(
-        "Or one of the scenarios below. SCENARIO:NAME hits only that service or group.",
+        "Or a scenario, such as zombie, or `all`. SCENARIO:NAME hits only that service or group.",
         type=Name("name", lambda context: [*SCENARIOS, "all", *completion.schedules(context)], "lost-ack"),
         multiple=True,
         metavar="SCENARIO|FILE|EXAMPLE|RUN_DIR",
@@ -75,7 +75,9 @@ CLUSTER = (
     Option("--allow", Text("WHAT[:TOPIC]"), f"Do not fail for these: {', '.join(ALLOWANCES)}.", multiple=True),
     Option("--recover-within", TIME, "The time for progress after the faults.", "from the clients' timeouts"),
     Option("--instances", IntRange(1, 2), "Number of application instances. Some scenarios get 2.", default=1),
-    shared.SEED.here("It chooses which occurrence a scenario hits; 1 takes the first.", default=1),
+    shared.SEED.here(
+        "It chooses which occurrence a scenario hits; 1 takes the first. Further runs count up.", default=1
+    ),
     shared.STEADY_MODE,
     shared.KAFKA_VERSION.here(
         "With --real-kafka: any from 2.4 on, from Maven Central.",
@@ -111,8 +113,8 @@ CAMPAIGN = (
         "Let the clock jump whenever the programs and the cluster sleep. For Linux.",
     ),
     Option("--virtual-time", FLAG, "Run a Python program that uses asyncio inside the simulation: fast, and exact."),
-    Option("--runs", IntRange(1, 50), "Run a campaign of this many seeds, after one run without faults."),
-    shared.FIRST.here(unset="--seed", default=None),
+    shared.RUNS.here("They get random faults, and follow one run without any."),
+    Option("--first", IntRange(0, 7), "An earlier spelling of --seed for --runs.", hidden=True),
     shared.FAULTS.here("`all` has those that Kafka survives without loss."),
     shared.JOBS.here(
         "Runs in real time mostly wait, so it may exceed the CPUs. They must not share files.",
@@ -145,7 +147,7 @@ SCENARIO_LIST = "\b\nScenarios:\n" + "\n".join(
 @click.command(
     name="exec",
     cls=GroupedCommand,
-    first=("topic", "feed", "pipeline", "quick", "sweep", "schedule"),
+    first=("init", "quick", "sweep", "schedule", "runs"),
     short_help="Run your application against a failing cluster, and check it.",
     epilog=SCENARIO_LIST,
     context_settings={"allow_interspersed_args": False},
@@ -161,7 +163,7 @@ SCENARIO_LIST = "\b\nScenarios:\n" + "\n".join(
 @Option(
     "--init",
     FLAG,
-    "Write that file, from the project's Compose file or by watching the command. If the file exists, watch its "
+    "Write fencepost.toml, from your Compose file or by watching the command. If the file exists, watch its "
     "services, and print the lines to add.",
 )
 @Option("--sample", Text("JSON|FILE"), "With --init: a record or a request that the service accepts.")

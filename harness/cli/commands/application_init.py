@@ -29,6 +29,7 @@ from fencepost.harness.application.processes.command_secrets import without_comm
 from fencepost.harness.application.running.plan import Plan
 from fencepost.harness.cli.commands.application_clock import on_its_clock
 from fencepost.harness.cli.commands.application_file import file_of, options_in
+from fencepost.harness.cli.configuration_files import describe_cluster, mode_of, read_configuration, simulated_release
 from fencepost.harness.cli.options import typed_parameters
 from fencepost.harness.cli.values import TIME
 from fencepost.harness.real.system.signals import interruptible
@@ -40,6 +41,7 @@ from fencepost.harness.runtime.text.plain import say
 from fencepost.harness.wire.server import LOOPBACK
 from fencepost.histories.durations import duration
 from fencepost.histories.errors import EXIT_UNKNOWN, EXIT_VALID, InputError
+from fencepost.model.configuration.releases import FOR_REAL_CLIENTS
 
 #: The options that are only about this command's output.
 _NOT_COPIED = ("json", "verbose")
@@ -86,7 +88,7 @@ def _from_project(path: Path, given: GivenInput, options: Mapping[str, Any]) -> 
     for label, names in (*found.items(), ("left out", [one.name for one in draft.left_out])):
         screen.listed(label, [", ".join(names)] if names else [])
     screen.listed("answer", questions)
-    _add_next_steps(screen, path)
+    _add_next_steps(screen, path, options)
     screen.show()
     return EXIT_VALID
 
@@ -217,7 +219,7 @@ def _print(
         if has_stars:
             screen.listed("note", [f"{_STARS} stands for a secret; pass that in a variable"])
         if not (additions or seen.failures):
-            _add_next_steps(screen, path)
+            _add_next_steps(screen, path, options)
     screen.show()
     if additions:
         for line in ["Add these lines, or replace those with the same key:", "", *additions]:
@@ -225,8 +227,17 @@ def _print(
     return code
 
 
-def _add_next_steps(screen: Screen, path: Path) -> None:
+def _add_next_steps(screen: Screen, path: Path, options: Mapping[str, Any]) -> None:
     config = "" if path == DEFAULT_FILE else f" --config {shlex.quote(str(path))}"
     screen.listed("each push", [f"fencepost exec{config} --quick"])
     screen.listed("at night", [f"fencepost exec{config} --sweep --skip-waits"])
-    screen.listed("to release", [f"fencepost exec{config} --real-kafka --schedule all"])
+    screen.listed("to release", [f"fencepost exec{config} --real-kafka{_same_release(dict(options))} --schedule all"])
+
+
+def _same_release(options: dict[str, Any]) -> str:
+    """Return the option that gives real brokers the simulated release. It is empty if the file chooses theirs."""
+    if options["kafka_version"] or options["kafka_home"]:
+        return ""
+    mode = mode_of(options, description := describe_cluster(options), None)
+    given = read_configuration({**options, "broker_property": ()}, description, mode)
+    return f" --kafka-version {simulated_release(None, given, mode)[0] or FOR_REAL_CLIENTS[mode].name}"

@@ -14,7 +14,7 @@ from fencepost.harness.cli.options import (
     declared,
     pools,
 )
-from fencepost.harness.cli.values import FLAG, TIME, IntRange, Name, Text
+from fencepost.harness.cli.values import FLAG, TIME, Name, Text
 from fencepost.histories.errors import EXIT_UNKNOWN, EXIT_VALID, InputError
 
 if TYPE_CHECKING:
@@ -93,14 +93,16 @@ def _known(bug_id: str) -> "KnownBug":
 
 
 @bugs.command(
-    cls=GroupedCommand, first=("mode", "budget", "runs"), short_help="Measure how many runs it takes to find each bug."
+    cls=GroupedCommand,
+    first=("mode", "time-limit", "runs"),
+    short_help="Measure how many runs it takes to find each bug.",
 )
 @click.argument("ids", type=Name("id", completion.bug_ids, "KAFKA-1211"), metavar="[ID]...", nargs=-1)
 @shared.MODE.here("Only the bugs of this mode, and those of every mode, are searched for.", "each bug's, or kraft")
 @shared.KAFKA_VERSION.here("Bugs of modes or features that it lacks are left out.", "4.0 or 4.1; on ZooKeeper 3.9")
-@Option("--budget", TIME, "Wall-clock limit for each bug and first seed, including shrinking.", default="5m")
-@Option("--runs", IntRange(1, 300), "Give up a search after this many runs.", "no limit")
-@shared.FIRST.here("Repeat the option to search several times and report the median.", multiple=True, default=[0])
+@Option("--time-limit --budget budget", TIME, "Wall-clock limit for each search, including shrinking.", default="5m")
+@shared.RUNS.here("A search gives up after them.", "no limit")
+@shared.FIRST_SEED.here("Repeat the option to search several times and report the median.", multiple=True, default=[0])
 @shared.BRANCHES.here(unset="0")
 @declared(shared.WORKLOAD, shared.SHRINK, shared.GUIDE, shared.JOBS, shared.DASK, shared.STORE, shared.JSON)
 def hunt(ids: tuple[str, ...], mode: str | None, budget: int, jobs: int, store: Path, **options: Any) -> int:

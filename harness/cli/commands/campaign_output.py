@@ -178,7 +178,7 @@ def add_verdict(
         output.add_unchecked(screen, verdict, conclusion.claims)
 
 
-def add_last_details(screen: Screen, campaign: Campaign, resume_flag: str = "--resume") -> None:
+def add_last_details(screen: Screen, campaign: Campaign) -> None:
     """Add the skipped faults, the digest, and what has cut the campaign short."""
     # Those of the user's own schedule may be the reason for UNKNOWN.
     is_reason = campaign.config.subject.about.draw_from is None and campaign.verdict == "unknown"
@@ -194,7 +194,7 @@ def add_last_details(screen: Screen, campaign: Campaign, resume_flag: str = "--r
             words, style="yellow" if campaign.interrupted else "", rank=Rank.VERBOSE if is_as_asked else Rank.ALWAYS
         )
     if campaign.can_resume:
-        screen.heading(f"To continue, repeat the command with {resume_flag}.")
+        screen.heading("To continue, repeat the command with --resume.")
 
 
 def failure_of(campaign: Campaign, outcome: SeedOutcome) -> Failure:
@@ -297,8 +297,8 @@ def _add_next(screen: Screen, campaign: Campaign) -> None:
     screen.listed("try next", ["the faults that the bug needs:" if missing_faults(config.spec) else "more seeds:"])
     screen.command(
         "try next",
-        f"fencepost campaign --mode {config.spec.mode} {wanted} --first {config.first + campaign.seeds}"
-        f" --seeds 300 --until-failure{typed_options(_RUN_OPTIONS)}",
+        f"fencepost campaign --mode {config.spec.mode} {wanted} --seed {config.first + campaign.seeds}"
+        f" --runs 300 --until-failure{typed_options(_RUN_OPTIONS)}",
     )
 
 

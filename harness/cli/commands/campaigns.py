@@ -36,14 +36,14 @@ _SEEDS = 120
 
 @click.command(
     cls=GroupedCommand,
-    first=("mode", "seeds", "bug", "until-failure"),
+    first=("mode", "runs", "bug", "until-failure"),
     short_help="Run many seeds in parallel; group failures by rule.",
 )
-@shared.SEEDS.here(unset=f"{_SEEDS}; with --time-limit, as many as fit")
+@shared.RUNS.here(unset=f"{_SEEDS}; with --time-limit, as many as fit")
 @shared.UNTIL_FAILURE.here("With --bug, stop at the first that catches the bug.")
 @shared.SHRINK.here("With --bug, shrink only the failure that caught it.")
 @shared.BRANCHES.here(unset=f"{shared.DEFAULT_BRANCHES} for unusual seeds after the first 25; with --schedule, 0")
-@declared(shared.BUDGET, shared.FIRST, shared.JOBS, shared.DASK, shared.GUIDE, shared.KEEP, shared.TIME_LIMIT)
+@declared(shared.BUDGET, shared.FIRST_SEED, shared.JOBS, shared.DASK, shared.GUIDE, shared.KEEP, shared.TIME_LIMIT)
 @declared(shared.RESUME, *shared.SIMULATED_RUN)
 def campaign(as_json: bool, junit: Path | None, **options: Any) -> int:
     """Run many seeds in parallel, and group the failures by the rule that they broke."""
@@ -65,7 +65,7 @@ def campaign(as_json: bool, junit: Path | None, **options: Any) -> int:
     if branches and asked.spec.faults is not None:
         option = f"--guide {options['guide']}" if options["guide"] else f"--branches {branches}"
         raise InputError(f"{option}: cannot be used with --schedule, because branches add faults of their own")
-    seeds = options["seeds"] or (None if options["time_limit"] else _SEEDS)
+    seeds = options["runs"] or (None if options["time_limit"] else _SEEDS)
     is_breadth_first = branches and options["branches"] is None
     config = campaign_config(
         asked.spec,
@@ -119,9 +119,7 @@ def campaign_config(
     return CampaignConfig(tested, seeds=UNLIMITED if seeds is None else seeds, time_limit_s=limit_s, **same, **more)
 
 
-def run_with_progress(
-    config: "CampaignConfig", options: dict[str, Any], resume_flag: str = "--resume", is_here: bool = False
-) -> "Campaign":
+def run_with_progress(config: "CampaignConfig", options: dict[str, Any], is_here: bool = False) -> "Campaign":
     """Run a campaign as --dask and --resume say. Raises FencepostError if one of seeds ends before its first result.
 
     is_here: the cases run in this process. They show their own progress, and remove the old --junit.
@@ -144,7 +142,7 @@ def run_with_progress(
     if options["resume"] and not done.resumed:
         same, what = ("", "seeds") if config.is_simulation else (", these files", "cases")
         remark(
-            f"{resume_flag}: {config.store} had no interrupted campaign with these options{same} and this version of "
+            f"--resume: {config.store} had no interrupted campaign with these options{same} and this version of "
             f"Fencepost, so all {what} were run"
         )
     return done
@@ -159,11 +157,15 @@ def run_cases(subject: "Subject", options: dict[str, Any], is_here: bool = False
     return done
 
 
-@click.command(short_help="Run new seeds, and log the results so that you can resume.")
-@declared(shared.MODE.here(default="kraft"), shared.KAFKA_VERSION, shared.WORKLOAD, shared.SEEDS.here(default=2000))
+@click.command(
+    cls=GroupedCommand,
+    first=("mode", "runs", "log"),
+    short_help="Run new seeds, and log the results so that you can resume.",
+)
+@declared(shared.MODE.here(default="kraft"), shared.KAFKA_VERSION, shared.WORKLOAD, shared.RUNS.here(default=2000))
 @declared(shared.DURATION.here(default="30s"), shared.JOBS, shared.DASK, shared.STORE, shared.JSON)
 @Option("--log --ledger ledger", PATH, "It records the seeds, and the next soak continues.", default="store/soak.jsonl")
-def soak(mode: str, seeds: int, duration: int, jobs: int, ledger: Path, store: Path, **options: Any) -> int:
+def soak(mode: str, runs: int, duration: int, jobs: int, ledger: Path, store: Path, **options: Any) -> int:
     """Run seeds that were never run before, and record the results in a log."""
     from fencepost.harness.cli.commands import campaign_output
     from fencepost.harness.results.terminal import output
@@ -181,7 +183,7 @@ def soak(mode: str, seeds: int, duration: int, jobs: int, ledger: Path, store: P
     # With `draws_cluster`, each seed chooses its own cluster.
     spec = RunSpec(0, mode, duration_us=duration, draws_cluster=True, workload_kind=options["workload_kind"] or "")
     config = CampaignConfig(
-        spec.with_release(options["kafka_version"]), soaks.next_seed(known, mode), seeds, jobs, store
+        spec.with_release(options["kafka_version"]), soaks.next_seed(known, mode), runs, jobs, store
     )
     with pools(options["dask"], jobs) as make_pool, Progress() as watch:
         show = campaign_output.progress_callback(watch, f"soak {mode}", config)

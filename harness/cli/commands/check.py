@@ -39,7 +39,7 @@ _MODEL_OPTION = Name("name=value", completion.contract_options, "x=yes")
 @Option("--initial", Text("JSON"), "The object's initial value, such as 0 or '{\"x\": 0}'.")
 @Option("--only", Text("F,F"), "Keep only these functions.")
 @declared(*shared.HISTORY_FORMAT)
-@Option("--timeout", TIME, "Time limit; beyond it the verdict is unknown.", "60s")
+@Option("--time-limit --timeout timeout", TIME, "Wall-clock limit; beyond it the verdict is unknown.", "60s")
 @Option("--memory", SIZE, "Memory limit; beyond it the verdict is unknown.", "2GiB")
 @Option("--option", _MODEL_OPTION, "A model's option, such as exact=no.", multiple=True)
 @Option("--engine", Choice(["auto", "pure", "compiled"]), "The search engine.", "auto")
@@ -53,7 +53,7 @@ def check(history: Path | None, report: Path | None, as_json: bool, junit: Path 
     fencepost check store/kraft-7
     fencepost check history.edn --model cas-register --initial 0
     fencepost check history.edn --model list-append --level serializable
-    zcat history.jsonl.gz | fencepost check - --model kv --timeout 5m
+    zcat history.jsonl.gz | fencepost check - --model kv --time-limit 5m
 
     Without --model, all of Fencepost's checkers check a stored run (by default the latest). With --model, the history
     may be EDN, JSON Lines, Porcupine's JSON, a Jepsen log, or a file of Plume, PolySI, dbcop or S2. It may be gzipped.

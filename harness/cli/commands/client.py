@@ -25,7 +25,7 @@ from fencepost.harness.cli.commands.application import (
 )
 from fencepost.harness.cli.help import GroupedCommand
 from fencepost.harness.cli.options import Option, declared, refuse, remark, typed_parameters
-from fencepost.harness.cli.values import FLAG, TIME, Choice, IntRange, Text
+from fencepost.harness.cli.values import FLAG, TIME, Choice, Text
 from fencepost.harness.runtime.text.plain import say
 from fencepost.histories.errors import EXIT_UNKNOWN, InputError
 
@@ -51,7 +51,7 @@ _FIXED: dict[str, Any] = {
 }
 #: Those whose defaults differ here.
 _OWN = (
-    Option("--runs", IntRange(1, 50), "Number of seeds, after one run without faults.", "as many as fit"),
+    shared.RUNS.here("They follow one run without faults.", "as many as fit"),
     shared.TIME_LIMIT.here(unset="5m, unless --runs or --schedule is given"),
     shared.JOBS.here(
         "Runs in real time mostly wait.", "three for each CPU, at most 12; in virtual time, one", callback=None

@@ -13,10 +13,10 @@ from fencepost.histories.errors import EXIT_CODES
 @click.command(short_help="Compare a run on real Kafka with the model.")
 @shared.RUN_DIR
 @shared.STORE_OF_RUN
-@shared.SEEDS.here("Their latencies differ.", default=20)
+@shared.RUNS.here("Their latencies differ.", default=20)
 @shared.JOBS
 @shared.JSON
-def conform(run_dir: Path | None, store: Path, seeds: int, jobs: int, as_json: bool) -> int:
+def conform(run_dir: Path | None, store: Path, runs: int, jobs: int, as_json: bool) -> int:
     """Compare a stored run of `fencepost real kafka` with the model.
 
     The model repeats the run with the same nodes, settings, operations and faults. Errors, leader changes and recovery
@@ -36,7 +36,7 @@ def conform(run_dir: Path | None, store: Path, seeds: int, jobs: int, as_json: b
     run_dir = chosen_run(run_dir, store)
     real = read_real_run(run_dir)
     with Progress() as watch:
-        simulated = simulate(real.spec, seeds, jobs, watch)
+        simulated = simulate(real.spec, runs, jobs, watch)
     comparison = compare(real, facts(real.events, real.faults), simulated)
     if as_json:
         output.print_json(conform_output.comparison_data(run_dir, real, comparison))

@@ -35,7 +35,7 @@ if TYPE_CHECKING:
     from fencepost.harness.results.terminal.screen import Screen
 
 #: The options that hold the user's commands. These may hold tokens, so stored runs have the placeholder instead.
-COMMANDS = ("kill", "stop", "start", "pause", "resume")
+COMMANDS = ("kill", "stop", "start", "pause", "unpause")
 _PLACEHOLDER = "YOUR_COMMAND"
 _NO_COMPILER = "for network faults, install a C compiler and reinstall Fencepost"
 #: The options of all `real` commands.
@@ -48,10 +48,10 @@ REAL_RUN = (
 )
 #: The options of a campaign. The first three ask for one.
 REAL_CAMPAIGN = (
-    Option("--runs", IntRange(1, 10), "Run a campaign of this many seeds, from --seed on."),
+    shared.RUNS.here("They count up from --seed."),
     shared.TIME_LIMIT,
     shared.UNTIL_FAILURE,
-    Option("--resume-campaign", FLAG, "Continue the interrupted campaign with these options in the store."),
+    Option("--resume --resume-campaign resume", FLAG, "Continue the interrupted campaign with these options."),
     Option("--jobs", IntRange(1, 2), "Number of clusters at a time. Each needs about two CPUs.", default=1),
     shared.KEEP,
     shared.SHRINK,
@@ -71,7 +71,7 @@ def real(context: click.Context) -> None:
 
 
 @real.command(cls=GroupedCommand, first=("duration", "faults"), short_help="Test a ZooKeeper ensemble.")
-@Option("--nodes --zookeepers nodes", IntRange(1, 3), "Number of servers, 1 to 7.", default=3)
+@Option("--zookeepers --nodes nodes", IntRange(1, 3), "Number of servers, 1 to 7.", default=3)
 @shared.CLIENTS.here(default=5)
 @Option("--zookeeper-version", Text("VERSION"), "The release, from Maven Central.", "3.9.4")
 @Option("--zookeeper-home", PATH, "Use this unpacked distribution instead of fetching one.", "ZOOKEEPER_HOME")
@@ -96,7 +96,7 @@ def zookeeper(nodes: int, clients: int, zookeeper_properties: Path | None, **opt
 
     if sys.platform != "linux":
         raise InputError("ZooKeeper servers can be started only on Linux")
-    for name, number, most in (("nodes", nodes, MAX_ZOOKEEPERS), ("clients", clients, MAX_CLIENTS)):
+    for name, number, most in (("zookeepers", nodes, MAX_ZOOKEEPERS), ("clients", clients, MAX_CLIENTS)):
         if number > most:
             raise InputError(f"--{name} {number}: must be at most {most}")
     require_packages("kazoo")
@@ -162,15 +162,16 @@ def run_and_report(target: "Target", options: dict[str, Any]) -> int:
 
 def stored_setup() -> dict[str, Any]:
     """Return the options that describe the target and differ from their defaults, by their flags' names."""
+    from fencepost.harness.real.run.spec import setup_name
+
     context, setup = click.get_current_context(), dict[str, Any]()
     of_run = {option.name for option in (*REAL_RUN, *REAL_CAMPAIGN)} - {shared.STRICT.name}
     for option in typed_parameters(context.params.keys() - of_run):
-        name, value = option.opts[0].removeprefix("--").replace("-", "_"), context.params[str(option.name)]
-        name = "scenario" if name == "flaw" else name  # as stored runs have it
+        name, value = setup_name(option.opts[0]), context.params[str(option.name)]
         if isinstance(value, tuple):
             setup[name] = _without_secrets(map(str, value))
         elif value != option.default:
-            if name in COMMANDS:
+            if option.name in COMMANDS:
                 setup[name] = _PLACEHOLDER
             elif isinstance(value, int):
                 setup[name] = value

@@ -27,8 +27,6 @@ from fencepost.harness.search.results import Campaign
 from fencepost.histories.durations import clock
 from fencepost.histories.errors import FencepostError
 
-_RESUME = "--resume-campaign"
-
 
 def run_and_print(make_target: "partial[Any]", request: Request, options: dict[str, Any]) -> int:
     """Run the campaign, print its verdict, write --junit, and return the exit code. Raises InputError."""
@@ -38,9 +36,9 @@ def run_and_print(make_target: "partial[Any]", request: Request, options: dict[s
     job = Job(make_target, starts_servers, request._replace(is_one_of_many=True), options["store"])
     class_paths = [path for name in ("class_path", "upgrade") if (path := make_target.keywords.get(name))]
     subject = RealSubject(job, repr(make_target.keywords), target.kinds_mode, class_paths)
-    shared = {**options, "first": request.seed, "dask": None, "resume": options["resume_campaign"]}
+    shared = {**options, "first": request.seed, "dask": None}
     config = campaign_config(subject, options["runs"], shared)
-    done, shrunk = run_with_progress(config, shared, _RESUME), dict[str, Shrinking]()
+    done, shrunk = run_with_progress(config, shared), dict[str, Shrinking]()
 
     def shrink() -> None:
         shrunk.update(_shrink(done, subject, options["budget"] / 1_000_000, options["shrinks"]))
@@ -80,4 +78,4 @@ def _add_rows(campaign: Campaign, target: Target, shrunk: Mapping[str, Shrinking
         screen.listed("runs", [f"{campaign.runs_words()}{resumed} in {took}"], Rank.RUN)
         faults = ", ".join(f"{number} {kind}" for kind, number in Counter(campaign.coverage.faults).most_common())
         screen.listed("faults", [faults or "none were injected"], Rank.CONFIG)
-    campaign_output.add_last_details(screen, campaign, _RESUME)
+    campaign_output.add_last_details(screen, campaign)

@@ -9,6 +9,7 @@ import os
 import re
 from dataclasses import replace
 from functools import partial
+from itertools import pairwise
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -65,10 +66,19 @@ _MANAGED = (
 _UPGRADE_STEP_US = 30_000_000
 
 
+class _KafkaCommand(GroupedCommand):
+    """Also takes `--resume COMMAND`, the earlier spelling of `--unpause`. The flag `--resume` has no value."""
+
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        for place, (word, following) in enumerate(pairwise([*args, "-"])):
+            if word.startswith("--resume=") or (word == "--resume" and not following.startswith("-")):
+                args[place] = word.replace("--resume", "--unpause", 1)
+        return super().parse_args(ctx, args)
+
+
 @click.command(
-    cls=GroupedCommand,
+    cls=_KafkaCommand,
     first=("kafka-version", "combined", "duration", "faults"),
-    beside={"resume": "pause"},
     short_help="Test a Kafka cluster.",
 )
 @declared(*_MANAGED, shared.CLIENTS, shared.WORKLOAD.here(unset="plain, without a transactional.id"))
@@ -86,7 +96,7 @@ _UPGRADE_STEP_US = 30_000_000
 @Option("--stop", Text("COMMAND"), "Your command that shuts a broker down gracefully.")
 @Option("--start", Text("COMMAND"), "Your command that starts a broker again.")
 @Option("--pause", Text("COMMAND"), "Your command that pauses a broker, such as 'docker pause kafka-{node}'.")
-@Option("--resume", Text("COMMAND"), "Your command that resumes a paused broker.")
+@Option("--unpause", Text("COMMAND"), "Your command that resumes a paused broker.")
 @declared(*REAL_RUN, *REAL_CAMPAIGN)
 def kafka(**options: Any) -> int:
     """Test a real Kafka cluster under faults.
@@ -236,6 +246,13 @@ def _run_scenario(options: dict[str, Any]) -> int:
     return run_and_report(target, {**options, "duration": LIMIT_US})
 
 
+def _with_patch(version: str) -> str:
+    """Complete a release such as 4.1, which is how the simulated cluster names it."""
+    if not re.fullmatch(r"\d+\.\d+", version):
+        return version
+    return next((one for one in _RELEASES.values() if one.startswith(f"{version}.")), f"{version}.0")
+
+
 def class_path_for(options: dict[str, Any], mode: str) -> str:
     """Return the class path that --kafka-version and --kafka-home choose. Raises InputError."""
     from fencepost.harness.real.java.class_paths import is_before, release_of
@@ -245,7 +262,7 @@ def class_path_for(options: dict[str, Any], mode: str) -> str:
         raise InputError("--kafka-version: cannot be used with --kafka-home, which fixes the version")
     unpacked = options["kafka_home"] or os.environ.get("KAFKA_HOME")
     version = options["kafka_version"] or (None if unpacked else _RELEASES[mode])
-    release = release_of(class_path := kafka_class_path(options["kafka_home"], version))
+    release = release_of(class_path := kafka_class_path(options["kafka_home"], version and _with_patch(version)))
     if mode == "zk" and not is_before(release, "4"):
         raise InputError(f"--mode zk: Kafka {release} cannot run on ZooKeeper; use 3.9 or older")
     if mode == "kraft" and is_before(release, "2.8"):

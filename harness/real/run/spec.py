@@ -6,6 +6,14 @@ from typing import Any
 
 VERSION = 1
 
+#: Stored runs keep the earlier names of these options.
+_RENAMED = {"scenario": "--flaw", "nodes": "--zookeepers", "resume": "--unpause"}
+
+
+def setup_name(flag: str) -> str:
+    """Return the name under which `RealRunSpec.setup` has an option."""
+    return next((name for name, own in _RENAMED.items() if own == flag), flag.removeprefix("--").replace("-", "_"))
+
 
 @dataclass(frozen=True, slots=True)
 class RealRunSpec:
@@ -60,7 +68,7 @@ class RealRunSpec:
         """
         words = ["fencepost", "real", self.target]
         for name, value in self.setup.items():
-            option = "--flaw" if name == "scenario" else f"--{name.replace('_', '-')}"
+            option = _RENAMED.get(name, f"--{name.replace('_', '-')}")
             if value is True:
                 words.append(option)
             elif isinstance(value, list):

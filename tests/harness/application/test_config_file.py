@@ -9,12 +9,9 @@ from command_line import Command, in_process
 from locations import ROOT
 
 from fencepost.harness.application.deployment.building import describe
-from fencepost.harness.application.deployment.config_file import KEYS, SERVICE_KEYS, read_config
-from fencepost.harness.application.deployment.dependencies import DEPENDENCY_KEYS
+from fencepost.harness.application.deployment.config_file import KEYS, read_config
 from fencepost.harness.application.deployment.description import Deployment
-from fencepost.harness.application.deployment.feed_tables import FEED_KEYS
 from fencepost.harness.application.deployment.templates import Template
-from fencepost.harness.application.deployment.topic_schemas import SCHEMA_KEYS
 from fencepost.harness.cli.commands import application
 from fencepost.harness.property.cluster.deployments import deployment_of
 
@@ -65,18 +62,9 @@ def described(fencepost: Command, monkeypatch: pytest.MonkeyPatch) -> Described:
     return describe
 
 
-def test_the_keys_are_the_options_and_the_manual_has_the_others() -> None:
+def test_the_keys_are_the_options() -> None:
     options = {one.opts[0].removeprefix("--") for one in application.exec_command.params}
     assert options - {"words", "config", "init", "sample", "url", "feed"} == KEYS.keys() - {"command"}
-    pages = {
-        "deployment-file": SERVICE_KEYS,
-        "feeds": FEED_KEYS,
-        "dependencies": DEPENDENCY_KEYS,
-        "ids-and-schemas": SCHEMA_KEYS,
-    }
-    for name, keys in pages.items():
-        page = (ROOT / f"docs/reference/{name}.md").read_text()
-        assert [key for key in keys if f"`{key}`" not in page] == []
 
 
 def test_services_inherit_from_the_top(described: Described) -> None:

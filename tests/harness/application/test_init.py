@@ -85,6 +85,7 @@ def test_a_project_is_read_without_its_secrets_and_without_starting_it(fencepost
     for name, content in files.items():
         Path(name).write_text(content)
     code, out, _ = fencepost("exec", "--init")
+    assert "fencepost exec --real-kafka --kafka-version 4.1 --schedule all" in out
     written = tomllib.loads(text := Path("fencepost.toml").read_text())
     assert (code, "hunter" in text + out, list(Path().rglob("started"))) == (0, False, [])
     assert (written["topic"], list(written["dependency"])) == (

@@ -2,12 +2,13 @@
 
 import json
 from pathlib import Path
+from unittest import mock
 
 import pytest
 from command_line import Command, in_process, spec_of
 
 from fencepost.harness.cli.commands import real
-from fencepost.harness.cli.commands.real_kafka import kafka
+from fencepost.harness.cli.commands.real_kafka import class_path_for, kafka
 from fencepost.harness.cli.entry import cli
 from fencepost.harness.real.run.course import requested
 from fencepost.harness.simulation.schedules.schedule_file import examples, given_schedule
@@ -102,3 +103,13 @@ def test_a_real_run_stores_its_options_without_secrets() -> None:
     assert setup.keys() == {"broker_property", "kill", "strict", "workload"}
     assert (setup["broker_property"][1], setup["kill"]) == ("num.partitions=4", "YOUR_COMMAND")
     assert "hunter2" not in str(setup)
+
+
+@pytest.mark.parametrize(("given", "fetched"), [("4.1", "4.1.0"), ("3.9", "3.9.1"), ("4.1.2", "4.1.2")])
+def test_real_brokers_take_a_release_as_the_model_names_it(given: str, fetched: str) -> None:
+    with (
+        mock.patch("fencepost.harness.real.java.distributions.kafka_class_path", side_effect=LookupError) as fetch,
+        pytest.raises(LookupError),
+    ):
+        class_path_for({"kafka_version": given, "kafka_home": None}, "kraft")
+    fetch.assert_called_once_with(None, fetched)

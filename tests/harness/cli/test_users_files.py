@@ -42,7 +42,7 @@ COMMAND_LINES = {
     "--stop",
     "--start",
     "--pause",
-    "--resume",
+    "--unpause",
 }
 #: The application of `exec`, which is a list of words.
 WORDS = {"words"}

@@ -71,7 +71,7 @@ _INSPECTION_LIMIT_S = 60
 #: A fault had no effect if the broker answered this often during it, and never failed to answer.
 _UNAFFECTED_ANSWERS = 4
 #: undo command -> the state in which the broker stays if that command fails
-_STATE_BEFORE = {"start": "down", "resume": "paused"}
+_STATE_BEFORE = {"start": "down", "unpause": "paused"}
 
 
 class ClusterInfo(NamedTuple):
@@ -160,17 +160,17 @@ class ExistingCluster(ObservedCluster):
 
     def shut_down(self, node_id: int) -> None:
         """Stop the broker. It is resumed first, because a paused process cannot shut down."""
-        self._undo(node_id, "resume")
+        self._undo(node_id, "unpause")
         self._inject(node_id, "stop", "start")
 
     def pause(self, node_id: int) -> None:
-        self._inject(node_id, "pause", "resume")
+        self._inject(node_id, "pause", "unpause")
 
     def start_node(self, node_id: int) -> None:
         self._undo(node_id, "start")
 
     def resume(self, node_id: int) -> None:
-        self._undo(node_id, "resume")
+        self._undo(node_id, "unpause")
 
     def _inject(self, node_id: int, name: str, undo: str) -> None:
         if (node_id, undo) in self._pending:
@@ -191,7 +191,7 @@ class ExistingCluster(ObservedCluster):
             self.observe("node-paused", node_id)
         else:
             # The process has ended, so an earlier pause needs no resume.
-            self._pending.pop((node_id, "resume"), None)
+            self._pending.pop((node_id, "unpause"), None)
             self.observe("node-stopped", node_id, {"how": "kill" if name == "kill" else "shutdown"})
 
     def _undo(self, node_id: int, undo: str) -> None:
@@ -210,7 +210,7 @@ class ExistingCluster(ObservedCluster):
             self.give_up(failure)
             return
         del self._pending[node_id, undo]
-        self.observe("node-resumed" if undo == "resume" else "node-started", node_id)
+        self.observe("node-resumed" if undo == "unpause" else "node-started", node_id)
 
     def _run(self, name: str, node_id: int) -> str | None:
         """Run one of the user's commands. Return how it failed, or None."""

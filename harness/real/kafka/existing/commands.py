@@ -11,7 +11,7 @@ from fencepost.harness.runtime.shell import ShellCommand
 from fencepost.histories.errors import InputError
 
 #: Kind of fault -> the command that injects it, and the command that undoes it.
-COMMANDS_OF = {"kill": ("kill", "start"), "shutdown": ("stop", "start"), "pause": ("pause", "resume")}
+COMMANDS_OF = {"kill": ("kill", "start"), "shutdown": ("stop", "start"), "pause": ("pause", "unpause")}
 LIMIT_S = 60
 #: Matches the secret after a word such as "token", "-u" or "https://user:" in a command.
 _SECRET = re.compile(
@@ -36,7 +36,7 @@ class CommandFailed(InputError):
 class Commands:
     """The user's commands that control the brokers of an existing cluster.
 
-    given: name (kill, stop, start, pause, resume) -> command. Raises InputError if an undo command is missing.
+    given: name (kill, stop, start, pause, unpause) -> command. Raises InputError if an undo command is missing.
     """
 
     def __init__(self, given: Mapping[str, str]) -> None:
@@ -59,7 +59,7 @@ class Commands:
     def run(self, name: str, node_id: int) -> None:
         """Run a command for a broker, for at most `LIMIT_S`. Background processes continue. Raises CommandFailed."""
         command, what = self._given[name], f"--{name} for broker {node_id}"
-        # Ctrl-C must end neither a resume command nor a broker that it has started.
+        # Ctrl-C must end neither an unpause command nor a broker that it has started.
         done = command.run({"node": str(node_id)}, LIMIT_S, merges_output=True, survives_interrupt=True)
         if done.code is None:
             raise CommandFailed(f"{what} {done.no_result}")

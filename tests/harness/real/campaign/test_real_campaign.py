@@ -46,7 +46,7 @@ def test_sigterm_leaves_nothing_and_the_campaign_resumes(tmp_path: Path) -> None
     assert (first.returncode, report["done"], report["interrupted"]) == (2, 1, True)
     assert not _has_server(tmp_path)
     assert list((tmp_path / "temporary").iterdir()) == []
-    with _start(tmp_path, "--resume-campaign", "--junit", "runs.xml") as second:
+    with _start(tmp_path, "--resume", "--junit", "runs.xml") as second:
         report = json.loads(second.communicate()[0])
     assert (report["verdict"], report["done"], report["resumed"]) == ("valid", 2, 1)
     assert len(ElementTree.parse(tmp_path / "runs.xml").findall(".//testcase")) == 2

@@ -119,7 +119,7 @@ def test_a_fault_whose_command_fails_or_whose_node_is_missing_is_not_reached(com
         "true {node}",
         "--pause",
         "true {node}",
-        "--resume",
+        "--unpause",
         "true {node}",
     )
     assert report["coverage"]["faults"] == {}
@@ -146,8 +146,8 @@ def test_one_failing_undo_command_keeps_no_other_broker_down(command: Command, k
         "test {node} = 2 && rm paused-{node}",
     )
     assert [file.name for file in Path().glob("paused-*")] == ["paused-1"]
-    assert "--resume for broker 1 exited with code 1" in gaps
-    assert report["left_behind"] == ["broker 1 may still be paused, because --resume failed"]
+    assert "--unpause for broker 1 exited with code 1" in gaps
+    assert report["left_behind"] == ["broker 1 may still be paused, because --unpause failed"]
     assert list(kafka.settings) == [FOREIGN]
 
 

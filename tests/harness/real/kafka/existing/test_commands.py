@@ -11,9 +11,11 @@ from fencepost.histories.errors import InputError
 
 
 def test_a_command_runs_with_the_brokers_id(tmp_path: Path) -> None:
-    commands = Commands({"pause": f"touch {tmp_path}/paused-{{node}}", "resume": f"echo {{node}} > {tmp_path}/resumed"})
+    commands = Commands(
+        {"pause": f"touch {tmp_path}/paused-{{node}}", "unpause": f"echo {{node}} > {tmp_path}/resumed"}
+    )
     commands.run("pause", 3)
-    commands.run("resume", 3)
+    commands.run("unpause", 3)
     assert (tmp_path / "paused-3").exists()
     assert (tmp_path / "resumed").read_text() == "3\n"
     assert (commands.cannot("pause"), commands.cannot("kill")) == (None, "it needs --kill and --start")
@@ -34,11 +36,11 @@ def test_a_command_that_cannot_work_is_refused_at_once(given: dict[str, str], me
 
 
 def test_a_command_that_fails_says_why() -> None:
-    commands = Commands({"start": "sh -c 'echo no such container: {node} >&2; exit 3'", "resume": "/nowhere {node}"})
+    commands = Commands({"start": "sh -c 'echo no such container: {node} >&2; exit 3'", "unpause": "/nowhere {node}"})
     with pytest.raises(InputError, match="exited with code 3: no such container: 2"):
         commands.run("start", 2)
     with pytest.raises(InputError, match="cannot be run: the program was not found"):
-        commands.run("resume", 2)
+        commands.run("unpause", 2)
 
 
 def test_a_command_runs_in_the_shell_even_without_operators(tmp_path: Path) -> None:
