@@ -1,8 +1,6 @@
 """Turns the claims of a run into its verdict, and chooses the reasons that are shown with it.
 
-A *claim* is one thing that the run was to show, such as that no acknowledged record is lost. It has held, was violated,
-was waived, or is still open. A *gap* is a reason why it is open, and so a reason against VALID. One cause often leads
-to many gaps, as when a run ends early and no later check is made. Only the cause is shown then.
+One cause often leads to many gaps, as when a run ends early and no later check is made. Only the cause is shown then.
 
 `Evidence` is the same result as totals: what was checked, and what was left out.
 """

@@ -3,8 +3,7 @@
 `unknown` means that the history lacks what the checker needs, or that the checker failed. `not-applicable` means that
 its rules do not concern the run. Neither is ever reported as `valid`.
 
-A *claim* is one thing that a run is to show, such as that no record is lost. It counts, for each rule, the checks that
-were made, violated or skipped. Its *gaps* are the reasons why it could not be settled. `Result` sums these up.
+A claim counts, for each rule, the checks that were made, violated or skipped. `Result` sums these up, with its gaps.
 """
 
 from dataclasses import dataclass, field

@@ -6,8 +6,7 @@ chance explains each of its gaps, and only up to a share of all runs. Its compar
 Example: no generated fault is injected in 2 of 24 runs. They are set aside, and the other 22 make the campaign VALID.
 If a checker had crashed in one of the two, the campaign would be UNKNOWN.
 
-A *claim* is one thing that a run is to show, such as that no record is lost. A *gap* is a reason why a run could not
-show it, and so is UNKNOWN. The series adds up the counts of equal claims, and takes its verdict from the totals.
+The series adds up the counts of equal claims, and takes its verdict from the totals.
 """
 
 import math

@@ -2,11 +2,7 @@
 
 A checker gets the events of a history in order, and knows nothing else but the header and the shared state. It reports
 findings; the policy decides which of them are violations. It counts each comparison that it makes or skips, and so
-settles its part of a claim.
-
-A *claim* is one thing that a run is to show, such as that no acknowledged record is lost. A *gap* leaves it open, which
-makes the verdict UNKNOWN. The *policy* tolerates a finding whose `Cause` is a documented limit of Kafka; such an
-expected loss is stored as an `Excuse`. The *shared state* has the logs, metadata and faults that the events have shown.
+settles its part of a claim. An expected loss is stored as an `Excuse`.
 """
 
 from collections.abc import Hashable, Iterable, Mapping

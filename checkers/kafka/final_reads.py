@@ -3,9 +3,8 @@
 The header says beforehand what the clients will read at the end. If such a read is missing or has failed, the history
 must show why. Example: broker 3 stays down, and it was the only replica of orders-0 in the ISR.
 
-A *final read* reads a partition, or a group's offsets, at the end of the run. The checkers that account for each
-acknowledged write ask here. A `Reason` lets them leave the write out; without one, the run cannot be VALID. A header
-without `claims` is from an earlier release, and demands no final read.
+The checkers that account for each acknowledged write ask here. A `Reason` lets them leave the write out; without one,
+the run cannot be VALID. A header without `claims` is from an earlier release, and demands no final read.
 """
 
 from fencepost.checkers.core.observations import NEVER

@@ -9,6 +9,9 @@ is called at t.
     >>> history = [Operation(0, 10, "write", 1), Operation(20, 30, "read", None, 2)]
     >>> linearizable(history, models.REGISTER).verdict
     'invalid'
+
+A *part* of a history can be checked by itself; it usually has the operations of one key. A search goes through
+*configurations*: a state of the model, with the pending and the crashed operations that are already linearized.
 """
 
 from fencepost.checkers.core.budget import Budget, Exhausted, Unlimited, WorkBudget

@@ -1,12 +1,10 @@
 """Checks a history for linearizability, part by part and within a budget.
 
-A history is linearizable if its operations have one order that the model accepts and that agrees with real time. A
-*part* is what can be checked by itself, usually the operations of one key. Each part goes through up to three stages,
-and stops at the first that decides it:
+Each part goes through up to three stages, and stops at the first that decides it:
 
 1. A small part gets a *probe*: a search with little work.
 2. A *near-linear* checker of the model decides many parts without a search.
-3. A *portfolio* of searches takes turns on the rest, until they end or the budget does.
+3. A portfolio of searches takes turns on the rest, until they end or the budget does.
 
 A counterexample (`deaths`) gives `invalid`, and a part that is left undecided gives `unknown`.
 """

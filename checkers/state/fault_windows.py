@@ -7,8 +7,7 @@ group {2, 101} is healthy since 8 s, and {2, 102} since the start.
 A fault lasts for its `duration_us`, or until its `ended-early` or the heal. Its effect can last longer, so the window
 is extended: by the latency of a slow link, by the delay of an fsync, and by the error of a wall clock.
 
-The *heal* is the event that ends the faults and begins the recovery period. Only permanent faults (`remains`) outlast
-it, and its `outside` lists their nodes. A fault with an `error` was skipped. A `Trait` says what a kind of fault does.
+The permanent faults have `remains`. A fault with an `error` was skipped. A `Trait` says what a kind of fault does.
 """
 
 from collections.abc import Collection, Hashable, Iterable, Sequence

@@ -1,7 +1,7 @@
 """What the checkers know about one partition: each replica's log, its leaders, and what is committed or lost.
 
-The *ledger* is the checkers' own account of all partitions, built only from the history. It fills these classes; this
-module has their data and the questions that rules ask, such as "which committed records did this leader start without?"
+The ledger fills these classes. This module has their data and the questions that rules ask, such as "which committed
+records did this leader start without?"
 
 A `LogEntry` is one record at one offset, written in one leader epoch. The entries form a tree below `root`, and each
 log is a path in it. So two logs agree up to an offset exactly if they hold the same object there, and entries are

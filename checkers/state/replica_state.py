@@ -6,7 +6,7 @@ from some rules for a while.
 
 This module only keeps state; the rules about replication and lost records read it. A partition's records form a tree of
 `LogEntry` objects below its `root`, and each log is a path in it, so equal logs share their entries. `log.cut(n)`
-truncates to offset n. A disk fault is `outstanding` until the log has grown back to its former end. An *exempt* replica
+truncates to offset n. A disk fault is `outstanding` until the log has grown back to its former end. An exempt replica
 may lack records although an ISR lists it: a leader's ISR (`leader.exempt`) or the controller's
 (`exempt_in_committed_isr`).
 """

@@ -5,9 +5,9 @@ returns the cause of an expected loss, or `NO_CAUSE` if the failed nodes do not 
 stays down. That explains a failed write to a partition with the replicas 2 and 3 and min.insync.replicas=2. It explains
 nothing about a partition with the replicas 1, 2 and 3.
 
-The *heal* ends all faults but the permanent ones. The recovery rules then expect the cluster to serve, and ask here
-before they report that it does not. A partition's `name` is "orders-0/<topic id>", and its key is "orders-0". The
-`seen_` methods are for real clusters, where only polls of the brokers' metadata (`LeaderSeen`) show the partitions.
+After the heal, the recovery rules expect the cluster to serve, and ask here before they report that it does not. A
+partition's `name` is "orders-0/<topic id>", and its key is "orders-0". The `seen_` methods are for real clusters, where
+only polls of the brokers' metadata (`LeaderSeen`) show the partitions.
 """
 
 from collections.abc import Iterable

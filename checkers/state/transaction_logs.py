@@ -3,9 +3,9 @@
 A marker names no transaction. It ends whatever its producer id has open in that log. Example: producer 1000 has records
 at offsets 4 and 6 of orders-0, and its next marker is ABORT at offset 9. Both records are aborted.
 
-The transaction rules read this state. It builds on the *ledger*, which has each replica's log as a list of entries, and
-knows which entries are committed. Leaders of different epochs can have written different entries at one offset. So a
-record is linked to the `previous` one that its own leader's log `holds`, which need not be the one written last.
+The transaction rules read this state. It builds on the ledger, which has each replica's log as a list of entries.
+Leaders of different epochs can have written different entries at one offset. So a record is linked to the `previous`
+one that its own leader's log `holds`, which need not be the one written last.
 """
 
 from collections.abc import Iterator, Sequence

@@ -4,8 +4,7 @@ A transaction is one `txn` operation. The producer id and epoch do not identify 
 them from one transaction to the next.
 
 This module pairs invocations with their completions, and indexes the writes and reads for the transaction rules. A
-`txn` has its `sends` as (partition, record, offset). Each record is a unique string. A *final read* reads a whole
-partition at the end of the run.
+`txn` has its `sends` as (partition, record, offset). Each record is a unique string.
 """
 
 from collections.abc import Iterator, Mapping, Sequence

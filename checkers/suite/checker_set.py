@@ -1,8 +1,7 @@
 """Runs the checkers of one history together.
 
-Each event goes first to the *policy*, which decides whether a finding is a violation. Then it updates the *shared
-state*, the checkers' common view of the cluster. Then each checker that consumes its kind gets it. For speed, the list
-of these calls is built once for each kind of event, as a `_Route`.
+Each event goes first to the policy. Then it updates the shared state. Then each checker that consumes its kind gets it.
+For speed, the list of these calls is built once for each kind of event, as a `_Route`.
 
 A migration has a ZooKeeper side and a KRaft side. So its checkers run in four groups, each with its own *view* of the
 history and its own shared state. Any other run has one group.

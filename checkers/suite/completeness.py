@@ -5,9 +5,8 @@ they began, and each fault that the nemesis says it fired. What the history show
 
 Histories of earlier releases are not checked here: they have fewer fields, and may have fewer observations.
 
-A *claim* is one thing that a run is to show. `leave_open` gives a reason why it has not, which makes the verdict
-UNKNOWN. `events` has the history's events by their names (`F`). Each run has a `Heal`, which ends the faults except on
-the nodes `outside`, and a `QuietEnd`, which ends the recovery period after it.
+`leave_open` gives a claim a gap. `events` has the history's events by their names (`F`). Each run has a `Heal`, and a
+`QuietEnd`, which ends the recovery period.
 """
 
 from collections.abc import Iterator

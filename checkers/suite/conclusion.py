@@ -1,10 +1,9 @@
 """Gives the verdict on one run, simulated, stored or real, after its checkers have read the history.
 
-A *claim* is one thing that the run is to show, such as that no acknowledged record is lost. The header lists the
-claims, and each begins as open. Here the checkers' parts of each claim are added up. Then the history is audited: is it
-complete, and do the checkers' counts agree with its events?
+The header lists the claims, and each begins as open. Here the checkers' parts of each claim are added up. Then the
+history is audited: is it complete, and do the checkers' counts agree with its events?
 
-A claim for which nothing was compared stays open, with a *gap* that says so, and the verdict is UNKNOWN. Only a claim
+A claim for which nothing was compared stays open, with a gap that says so, and the verdict is UNKNOWN. Only a claim
 that may have nothing to compare is waived instead, such as that about groups if no consumer ever joined.
 """
 

@@ -4,4 +4,13 @@
 combines the outcomes into rows. `retention` calculates what time alone does. `assessing` runs these steps and tries
 other settings, `fixes` puts those into the user's files, and `wording` and `answer` say what to do. `compare` measures
 ZooKeeper against KRaft.
+
+Beside the glossary's row, case and gate, the terms are:
+
+- A *subject*, or group, is the topics that have the same settings, with their cluster. Its *table* has the result of
+  each row. A row's cases are scripted *scenarios*, or seeds for random faults.
+- A *fact* is something about the deployment on which rows rely, such as that a broker's disk survives a restart.
+- A *problem* is wrong without any failure, such as a minimum ISR above the number of replicas. An *improvement* is a
+  change that has prevented a loss in the simulation. Both lead to a *proposal*, a change that `advise` recommends.
+- A *slot* is the place where a file takes a new setting.
 """

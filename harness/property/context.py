@@ -4,8 +4,8 @@ There is one `context` for each process. The plugin's hooks write the options an
 runs register themselves there, so that the hooks can fail a test that would otherwise pass without evidence:
 
 - `unread`, `clusters`: the test has made a run or a cluster, and never looked at its verdict.
-- `examples`: too few examples of a Hypothesis test have exercised a *subject*, such as "faults" or "operations". An
-  example that has not, for instance because its list of faults was empty, is *set aside*.
+- `examples`: too few examples of a Hypothesis test have exercised a subject, such as "faults" or "operations". An
+  example that has not, for instance because its list of faults was empty, is set aside.
 """
 
 from collections import Counter

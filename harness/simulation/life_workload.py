@@ -1,8 +1,8 @@
 """Add operations to a generated workload that create, change and delete topics, ACLs, groups and other objects.
 
-A *life* is the sequence of writes from one creation of an object to its deletion. The next life has the same name, so
-it shows state that the deletion has left behind. `plain` is the workload before these additions. The field `quiet`
-marks an operation after the faults have been healed: ordinary "load", or the test of a "service".
+Each life of an object (see `life_cycles`) has the same name, so it shows state that the deletion has left behind.
+`plain` is the workload before these additions. The field `quiet` marks an operation after the faults have been healed:
+ordinary "load", or the test of a "service".
 
 Each seed uses a random subset of `WEIGHTS`. A life cycle is repeated through the fault phase, and its last life stops
 at a random step. Another client reads the object while a write is open, and the writer reads it afterwards. The final

@@ -1,13 +1,12 @@
 """Carries the bytes of real clients into the simulated network, and the brokers' responses out of it.
 
-The caller owns the sockets, and passes on what it reads. The gateway splits those bytes into *frames*, one for each
+The caller owns the sockets, and passes on what it reads. The gateway splits those bytes into frames, one for each
 request, decodes them, and sends them to the simulated broker. It encodes each response and appends it to `output`.
 
 Each application instance has a node of the simulation, and each of its TCP connections is a stream from that node to a
 broker. So all network faults apply. A paused host neither sends nor reads, and a killed one loses its connections.
 
-A *point* is a moment for which a fault can wait, such as "sending-commit". It is reported to the scheduler's `probes`.
-A *gap* is a reason why the run cannot be VALID.
+Each point is reported to the scheduler's `probes`.
 """
 
 from collections import Counter

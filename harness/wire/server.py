@@ -1,8 +1,7 @@
 """Serves a simulated cluster on real TCP ports, in real time, so that any Kafka client can connect to it.
 
 The simulation is a `WireExecution`, which has no sockets. One thread gives it each new connection and all received
-bytes (`take`), runs the events that are due, sends the responses, and sleeps until the next event or input. A *gap* is
-a reason why the run cannot be VALID.
+bytes (`take`), runs the events that are due, sends the responses, and sleeps until the next event or input.
 
 Each application instance has a port for each broker, and Metadata gives it these ports. A port refuses connections
 while its broker does not listen. A broker that cannot be reached accepts them and stays silent, where a real one would

@@ -1,8 +1,8 @@
 """Records that were never polled: lost-write, unseen and torn-transaction.
 
 Each function reads a `LogView`, the index of a send/poll history: who sent each value, which polls returned it, and at
-which offsets it was seen. A value's *position* is the rank of its offset among the known offsets of its log. The view's
-`contract` says which anomalies the user's options permit, and why.
+which offsets it was seen. `view` also defines the position of a value. The view's `contract` says which anomalies the
+user's options permit, and why.
 """
 
 from collections.abc import Iterator

@@ -5,6 +5,8 @@ dependencies between transactions, and a dependency cycle is one of Adya's anoma
 consistency models. The weak levels have their own checks (`weak_levels`), and `exact` decides prefix
 consistency, snapshot isolation and serializability. Every reported anomaly is real. A level that none of these decides
 gives UNKNOWN.
+
+The *source* of a read is the last other transaction whose write it shows.
 """
 
 from fencepost.checkers.anomalies.report import AnomalyModel

@@ -2,8 +2,7 @@
 
 A node is a transaction. An edge from T1 to T2 is *ww* if T2 overwrote a write of T1, *wr* if T2 read one, and *rw* (an
 anti-dependency) if T2 overwrote what T1 read. *Order edges* say that T1 came first in a process or in real time. An
-edge can have several kinds, stored as bits. A *junction* is an extra node that stands for the rw edges from many
-readers to many writers.
+edge can have several kinds, stored as bits. `graph` adds junctions, which stand for no transaction.
 
 Transactions in a cycle have no serial order. The edges decide the kind: G0 has only ww edges, G1c has ww and wr edges,
 G-single adds one rw edge, G-nonadjacent several rw edges that are not adjacent, and G2-item adjacent rw edges. Process

@@ -1,7 +1,7 @@
 """Which transactions each transaction observed, and one order of all transactions that agrees with that.
 
 A transaction *observes* another if one of its reads shows a write of the other. A register shows one write; a list
-shows every append in it. The *source* of a read is the last other transaction whose write it shows.
+shows every append in it.
 
 The checks of read atomic and causal consistency, and the exact search for stronger levels, start from this index.
 Transactions are numbered by their place among those that did not fail. INITIAL is the source of the initial state.

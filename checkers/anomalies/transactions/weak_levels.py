@@ -5,8 +5,8 @@ one commit order meets all these constraints. For lists the order of each key's 
 checked directly. For registers, the constraints and the reads must not form a cycle. Source: Biswas and Enea (OOPSLA
 2019).
 
-The *source* of a read is the transaction whose write it returned. Example: T1 writes x and y, and T3 reads x from T1
-and then y from T2. T3 has seen T1, so T1 must have committed before T2. That is one *constraint*.
+Example: T1 writes x and y, and T3 reads x from T1 and then y from T2. T3 has seen T1, so T1 must have committed before
+T2. That is one *constraint*.
 
 The check starts from a guess at the commit order. It looks for cycles only in the ranges of that order in which some
 constraint leads backward. A transaction's *floor* is the start of its range.

@@ -1,9 +1,8 @@
 """What the workload rules share: running a rule within a budget, and reading the values of operations.
 
 A rule checks one of Jepsen's simple workloads, such as bank or set-full. It gets the history's calls (each an
-invocation with its completion) and yields anomalies. In its `Evidence` it counts what it has checked, and records
-*gaps*: reasons why finding nothing would prove nothing, which give UNKNOWN. The budget limits time and memory:
-`spend` raises Exhausted at a limit, and `paced` calls it regularly during a loop.
+invocation with its completion) and yields anomalies. In its `Evidence` it counts what it has checked, and records gaps.
+The budget limits time and memory: `spend` raises Exhausted at a limit, and `paced` calls it regularly during a loop.
 """
 
 from collections.abc import Callable, Hashable, Iterable, Iterator

@@ -11,7 +11,7 @@ Example: orders-0 has ten records, and the group has committed offset 7. Three a
 waited since its arrival.
 
 A partition has the application's fetches (`reads`), the batches that were produced (`sends`), and the `commits` of each
-group. A send without an `owner` is not the application's. The *feed* is Fencepost's own producer of input for the
+group. A send without an `owner` is not the application's. The feed is Fencepost's own producer of input for the
 topics `facts.fed`; `facts.topics` has the (input topics, output topics) of each pipeline.
 """
 

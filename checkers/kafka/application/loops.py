@@ -1,8 +1,7 @@
 """Finds output that goes on after the input has ended.
 
-A *send* is one batch in a Produce request, and a `Stored` is a record in a log, with its send and its place in that. An
-output is a *copy* of an input if both have the same id. A consumer group's `Standing` lists when it moved on
-(`advances`).
+A `Stored` is a record in a log, with its send and its place in that. An output is a *copy* of an input if both have the
+same id. A consumer group's `Standing` lists when it moved on (`advances`).
 
 *OutputEnds.* Example: a service reads its own dead-letter topic, fails again, and writes each record back to it. The
 rule counts the copies of one input that are written after the last input was passed and the last fault has ended. It

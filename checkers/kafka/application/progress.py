@@ -1,8 +1,8 @@
 """Checks that an application goes on after the faults.
 
-A *send* is one batch in a Produce request. Its `owner` is the application's instance, and its `life` counts the earlier
-stops of that instance. A *gap* is a reason for UNKNOWN. Of the run's `facts`, `was_stopped` means that Fencepost ended
-the application, `must_catch_up` is `--until-caught-up`, and `has_failed` is an exit with an error.
+A send's `owner` is the application's instance, and its `life` counts the earlier stops of that instance. Of the run's
+`facts`, `was_stopped` means that Fencepost ended the application, `must_catch_up` is `--until-caught-up`, and
+`has_failed` is an exit with an error.
 
 *ConsumerProgress.* Example: a consumer leaves its loop at the first failed delivery, and its process stays alive. Its
 group has committed 9 of 100 records. If that lasts for the time limit, the run is INVALID. If the run ends earlier, it

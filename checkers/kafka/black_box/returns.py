@@ -1,8 +1,8 @@
 """Checks that every server of a real Kafka cluster is back after the faults.
 
 A server is back if its process runs, it answers Fencepost's metadata polls (`BrokerPolled`), and it is in the ISR of
-all its partitions. In a `LeaderSeen`, the broker `told_by` reports a partition's leader (`node`) and ISR. The *heal* is
-the event that ends the faults, except on the nodes `outside`. The recovery period follows, and lasts `quiet_us`.
+all its partitions. In a `LeaderSeen`, the broker `told_by` reports a partition's leader (`node`) and ISR. The recovery
+period lasts `quiet_us`.
 
 *ServerEventuallyReturns.* Example: broker 3 is stopped for an upgrade, and dies while it starts. The other two serve
 all clients.

@@ -6,9 +6,8 @@ at 120 s, and no write to orders-0 was acknowledged until 242 s.
 A service is checked only if requests to it kept failing for the whole recovery period, and not because of rights or
 settings.
 
-The *heal* is the event that ends the faults. `SERVICES` maps the name of an operation (`f`), such as `produce`, to its
-rule and its words for a message. An operation must succeed once for each key, or only once if it is `about` the
-cluster.
+`SERVICES` maps the name of an operation (`f`), such as `produce`, to its rule and its words for a message. An operation
+must succeed once for each key, or only once if it is `about` the cluster.
 """
 
 from types import MappingProxyType

@@ -1,16 +1,15 @@
 """Checks a client library's producer: each send that succeeded is in the log, at its offset, once and in order.
 
-The library runs in a *driver*, a small program that writes the topic `PRODUCED`. It prints each call of `send`
-(`DriverSend`) and its result (`DriverSendResult`, whose `message` is the error, if any). `reports` has these lines, and
-also what the cluster saw (`reports.wire`): the Produce requests and the final logs.
+The driver writes the topic `PRODUCED`. It prints each call of `send` (`DriverSend`) and its result (`DriverSendResult`,
+whose `message` is the error, if any). `reports` has these lines, and also what the cluster saw (`reports.wire`): the
+Produce requests and the final logs.
 
 The general checks for lost, duplicate and reordered records compare a partition's `Send` objects with its log. Usually
 a `Send` is one Produce request. Here each call becomes one, and each record of the log is matched with its call by its
 `Identity`, the hashes of its key and value. So the checks do not see the library's retries. Example: one call leads to
 two requests, and both are appended. That is one `Send` with two copies in the log, and so a duplicate.
 
-A `Damage` is a finding, with its message and the events that show it. A *gap* says why something could not be checked,
-and makes the verdict UNKNOWN.
+A `Damage` is a finding, with its message and the events that show it.
 """
 
 from collections.abc import Iterator, Sequence

@@ -1,7 +1,7 @@
 """NoFalseRefusal: a permanent refusal states a fact, and the fact must be true.
 
-The *heal* is the event that ends the faults, and `Recovered` follows when all servers work again. `state.has_lasted`
-says that a created topic still exists, and that nobody may be deleting it. `withdraw` counts a check as skipped.
+`Recovered` follows the heal when all servers work again. `state.has_lasted` says that a created topic still exists, and
+that nobody may be deleting it. `withdraw` counts a check as skipped.
 
 *NoFalseRefusal.* Other rules accept such an error as a normal response, so a server that refuses too much would pass.
 Example: a broker expects the wrong sequence number. It refuses every second batch, and the producer bumps its epoch and

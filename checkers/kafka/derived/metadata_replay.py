@@ -3,9 +3,8 @@
 It shares no code with the model's image. Brokers and partitions come from the metadata view, which merges their
 change records.
 
-Nodes report their own copy of the metadata in `derived-state` observations, as *rows*: names with values, such as
-"topic/orders" with its id. This replay gives the rows that they are compared with. It remembers each change, so it can
-go back to the offset that a node had reached.
+This replay gives the rows with which the nodes' own copies of the metadata are compared. It remembers each change, so
+it can go back to the offset that a node had reached.
 """
 
 from dataclasses import dataclass

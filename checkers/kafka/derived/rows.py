@@ -1,7 +1,7 @@
 """Checks that state which a node keeps in memory, such as an index or a cache, equals what it is derived from.
 
-A node reports such state in a `derived-state` event, as *rows*: names with values. `RowChecker` is the base class that
-compares them with the expected rows. `Indexes` checks the reports that bring those along, in their field `source`.
+`RowChecker` is the base class that compares the rows of a `derived-state` event with the expected ones. `Indexes`
+checks the reports that bring those along, in their field `source`.
 
 An index that is updated step by step equals a scan of the data that it indexes.
 

@@ -2,7 +2,7 @@
 
 A request is compared with the group just before and just after the coordinator handled it.
 
-The coordinator reports each change as a *snapshot* of the whole group: `why` it changed, the `member` concerned, and
+The coordinator reports each change as a snapshot of the whole group: `why` it changed, the `member` concerned, and
 each member's epoch, topics, and `assigned` and `revoking` partitions. A request's `api` is "consumer-heartbeat" for the
 new protocol; "join", "sync", "heartbeat" and "leave" come from classic members of the same group. Its `generation` is
 the member epoch, and `owned` lists the partitions that the member says it still has. Each `_..._problem` function

@@ -3,7 +3,7 @@
 Each `consumer-group-changed` has the whole group. It is checked alone, and against the one before it from the same
 coordinator. `ReplayEqualsMemory` and `DecidedBeforeUsed` carry these rules across a failover.
 
-That event is the *snapshot*. For each member it has the epoch, and the `target`, `assigned` and `revoking` partitions.
+That event is the snapshot. For each member it has the epoch, and the `target`, `assigned` and `revoking` partitions.
 `held` is the coordinator's index from a partition to its holder. `is_dropped` means that the group was deleted or
 downgraded to the classic protocol. A group is *torn* if compaction and a loss have together left only some of its
 records; that is the cause given with a finding about it.

@@ -1,8 +1,8 @@
 """Checks polls and commits against what each consumer owns. It needs only the clients' history.
 
-A *gain* is the event in which a consumer gets a partition. In a *hand-over*, an owner commits its position and gives up
-the partition; the next owner must go on exactly there. Each poll is checked for ownership at once. Repeated and skipped
-offsets are collected, and reported at the end unless something else can have moved the group's offset.
+In a *hand-over*, an owner commits its position and gives up the partition; the next owner must go on exactly there.
+Each poll is checked for ownership at once. Repeated and skipped offsets are collected, and reported at the end unless
+something else can have moved the group's offset.
 
 *NoRecordAfterRevocation.* Example: a poll has fetched records of orders-0. The consumer gives up the partition in the
 background, and the poll then returns them (KAFKA-20332).

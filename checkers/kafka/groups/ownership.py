@@ -1,18 +1,18 @@
 """Compares what simulated consumers believe with what their coordinators have decided.
 
-A *gain* is the event in which a consumer gets partitions. It then *claims* them, in its generation or member epoch. A
-claim is *void* if the member has been removed or replaced since, or if the group has changed its protocol. Each gain is
-compared with the other consumers' claims that are not void. *Consumer group* means a group of the consumer protocol
-(KIP-848), as opposed to a classic group.
+After a gain, a consumer has a *hold* on its partitions, in its generation or member epoch. A hold is *void* if the
+member has been removed or replaced since, or if the group has changed its protocol. Each gain is compared with the
+other consumers' holds that are not void. *Consumer group* means a group of the consumer
+protocol (KIP-848), as opposed to a classic group.
 
 *NoDoubleClientAssignment.* Example: a late heartbeat of m1 lists what it owned before it gained orders-0. The
 coordinator takes it for the revocation of orders-0, and m2 gets the partition while m1 still reads it.
 
-*NoDoubleClientAssignment.* A removed member may go on reading, so its claims up to that epoch do not count. Neither do
-claims from before an upgrade or a downgrade. In a classic group, both consumers must take part in the same generation,
+*NoDoubleClientAssignment.* A removed member may go on reading, so its holds up to that epoch do not count. Neither do
+holds from before an upgrade or a downgrade. In a classic group, both consumers must take part in the same generation,
 because a static member that misses a rebalance stays in the group.
 
-*NoDoubleClientAssignment.* Two claims are counted as not checked if they may be of different topics of one name, or if
+*NoDoubleClientAssignment.* Two holds are counted as not checked if they may be of different topics of one name, or if
 only one is from a consumer group. A loss is tolerated only if it took a record of the earlier owner's membership.
 
 *LeaveTakesEffect.* Example: a coordinator acknowledges LeaveGroup and keeps the member until its session expires.
@@ -50,7 +50,7 @@ class Ownership(ConsumerChecker):
 
     def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
-        #: The highest epoch whose claims are void: of a member, and of all members of a group.
+        #: The highest epoch whose holds are void: of a member, and of all members of a group.
         self._void: dict[_Member, int] = {}
         self._void_in_group: dict[str, int] = {}
         #: member -> epoch -> the last event in which a consumer group sent it
@@ -142,7 +142,7 @@ class Ownership(ConsumerChecker):
         return len(ids - {None}) > 1 or self.state.may_be_deleted(topic, earlier.index)
 
     def _check_gain(self, partition: str, gain: ev.ConsumerRebalanced, consumer: Consumer, other: Consumer) -> None:
-        """Check a consumer's gain of a partition that `other` still claims.
+        """Check a consumer's gain of a partition that `other` still holds.
 
         If the two are in different generations of a classic group, the check waits for the next rebalance of `other`.
         """
@@ -164,23 +164,23 @@ class Ownership(ConsumerChecker):
             f"At {seconds(gain.time_us)} consumer {gain.consumer} of group {gain.key} got {partition} in epoch "
             f"{gain.generation}. But {owner} had not given it up, and was still a member"
         )
-        since, member = min((self._origin_of(claim), claim.member) for claim in (gain, owner.rebalanced or gain))
+        since, member = min((self._origin_of(hold), hold.member) for hold in (gain, owner.rebalanced or gain))
         cause = loss_of_member(self.header, self.state, gain.key, since, member)
         self.report(
             DOUBLE_OWNER, message, event, (gain.index, *others), cause=cause, details=Details(keys=(partition,))
         )
 
-    def _origin_of(self, claim: ev.ConsumerRebalanced) -> Event:
+    def _origin_of(self, hold: ev.ConsumerRebalanced) -> Event:
         """Return the coordinator's decision that a consumer has acted on, which a busy one does much later."""
-        member = claim.key, claim.member
-        decision = self._sent.get(member, {}).get(claim.generation) or self._stored.get((member, claim.generation))
-        return decision if decision is not None and decision.index < claim.index else claim
+        member = hold.key, hold.member
+        decision = self._sent.get(member, {}).get(hold.generation) or self._stored.get((member, hold.generation))
+        return decision if decision is not None and decision.index < hold.index else hold
 
     # --- leaving --------------------------------------------------------------------------------------------------
 
     @handles()
     def _on_removed(self, event: ev.GroupMemberRemoved) -> None:
-        """Make the member's claims void, and check that an old request to leave has not removed a joined member."""
+        """Make the member's holds void, and check that an old request to leave has not removed a joined member."""
         member = event.key, event.member
         self._void[member] = max(self._void.get(member, -1), event.generation)
         self._removed[member] = event

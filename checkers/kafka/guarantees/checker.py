@@ -1,13 +1,12 @@
 """Checks Kafka's guarantees to clients: no acknowledged record is lost, written twice or reordered.
 
 The same code serves simulated clients, real clusters and users' applications. A *reader* turns the events of one kind
-of run into partitions, each with its *sends* (attempts to write), its reads and its final logs. At the end of the
+of run into partitions, each with its sends (attempts to write), its reads and its final logs. At the end of the
 history, other modules compare these, and return each finding as a `Damage`. `Guarantees` reports the findings, and
 counts what was compared.
 
 `ClientGuarantees` is for Fencepost's own clients, and checks their reads too. It also accounts for each acknowledged
-record: that was read back, was lost, or could not be read for a named reason. Any other record is a *gap*, which makes
-the verdict UNKNOWN.
+record: that was read back, was lost, or could not be read for a named reason. Any other record is a gap.
 """
 
 from collections.abc import Iterable, Sequence

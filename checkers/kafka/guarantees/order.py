@@ -1,8 +1,7 @@
 """Finds the records that are in a log behind one that their producer sent later.
 
-A *send* is one attempt to produce a batch, and a `Stored` is a record in the log, with its send and its place in that.
-The check walks the log, and keeps the latest-sent record of each producer. A record that was first sent before that one
-is late.
+A `Stored` is a record in the log, with its send and its place in that. The check walks the log, and keeps the
+latest-sent record of each producer. A record that was first sent before that one is late.
 
 *ProducerOrder.* A producer may have several batches in flight. If one is refused or its leader dies, no later batch may
 be written before it. Example: client 1 sends "p1-4", "p1-5" and "p1-6" to orders-0 in three batches. In the end "p1-6"

@@ -3,9 +3,8 @@
 Example: a commit of orders-0 is acknowledged. The final read of its group answers without that partition. Nothing
 accounts for the commit, so the claim stays open.
 
-This guards against a checker that passes because it has compared nothing. The *claim* is the statement that no commit
-is lost; while it is open, the verdict is UNKNOWN. A *final read* fetches a group's offsets at the end of the run. A
-commit is *waived* if there is a known reason why no final read followed it.
+This guards against a checker that passes because it has compared nothing. Until the counts balance, the claim that no
+commit is lost stays open. A commit is *waived* if there is a known reason why no final read followed it.
 """
 
 from collections.abc import Callable, Iterator

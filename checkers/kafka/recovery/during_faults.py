@@ -1,9 +1,9 @@
 """Checks that healthy nodes recover within a time limit, even while other nodes are failing.
 
-A *clock* starts when something needs repair, such as a partition without a leader, and stops when it is repaired.
-`require` starts or stops one. A clock counts only from when the nodes that the repair needs are *healthy*: running,
-connected, and free of faults. Each `_..._needs` method returns alternative sets of such nodes (`Needs`), of which one
-is enough. The base class reports a clock that passes its `Deadline`.
+A clock starts when something needs repair, such as a partition without a leader, and stops when it is repaired.
+`require` starts or stops one. A clock counts only from when the nodes that the repair needs are healthy. Each
+`_..._needs` method returns alternative sets of such nodes (`Needs`), of which one is enough. The base class reports a
+clock that passes its `Deadline`.
 
 *ControllerBoundedTime.* In ZooKeeper mode it also needs one healthy broker.
 

@@ -3,7 +3,7 @@
 A cluster whose timer was never set, or not set again, looks healthy: it only keeps a lagging follower, or an imbalance,
 for too long. Both rules know the configured period, so their limits are much shorter than those of `during_faults`.
 
-Each checker starts a *clock* when the work becomes due, and stops it when it is done. The base class reports a clock
+Each checker starts a clock when the work becomes due, and stops it when it is done. The base class reports a clock
 that passes its `Deadline`. A `_..._needs` method yields the nodes that must be free of faults for the clock to count,
 or nothing if the work cannot be demanded now.
 

@@ -6,9 +6,8 @@ healthy, with a leader and a full ISR.
 *RebalanceCompletes.* A generation does not count if its leader sends nothing any more, because that consumer was closed
 while it waited for the join.
 
-The *heal* ends the faults, except the permanent ones on the nodes `outside`. The recovery period follows it, and these
-rules are checked at its end, `quiet-end`. A permanent fault covers only its own node, and the groups whose partition is
-unavailable without that node.
+These rules are checked at the end of the recovery period, `quiet-end`. A permanent fault covers only its own node, and
+the groups whose partition is unavailable without that node.
 """
 
 from collections.abc import Iterable, Sequence

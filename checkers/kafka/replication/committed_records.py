@@ -1,8 +1,8 @@
 """Checks that committed records are not lost.
 
-The losses are found by the *ledger*, the checkers' shared copy of all logs. It compares the log with which each leader
-`start`s with the committed records, and queues a `RecordLoss` with its cause. This checker reports those, and at the
-end matches each removed topic with a request.
+The losses are found by the ledger. It compares the log with which each leader `start`s with the committed records, and
+queues a `RecordLoss` with its cause. This checker reports those, and at the end matches each removed topic with a
+request.
 
 *LeaderCompleteness.* Example: "p1-7" at offset 9 is below the high watermark of broker 1 in epoch 3, with the ISR {1,
 2}. Broker 2 starts epoch 4 with a log that ends at 9.

@@ -1,9 +1,9 @@
 """Compares the logs of a partition's replicas. The rules are named as in the published TLA+ specifications.
 
-The logs come from the *ledger*, the checkers' own copy of each replica's log. Two logs agree up to an offset exactly if
-they hold the same entry object there, so one `is` compares two prefixes. A log's `outstanding` disk faults are those
-after which it has not yet grown back to its former end. A *fork* is a range of offsets at which replicas may differ,
-because a leader lost them and resumed its epoch. `withdraw` counts a check as not made, with the reason.
+The logs come from the ledger. Two logs agree up to an offset exactly if they hold the same entry object there, so one
+`is` compares two prefixes. A log's `outstanding` disk faults are those after which it has not yet grown back to its
+former end. A *fork* is a range of offsets at which replicas may differ, because a leader lost them and resumed its
+epoch. `withdraw` counts a check as not made, with the reason.
 
 *WeakIsr.* Example: leader 1 has the high watermark 10 and the ISR {1, 2}, but the log of replica 2 ends at 9. When the
 high watermark moves, the members of the maximal ISR are checked too (KIP-497).

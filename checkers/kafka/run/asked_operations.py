@@ -6,9 +6,8 @@ UNKNOWN, although the writes that Fencepost adds after the heal succeed.
 In the header, `asked_operations` says what the user's operations are meant to do, each as one of `PURPOSES`.
 `service_operations` counts, by purpose, the added ones.
 
-The *heal* is the event that ends the faults. After it, the history does not show whose an operation is. So a purpose
-counts as tested if an operation that began before the heal succeeded, or if more succeeded than Fencepost has added. A
-*gap* makes the verdict UNKNOWN; a note does not.
+After the heal, the history does not show whose an operation is. So a purpose counts as tested if an operation that
+began before the heal succeeded, or if more succeeded than Fencepost has added.
 """
 
 from collections import Counter

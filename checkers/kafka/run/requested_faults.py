@@ -10,9 +10,8 @@ In the header, `asked` lists the kinds of these faults, and `requested_faults` t
 `refused_faults` has those that a running cluster has refused with an error to its user. They do not count.
 `until_points` has [index, point] for each hand-written fault with an `until`. A point that was not reached gets a note.
 
-A *claim* is one thing that the run must show: `confirm` settles it, and `leave_open` gives the reason for UNKNOWN. An
-`Injected` event has the fault's index (`fault`), and an `error` if it was skipped. A fault's `until` is a failpoint
-that ends it early (`EndedEarly`). The `Heal` ends all faults but the permanent ones (`remains`).
+`confirm` settles a claim, and `leave_open` gives it a gap. An `Injected` event has the fault's index (`fault`), and an
+`error` if it was skipped. A fault's `until` is a failpoint that ends it early (`EndedEarly`).
 """
 
 from collections.abc import Iterable

@@ -1,9 +1,9 @@
 """ExactlyOnceTransform: checks a consume-transform-produce pipeline, using only what the clients saw.
 
 A worker's transaction is marked `transform`, and its `inputs` map each output record to the partition and offset of its
-input. An output counts as committed if it is *visible*: some read at read_committed has returned it. The *final* reads
-at the end of the run give the group's offsets, and each partition from `start` to its last stable offset (`stable`);
-`end` is the high watermark. A `Position` names the input of a finding, for the search for its cause.
+input. An output counts as committed if it is visible. The *final* reads at the end of the run give the group's offsets,
+and each partition from `start` to its last stable offset (`stable`); `end` is the high watermark. A `Position` names
+the input of a finding, for the search for its cause.
 
 *ExactlyOnceTransform.* Each worker writes one output for each input, and commits the outputs and the input offsets in
 one transaction. Example: worker A polls offset 7 of orders-0 and pauses. The group gives the partition to B, which

@@ -1,7 +1,7 @@
 """Checks that transactions work again after the faults, using only what the clients saw.
 
-An operation is *late* if it begins when transactions must work again (`late_us`), at or after the *heal* that ends the
-faults. An id is stuck if its late operations keep failing. A partition hangs if its *final read*, at read_committed,
+An operation is *late* if it begins when transactions must work again (`late_us`), at or after the heal that ends the
+faults. An id is stuck if its late operations keep failing. A partition hangs if its final read, at read_committed,
 stops at a last stable offset (`stable`) below the high watermark (`end`), and no transaction may still be open there.
 
 Examples of violations:

@@ -11,10 +11,9 @@ Examples of violations:
 
 A run in which no transaction committed, or nothing was read at read_committed, is no evidence for these rules.
 
-A record is *visible* if some read at read_committed has returned it, and its *writer* is the transaction that sent it.
-That was open until `ending_us`, and its completion is OK (committed), FAIL (it never asked to commit) or indeterminate.
-A *final read* reads a partition at the end of the run, from `start` to the last stable offset (`stable`); `end` is the
-high watermark.
+A record's *writer* is the transaction that sent it. That was open until `ending_us`, and its completion is OK
+(committed), FAIL (it never asked to commit) or indeterminate. A final read goes from `start` to the last stable offset
+(`stable`); `end` is the high watermark.
 
 *NoCommittedRecordSkipped*, *TxnAtomicity.* A read is compared only with the records of its own topic, and not with
 those of a deleted one of the same name.

@@ -3,7 +3,7 @@
 A `State` is one record of a transactional id in its coordinator's log. It has a `name`, such as Ongoing, and `why` it
 was written, such as "timeout". It is *in memory* if the coordinator has certainly applied it. An append that has failed
 stays in the log but not in memory, so the coordinator need not act on it. A *rival* is another producer with the same
-transactional id. The *heal* is the event that ends the faults.
+transactional id.
 
 Examples of violations:
 

@@ -5,6 +5,9 @@ Each module lists its models in `KINDS`, and is imported only when it is needed.
 >>> from fencepost.checkers.linearizability import models
 >>> models.make_model("cas-register", initial=0)
 Register(name='cas-register', initial=0, cas=True)
+
+The checker seeks an order of the operations in which a model's `step` never returns `Inconsistent`. A model's `Reader`
+converts each recorded call to an operation, or to None if the call proves nothing.
 """
 
 from difflib import get_close_matches

@@ -10,10 +10,6 @@ started a generation with an unknown number. A failed commit is evidence only if
 (ILLEGAL_GENERATION, STALE_MEMBER_EPOCH, FENCED_MEMBER_EPOCH).
 
 Kafka's own groups may restart their numbering after a coordinator failover. This model does not allow that.
-
-The checker seeks an order of the operations in which `step` never returns `Inconsistent`. A *crashed* operation has an
-unknown outcome. `KINDS` registers the model for `--model`. Its `Reader` converts each recorded call to an operation, or
-to None if the call proves nothing.
 """
 
 from collections.abc import Hashable

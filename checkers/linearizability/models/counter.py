@@ -7,10 +7,6 @@ add-and-get(2) -> 2, get-and-add(1) -> 2        valid: the value after, and the 
 `effect` describes an operation to the search as three values: the state that it needs, the state after it, and what it
 does in any other state. An `add` needs no state, and is marked ADDED instead. SAME means no change, and
 REFUSED that the operation is illegal.
-
-The checker seeks an order of the operations in which each is legal. A *crashed* operation has an unknown outcome.
-`KINDS` registers the model for `--model`. Its `Reader` converts each recorded call to an operation, or to None if the
-call proves nothing.
 """
 
 from collections.abc import Hashable

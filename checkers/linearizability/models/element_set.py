@@ -4,10 +4,6 @@
     add(1), add(2), read() -> (1,)                              invalid: read (1,) but the set holds (1, 2)
 
 An add or a remove may return whether it changed the set. That result is checked only if it is present.
-
-The checker seeks an order of the operations in which `step` never returns `Inconsistent`. A *crashed* operation has an
-unknown outcome. `KINDS` registers the model for `--model`. Its `Reader` converts each recorded call to an operation, or
-to None if the call proves nothing.
 """
 
 from collections.abc import Hashable, Sequence

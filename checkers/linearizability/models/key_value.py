@@ -4,10 +4,6 @@
     get("x") -> "1"                                             invalid: got '1' but 'x' holds ''
 
 An absent key reads as the empty string or as nil. The two are equal here, as in Porcupine's kv model.
-
-The checker seeks an order of the operations in which each is legal. A *crashed* operation has an unknown outcome.
-`KINDS` registers the model for `--model`. Its `Reader` converts each recorded call to an operation, or to None if the
-call proves nothing.
 """
 
 from collections.abc import Hashable, Sequence

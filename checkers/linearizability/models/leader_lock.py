@@ -8,10 +8,6 @@ An acquire may succeed while another client still believes that it holds the loc
 expire. Fencing promises only that one token is accepted: the newest, until it is released. A crashed acquire may have
 created an unknown token. A later check or release can reveal it:
     acquire() crashed, check(2) -> True, check(3) -> True       invalid: token 3 was accepted though the newest is 2
-
-The checker seeks an order of the operations in which `step` never returns `Inconsistent`. A *crashed* operation has an
-unknown outcome. `KINDS` registers the model for `--model`. Its `Reader` converts each recorded call to an operation, or
-to None if the call proves nothing.
 """
 
 from collections.abc import Hashable

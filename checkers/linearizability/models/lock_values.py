@@ -2,7 +2,7 @@
 
 In `acquire("a")`, some clients mean the owner, and others the lock's name (Knossos, issue 14). If two processes both
 acquire "a", that is a legal reentry under the first meaning, and a violation under the second. Such a history gets a
-*gap*: a message that turns VALID into UNKNOWN, and names the option that decides. A note only informs the user.
+gap, which names the option that decides. A note only informs the user.
 
 A `Call` is one acquire or release, from the time `call` to the time `ret`. Its type is OK, FAIL or INFO (outcome
 unknown), as in Jepsen. `extra_invoke` and `extra_ok` have the further fields of its invocation and its completion.

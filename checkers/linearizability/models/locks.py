@@ -8,10 +8,7 @@ The argument of the reentrant lock is the owner:
     acquire("p"), acquire("p"), release("p"), release("p"), acquire("q")       valid
     acquire("p"), acquire("p"), release("p"), acquire("q")                     invalid: 'p' still holds it once
 
-The checker seeks an order of the operations in which each is legal. A *crashed* operation has an unknown outcome.
-`KINDS` registers the models for `--model`. A `Reader` converts each recorded call to an operation, or to None if the
-call proves nothing. `add_gaps` turns a valid verdict into UNKNOWN if it depends on whether the calls' values name
-owners or locks.
+`add_gaps` turns a valid verdict into UNKNOWN if it depends on whether the calls' values name owners or locks.
 """
 
 from collections.abc import Hashable

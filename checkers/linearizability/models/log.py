@@ -6,10 +6,6 @@
 Offsets have no gaps. The offset of an append is not checked if it is None. A read that found nothing counts as
 evidence. For Kafka it proves nothing, because a new leader's high watermark may lag and a deposed leader may still
 answer. So for Kafka, include only the reads that returned a record.
-
-The checker seeks an order of the operations in which `step` never returns `Inconsistent`. A *crashed* operation has an
-unknown outcome. `KINDS` registers the model for `--model`. Its `Reader` converts each recorded call to an operation, or
-to None if the call proves nothing.
 """
 
 from collections.abc import Hashable, Sequence

@@ -5,10 +5,6 @@
 
 The steps of a transaction take effect in order, so a read sees an earlier write of the same transaction.
 A register that was never written holds nil.
-
-The checker seeks an order of the operations in which `step` never returns `Inconsistent`. A *crashed* operation has an
-unknown outcome. `KINDS` registers the model for `--model`. Its `Reader` converts each recorded call to an operation, or
-to None if the call proves nothing.
 """
 
 from collections.abc import Hashable

@@ -7,8 +7,7 @@ One example is a log whose producers retry without idempotence, so that an appen
     append("a"), read(0) -> "a", read(1) -> "a"                            valid: written twice
     append("a"), read(0) -> "a", read(1) -> None, read(1) -> "a"           invalid: it was written once
 
-`Inconsistent` means that an operation is illegal in a state. A *crashed* operation has an unknown outcome. `KINDS`
-registers this log for `--model`; its histories are read like those of the plain log.
+`KINDS` registers this log for `--model`; its histories are read like those of the plain log.
 """
 
 from collections.abc import Hashable, Iterable

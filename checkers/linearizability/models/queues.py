@@ -7,10 +7,6 @@ Stack:           push(2), push(1), pop() -> 1                  valid
 All three:       dequeue() -> None                             valid only if it is empty
 
 A failed dequeue is dropped, unless its error is "empty". A crashed dequeue may have removed the next element.
-
-The checker seeks an order of the operations in which `step` never returns `Inconsistent`. A *crashed* operation has an
-unknown outcome. `KINDS` registers the models for `--model`. A `Reader` converts each recorded call to an operation, or
-to None if the call proves nothing.
 """
 
 from collections.abc import Hashable, Sequence

@@ -2,7 +2,7 @@
 
 A `Call` is an invocation with its completion, as a client recorded them: `f` names the function, and `call` and `ret`
 are the two times. An `Operation` has the argument and the result in the form that the model expects. `reading` collects
-notes for the user, and *gaps*: doubts that turn a valid verdict into UNKNOWN.
+notes for the user, and gaps.
 
 All models follow Jepsen and Knossos. A `fail` certainly did not happen and proves nothing, so it is dropped. An `info`
 is indeterminate, so its operation has no return and no result. But some failures are answers, such as "not found".

@@ -5,10 +5,6 @@
 
 The state is the tail (the number of records), a hash of all records, and the fencing token. A read reports the tail and
 the hash. Failed operations prove nothing. Source: the README of s2-streamstore/s2-verification.
-
-The checker seeks an order of the operations in which `step` never returns `Inconsistent`. A *crashed* operation has an
-unknown outcome. `KINDS` registers the model for `--model`. Its `Reader` converts each recorded call to an operation, or
-to None if the call proves nothing.
 """
 
 from collections.abc import Hashable

@@ -4,10 +4,6 @@
     acquire(2), acquire(1)                               invalid with 2: acquired 1 though 0 permits are left
 
 A release returns permits that were acquired, so there are never more permits than at the start.
-
-The checker seeks an order of the operations in which `step` never returns `Inconsistent`. A *crashed* operation has an
-unknown outcome. `KINDS` registers the model for `--model`. Its `Reader` converts each recorded call to an operation, or
-to None if the call proves nothing.
 """
 
 from collections.abc import Hashable

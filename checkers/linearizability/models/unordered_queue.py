@@ -4,9 +4,8 @@
     enqueue(2), dequeue() -> 2, dequeue() -> 2                    invalid: dequeue gave 2 but it is not there
     enqueue(2), dequeue() -> None                                 invalid: nil means that the queue is empty
 
-A *crashed* dequeue, whose outcome is unknown, may have removed any element. So `step` returns all possible next states,
-and `Nondeterministic` tracks them as a set. `KINDS` registers the model for `--model`. Its `Reader` converts each
-recorded call to an operation, or to None if the call proves nothing.
+A crashed dequeue, whose outcome is unknown, may have removed any element. So `step` returns all possible next states,
+and `Nondeterministic` tracks them as a set.
 """
 
 from collections import Counter

@@ -9,10 +9,6 @@ the known parts are checked. A read that lacks both found nothing, so the regist
 version 0 may be unknown. The first read of it then fixes that value, so such a read is not read-only.
 
 In a history, `version` and `expected_version` are fields next to the value. An expected version of -1 matches any.
-
-The checker seeks an order of the operations in which `step` never returns `Inconsistent`. A *crashed* operation has an
-unknown outcome. `KINDS` registers the model for `--model`. Its `Reader` converts each recorded call to an operation, or
-to None if the call proves nothing.
 """
 
 from collections.abc import Hashable, Sequence

@@ -8,10 +8,6 @@
 create takes (value, owning session or None), set takes (expected version, value), and delete takes an expected version.
 The versions -1 and None match any version. A znode that is created again starts at version 0. Only the errors
 NodeExists, NoNode and BadVersion are evidence. An operation that failed with another error is dropped.
-
-The checker seeks an order of the operations in which `step` never returns `Inconsistent`. A *crashed* operation has an
-unknown outcome. `KINDS` registers the model for `--model`. Its `Reader` converts each recorded call to an operation, or
-to None if the call proves nothing.
 """
 
 from dataclasses import dataclass

@@ -5,9 +5,8 @@ explores the sequences of pending operations that end in r. Every linearization 
 "Testing for linearizability", 2017), so the search is complete. A configuration is visited at most once at each return.
 If no configuration is left, the history is not linearizable, and it fails at the furthest return reached.
 
-A *configuration* is the object's state, with bit masks of the pending operations that are already linearized: `done`
-for those that will return, and `crashed` for those that never do. The *window* has the operations that are pending at
-one return, and its `place` is the number of that return.
+A configuration has two bit masks: `done` for the operations that will return, and `crashed` for those that never do.
+The window's `place` is the number of its return.
 """
 
 from collections.abc import Iterator

@@ -1,9 +1,6 @@
 """Configurations, and the moves between them.
 
-A configuration summarizes a partial linearization: the object's state, and which pending operations are done
-(linearized). The *window* has the operations that are pending at the current return. Operations of one *class* have the
-same effect in every state. An operation's *deadline* is its return; a *crashed* one never returns. A *blind* overwrite
-leads to the same state, its `target`, from any state.
+A *blind* overwrite leads to the same state, its `target`, from any state.
 
 Three rules prune the moves. None of them loses a linearization:
 

@@ -1,9 +1,7 @@
 """Detects configurations that must fail, because a state that is still needed cannot occur again.
 
-The search for a linearization walks along the calls and returns of a *part* of the history. The `Window` has its
-position, and the operations that are pending there. A *configuration* is a state of the model, with bit sets of the
-pending (`done`) and the crashed operations that are already linearized. Operations of one *class* have the same effect
-on every state. States and classes are numbers.
+The search for a linearization walks along the calls and returns of a part of the history. The `Window` has its
+position, and the operations that are pending there. States and classes are numbers.
 
 Most operations need one state or produce one. A read needs the value that it returned, a write produces its value, and
 a successful compare-and-set does both. All intervals are known in advance. So after each change of state, two tests can

@@ -1,12 +1,11 @@
 """Prepares a history for the linearizability searches, which work on small integers and bit masks.
 
-The history is split into *parts* that are checked separately, usually one for each key. A part's calls and returns
-become one list of *events*, sorted by time. Operations of one *class* have the same effect in every state.
+A part's calls and returns become one list of *events*, sorted by time.
 
 A search keeps a mask of the pending operations that it has linearized. An operation that returns occupies a bit (a
 *slot*) from its call to its return. Slots are reused, so the mask is only as wide as the concurrency.
 
-*Crashed* operations never return, and have a second mask. Those of one class get adjacent bits in the order of their
+Crashed operations never return, and have a second mask. Those of one class get adjacent bits in the order of their
 calls. They are interchangeable, so the search uses them in that order. Crashed reads prove nothing and are dropped.
 """
 

@@ -3,9 +3,9 @@
 A linearizability search walks through a history from return to return, and backtracks. At each return it may
 linearize any operation that was called and has not returned. The window keeps that set up to date incrementally.
 
-`part.events` has the calls and returns in time order: i is the call of operation i, and -1 - i its return. An
-operation is *pure* if it is read-only, and its *deadline* is its return. A *crashed* one never returns, and has None
-in `part.pendings`. Equal crashed operations (a *class*) are interchangeable, so they are only counted.
+`part.events` has the calls and returns in time order: i is the call of operation i, and -1 - i its return. An operation
+is *pure* if it is read-only. A crashed one has None in `part.pendings`. Equal crashed operations (a class) are
+interchangeable, so they are only counted.
 """
 
 from bisect import bisect_left

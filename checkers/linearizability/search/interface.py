@@ -1,9 +1,8 @@
 """The interface between the portfolio and a search. A search runs in slices until it accepts, rejects or gives up.
 
-A search looks for a linearization of one *part* of a history, usually one key. It walks from one operation's return
-to the next. A *configuration* is the object's state, with the pending and the crashed (indeterminate) operations
-that are linearized so far. ACCEPTED means that a configuration got past the last return, and REJECTED that none can.
-No algorithm is best for all histories, so the *portfolio* lets several searches take turns.
+A search looks for a linearization of one part. It walks from one operation's return to the next. ACCEPTED means that a
+configuration got past the last return, and REJECTED that none can. No algorithm is best for all histories, so the
+*portfolio* lets several searches take turns.
 """
 
 from collections.abc import Generator

@@ -1,9 +1,8 @@
 """Schedules the searches: round-robin over the parts and over each part's searches, with turns that double in length.
 
-A *part* is a piece of the history that can be checked by itself, usually one key. A search looks for a linearization of
-a part. Its work is counted in *configurations*: a set of operations that are already linearized, with the model's state
-after them. `placed` is how far it has got in the history. A search ends as ACCEPTED, as REJECTED (invalid, with a
-counterexample), as REFUTED (invalid, without one), or as GAVE_UP.
+A search looks for a linearization of a part. Its work is counted in configurations. `placed` is how far it has got in
+the history. A search ends as ACCEPTED, as REJECTED (invalid, with a counterexample), as REFUTED (invalid, without one),
+or as GAVE_UP.
 
 No search is best for all histories. The depth-first search is usually the fastest. The lookahead search accepts
 histories with very high concurrency. The search of possible states refutes histories that have too many configurations

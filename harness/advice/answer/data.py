@@ -1,9 +1,6 @@
 """The answer of `advise` as JSON data.
 
-A *row* is one kind of failure, such as "one broker loses power", with the worst result of its simulated runs. A *group*
-is the topics that have the same settings. A *gate* is a row that the user wants to pass, and a *fact* is something
-about the deployment that the rows rely on, such as persistent disks. `threats` repeats the rows that have a name as a
-threat, with the settings that prevent their loss.
+`threats` repeats the rows that have a name as a threat, with the settings that prevent their loss.
 
 What a row has not measured is null or "unknown", never "kept". `times` converts the simulation's shortened times back
 to the user's seconds.

@@ -1,7 +1,6 @@
 """The default answer of `advise`: what to do, the gates and a condensed table, in at most 30 lines.
 
-The table has a *row* for each kind of failure; rows with the same outcome share a line. A *gate* is a row that the user
-wants to pass, as with `--must-survive`.
+Rows with the same outcome share a line.
 
 The parts are added to a `_Page` in the order of their importance, each only if it still fits. The needed changes come
 first, then the warnings. If they do not all fit, the page is built again with a shorter table, and then without the

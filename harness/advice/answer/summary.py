@@ -1,11 +1,9 @@
 """Sums up the answer of `advise`: a headline, the changes that are needed, and those that are optional.
 
-The answer has a *row* for each kind of failure, and nearly every cluster loses data in some row. So the headline goes
-by the *risk*: how ordinary the mildest failure is that loses data. A loss after one failure or during maintenance needs
-a change; one after a rare combination does not.
+Nearly every cluster loses data in some row. So the headline goes by the *risk*: how ordinary the mildest failure is
+that loses data. A loss after one failure or during maintenance needs a change; one after a rare combination does not.
 
-The exit code follows the *gates*, the rows of `--must-survive` and `--must-stay-writable`, or all rows without any. The
-headline must not contradict it.
+The exit code follows the gates, or all rows without any. The headline must not contradict it.
 """
 
 from collections.abc import Sequence

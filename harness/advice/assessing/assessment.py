@@ -1,15 +1,11 @@
 """Computes the answer of `advise`: which failures lose data in the user's cluster, and which changes help.
 
-A *subject* is a group of topics with the same settings, with their cluster. A *row* is one kind of failure, such as
-"one broker loses power"; it is simulated in several *scenarios*, or with random seeds. A *table* has the result of each
-row. A *gate* is a row that must pass for the exit code 0.
-
 `advise` takes these steps for each subject:
 
 1. It simulates the rows. Only the weakest subject gets all scenarios; the others get the key ones.
-2. It marks the rows that cannot pass because of a *problem*, such as a partition that is offline already, or because a
-*fact* about the deployment, such as persistent disks, is false or not known.
-3. It tries changes of the settings, and keeps those that help as *improvements*.
+2. It marks the rows that cannot pass because of a problem, such as a partition that is offline already, or because a
+fact about the deployment, such as persistent disks, is false or not known.
+3. It tries changes of the settings, and keeps those that help as improvements.
 
 Then the mildest loss is shrunk and stored, so that the user can replay it.
 """

@@ -3,9 +3,8 @@
 `advise` simulates each of these candidates, and proposes those that prevent a loss. A change is a setting, such as
 min.insync.replicas=2, or a property of the cluster, such as the number of brokers.
 
-The *subject* is a group of topics with the same settings; its `spec` describes their cluster to the simulator. Its
-`limits` say what the platform forbids, as a managed service may fix a setting. `changed` returns a subject as it would
-be after some changes.
+A subject's `spec` describes its cluster to the simulator. Its `limits` say what the platform forbids, as a managed
+service may fix a setting. `changed` returns a subject as it would be after some changes.
 """
 
 from collections.abc import Callable, Iterable, Sequence

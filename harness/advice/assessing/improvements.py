@@ -1,8 +1,7 @@
 """Finds the changes of the configuration that prevent losses, and what each costs in availability.
 
-The *subject* is a group of topics with their cluster. A *row* is one kind of failure, and a *table* has the simulated
-result of each row. The candidates are tried from the cheapest on, each on top of those that have helped so far: the
-rows that lose data are simulated again with it. To save time, only a row's key scenarios and its worst case are run.
+The candidates are tried from the cheapest on, each on top of those that have helped so far: the rows that lose data are
+simulated again with it. To save time, only a row's key scenarios and its worst case are run.
 
 Example: min.insync.replicas=2 does not help while the producer has acks=1. A candidate that does not help alone waits,
 and is proposed together with the later one that needs it.

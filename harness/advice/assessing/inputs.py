@@ -1,8 +1,8 @@
 """Decide from the user's files what is assessed: the groups of topics, the internal topics and the circumstances.
 
-`advise` assesses *subjects*: groups of topics that have the same settings. The `description` is what was read from the
-user's files. If topics can be created on first use, a topic with the brokers' defaults is assessed too. The
-*circumstances* are what no simulation shows, such as a setting that the model lacks.
+The `description` is what was read from the user's files. If topics can be created on first use, a topic with the
+brokers' defaults is assessed too. The *circumstances* are what no simulation shows, such as a setting that the model
+lacks.
 """
 
 from dataclasses import replace

@@ -1,11 +1,11 @@
 """Finds what is wrong with a cluster before any failure, or cannot be simulated, and marks the rows that this affects.
 
-`advise` simulates failures, one *row* of its table for each kind. That misses two things. The cluster may be broken
-already, as with min.insync.replicas above the number of replicas. Or it may use a setting that the model lacks. Each is
-a `Problem`, with advice and, where settings can remove it, the changes.
+`advise` simulates failures. That misses two things. The cluster may be broken already, as with min.insync.replicas
+above the number of replicas. Or it may use a setting that the model lacks. Each is a `Problem`, with advice and, where
+settings can remove it, the changes.
 
-A problem with a `gap` keeps its rows from passing, so they are UNKNOWN. The *subject* is a group of topics with the
-same settings; its `state` has the replicas of its weakest partition.
+A problem with a `gap` keeps its rows from passing, so they are UNKNOWN. A subject's `state` has the replicas of its
+weakest partition.
 """
 
 from collections.abc import Iterator, Sequence

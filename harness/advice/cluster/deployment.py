@@ -1,8 +1,7 @@
 """Collects the facts about a cluster's deployment that the results of `advise` rest on.
 
-The simulation assumes, for example, that a broker's disk survives a restart, and that no two brokers share a machine.
-Each such assumption is a *fact*. It holds, is false, or has no *source*, which means that the user's files do not show
-it. The readers of those files have put what they found into the `description`; a *site* there is where one node runs.
+A fact holds, is false, or has no *source*, which means that the user's files do not show it. The readers of those files
+have put what they found into the `description`; a *site* there is where one node runs.
 
 This module chooses the facts that this cluster needs, and completes them. For plain hosts and running clusters the
 usual deployment is assumed, and marked as such. `--assume` overrides any fact.

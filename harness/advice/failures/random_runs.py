@@ -3,8 +3,8 @@
 The other rows each script one failure. This one looks for losses that nobody thought of. `check_run` turns a run's
 violations into the outcome that every row has: what was lost, and whether a copy is left.
 
-A violation that is no loss does not fail the row, but leaves it UNKNOWN, as does any *gap* (a reason against VALID). A
-run in which no fault happened to be injected is *set aside*: it counts neither way.
+A violation that is no loss does not fail the row, but leaves it UNKNOWN, as does any gap. A run in which no fault
+happened to be injected is set aside.
 """
 
 from dataclasses import replace

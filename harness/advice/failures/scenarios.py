@@ -1,7 +1,7 @@
 """Enumerates the failures that `advise` simulates: each kind on each role, alone, in pairs, and during maintenance.
 
-Each scenario belongs to a *row* of the answer's table, such as "power" or "two-nodes-disk". The `Layout` is a small
-cluster with one partition of a topic and one of __consumer_offsets. It numbers its nodes by *position*: 0 leads both
+Each scenario belongs to a row of the answer's table, such as "power" or "two-nodes-disk". The `Layout` is a small
+cluster with one partition of a topic and one of __consumer_offsets. It numbers its nodes by position: 0 leads both
 partitions, positions below `brokers` are brokers, and the rest are `dedicated` controllers or ZooKeeper servers.
 `replicas`, `offsets` and `quorum` list positions, and `controllers` those that can be the active controller.
 `follower_orders` lists the followers with the topic's first and, if that differs, with those of the offsets first.

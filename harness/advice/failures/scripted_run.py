@@ -7,9 +7,9 @@ acknowledged, and no follower has fetched it. A power loss destroys the last ack
 While the nodes are down, clients try to write and to commit until every timeout that could help has expired. Then the
 nodes are repaired one by one, and the partition and the group's offset are read back.
 
-A scenario is made of *hits*, each a kind of fault on one *position*. Positions number the nodes of the layout: brokers
-first, then dedicated controllers or ZooKeeper servers. The `earlier` hits come one by one, and the `last` at once. The
-*driver* advances the simulation and injects faults, and `Copies` tracks which disks have each acknowledged record.
+A scenario is made of *hits*, each a kind of fault on one position of the layout. The `earlier` hits come one by one,
+and the `last` at once. `driver` advances the simulation and injects faults, and `Copies` tracks which disks have each
+acknowledged record.
 
 The clients are the producers FIRST and SECOND, a producer LATE whose answer is held back, the CONSUMER whose commits
 are checked, a consumer PROBE that tests whether groups work, and the ADMIN.

@@ -1,8 +1,6 @@
 """Runs the simulations of `advise`, in one process or several, and never the same one twice.
 
-A *row* is one kind of failure, and has several *cases*: scripted scenarios, or seeds for random faults. The *subject*
-is the group of topics, with its cluster, that they run against. The search for improvements asks for many tables that
-share cases, so each outcome is kept by its cluster and its case.
+The search for improvements asks for many tables that share cases, so each outcome is kept by its cluster and its case.
 """
 
 import json

@@ -1,8 +1,7 @@
 """The changes that the answer proposes: those that remove a problem, then those that prevent a loss.
 
-A *problem* is wrong without any failure, such as a minimum ISR above the number of replicas. An *improvement* is a
-change that has prevented a loss in the simulation. Both become a `Proposal` for one *subject*, a group of topics. A
-costly change that only helps in rare combinations of failures is optional, not needed.
+Each problem and each improvement becomes a `Proposal` for its subject. A costly change that only helps in rare
+combinations of failures is optional, not needed.
 """
 
 from dataclasses import dataclass, replace

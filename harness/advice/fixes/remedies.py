@@ -1,8 +1,7 @@
 """The proposals in the terms of the user's input: a sentence for each, a patch, and a reassignment.
 
-A *proposal* is a change of settings that `advise` recommends. The *patch* makes it in the user's files, so each
-sentence can name its place: "Set acks=all (is 1) in producer.properties line 2". The *reassignment* gives existing
-partitions the replicas that no setting gives them.
+The *patch* makes a proposal in the user's files, so each sentence can name its place: "Set acks=all (is 1) in
+producer.properties line 2". The *reassignment* gives existing partitions the replicas that no setting gives them.
 """
 
 from collections.abc import Sequence

@@ -1,8 +1,8 @@
 """Keeps a row of `advise` from passing if it relies on a fact about the deployment that is false or not known.
 
-A *row* is one kind of simulated failure. The simulation assumes *facts*, such as that a restarted broker still has its
-disk. If the user's brokers have no volumes, the row "a broker crashes" proves nothing, so it gets a *caveat* and is
-UNKNOWN. It can still pass if the cluster also survives the loss of that disk.
+The simulation assumes facts, such as that a restarted broker still has its disk. If the user's brokers have no volumes,
+the row "a broker crashes" proves nothing, so it gets a *caveat* and is UNKNOWN. It can still pass if the cluster also
+survives the loss of that disk.
 
 If several nodes share a machine, the failure of that whole machine is simulated, and counts in the rows that include
 it.

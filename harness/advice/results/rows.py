@@ -1,7 +1,6 @@
 """The kinds of failure that `advise` simulates, mildest first.
 
-Its answer is a table with one *row* for each kind, which says whether data is lost. The names are stable, because CI
-jobs refer to them, as in `--must-survive power`.
+The names are stable, because CI jobs refer to them, as in `--must-survive power`.
 """
 
 from dataclasses import dataclass

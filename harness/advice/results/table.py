@@ -1,11 +1,10 @@
 """Combine the outcomes of runs into rows, and decide the verdicts of rows and of CI gates.
 
-A *row* of `advise` is one kind of failure, such as "one broker loses power". It is simulated several times, and each
-run gives a `FailureOutcome`: what was lost, and for how long the cluster stood still. A *gate* is a row that the user
-wants to pass.
+A row is simulated several times, and each run gives a `FailureOutcome`: what was lost, and for how long the cluster
+stood still.
 
 A row is INVALID if a run lost data. It is VALID only if its `Evidence` shows that something was checked, and has no
-*gap*, which is a reason why something could not be. Otherwise it is UNKNOWN.
+gap. Otherwise it is UNKNOWN.
 """
 
 from collections.abc import Iterable, Mapping, Sequence

@@ -1,7 +1,7 @@
 """When a consumer group can lose its position, and what its consumers do then.
 
-This is a section of the output of `advise`. Its `table` has a *row* for each kind of simulated failure. A row's
-`records` and `offsets` are true if that failure lost acknowledged records or committed offsets.
+This is a section of the output of `advise`. A row's `records` and `offsets` are true if that failure lost acknowledged
+records or committed offsets.
 
 Sources: KIP-211 (expiry of offsets), KIP-320 (detection of truncation), and the consumer's documentation of
 auto.offset.reset.

@@ -1,9 +1,8 @@
 """The facts of a deployment in words: what is wrong or missing, and what is assumed.
 
-A *fact* is something that the results of `advise` rely on, such as that a broker's disk survives a restart. Its `holds`
-is True, False, or None if the input does not show it. A false fact becomes an action, an unknown one a question, and
-both name the `--assume` that overrides them. For the facts of SIMULATED_IF_FALSE no action is needed, because `advise`
-then simulates the consequence too.
+A fact's `holds` is True, False, or None if the input does not show it. A false fact becomes an action, an unknown one a
+question, and both name the `--assume` that overrides them. For the facts of SIMULATED_IF_FALSE no action is needed,
+because `advise` then simulates the consequence too.
 """
 
 from typing import NamedTuple

@@ -1,9 +1,8 @@
 """The full answer of `advise` in words, as sections that a terminal or Markdown can show.
 
-Each *group* of topics with the same settings gets three sections: its mildest loss, the changes that help, and a table.
-The table has a *row* for each kind of failure, with what was lost and for how long writes and consumer groups stopped.
-Further sections list what was assumed, the known flaws of the release, and the *gates*: the rows that the user wants to
-pass.
+Each group of topics with the same settings gets three sections: its mildest loss, the changes that help, and a table.
+The table has a row for each kind of failure, with what was lost and for how long writes and consumer groups stopped.
+Further sections list what was assumed, the known flaws of the release, and the gates.
 
 The simulation shortens all timeouts, so downtimes are multiplied by `times` again.
 """

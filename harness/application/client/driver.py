@@ -1,8 +1,7 @@
 """The command of a driver, and its first start, in which it only describes its library.
 
-A *driver* is a small program, in any language, that uses the client library under test. It gets its *job* as JSON in an
-environment variable, and prints a line of JSON for each thing that it does. Its first line names the library and the
-features that this lacks. `describe` starts it once only to read that line, so that the real runs can be planned.
+A driver gets its job as JSON in an environment variable. Its first line names the library and the features that this
+lacks. `describe` starts it once only to read that line, so that the real runs can be planned.
 """
 
 import json

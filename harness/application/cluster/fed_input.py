@@ -1,9 +1,8 @@
 """Makes each record or HTTP request of a feed, which is the input that Fencepost gives to an application.
 
-The nth record of a feed follows from its id alone. The feed's *templates* are filled with that id and with the next
-*sample*, one of the user's own records; the result is encoded if the topic has a schema. Samples repeat, but a pipeline
-needs a different id in each input. So from the second round on, a sample gets a new id at the place where the pipeline
-looks for it.
+The nth record of a feed follows from its id alone. The feed's templates are filled with that id and with the next
+sample; the result is encoded if the topic has a schema. Samples repeat, but a pipeline needs a different id in each
+input. So from the second round on, a sample gets a new id at the place where the pipeline looks for it.
 
 `prepared` tries the first samples before the run, so that a mistake in a template is reported at once.
 """

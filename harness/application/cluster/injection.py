@@ -1,9 +1,7 @@
 """Adds faults to a running cluster, in each of the forms in which a user can give them.
 
-A fault is a typed line such as "kill leader orders-0 for 5s", an object as in a schedule file, or a *scenario*: a named
-group of faults that wait for a moment in the application's work, such as `crash-after-commit`. An `Occurrence` is a
-scenario with its *aim*, the service, group or dependency that it is to hit. All become entries of the cluster's
-schedule.
+A fault is a typed line such as "kill leader orders-0 for 5s", an object as in a schedule file, or a scenario. An
+`Occurrence` is a scenario with its aim. All become entries of the cluster's schedule.
 
 The `course`, the harness's record of this run, notes which entries belong to which scenario. So the verdict can say
 whether each scenario has happened.

@@ -1,7 +1,7 @@
 """Leads an application's services through one run: starts them, gives them input, and waits until they are done.
 
 `start` launches each service under a *supervisor*, which owns its processes. It waits until they are ready and read
-their input, and then starts the *feeds*, which write that input. `wait_for_end` returns when the services have exited,
+their input, and then starts the feeds, which write that input. `wait_for_end` returns when the services have exited,
 have caught up, have stalled, or are out of time.
 
 Every wait polls the application's progress, as a `Status`, and ends early on a stall or a failure. What goes wrong is

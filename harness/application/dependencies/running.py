@@ -1,11 +1,10 @@
 """The dependencies of one run: their servers, their proxies, and what they mean for the verdict.
 
-A *dependency* is a server that the application calls beside Kafka, such as its database. Each instance of the
-application gets its own proxy, so that a fault can hit the calls of one instance. The user's setup and
-checking commands get the server's own address, so no fault hits them.
+Each instance of the application gets its own proxy, so that a fault can hit the calls of one instance. The user's setup
+and checking commands get the server's own address, so no fault hits them.
 
-If the application never used a proxy, the faults for that dependency have tested nothing. That is a *gap*, a reason for
-UNKNOWN, and so is a server that could not be reached.
+If the application never used a proxy, the faults for that dependency have tested nothing. That is a gap, and so is a
+server that could not be reached.
 """
 
 import contextlib

@@ -2,8 +2,7 @@
 
 `--verify` passes or fails by its exit code. The other two print one id on each line, which stand for one side of a
 pipeline, such as the rows of a table. A command that could not even run says nothing about the application. So that is
-a *gap*, a reason for UNKNOWN, and never a violation. The results go into the `course`, the harness's record of this
-run.
+a gap, and never a violation. The results go into the `course`, the harness's record of this run.
 """
 
 import os

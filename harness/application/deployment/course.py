@@ -1,7 +1,7 @@
 """The harness's own record of one run of an application: all that happened and that the history does not show.
 
 A `Deployment` says what the user has asked for, and never changes. A `Course` is filled while the run goes on: how the
-processes ended, what the user's commands printed, and why the run cannot be VALID (its *gaps*). In the fields'
+processes ended, what the user's commands printed, and why the run cannot be VALID (its gaps). In the fields'
 comments, "it" is the application.
 
 The checkers see only the history. So at the end, `final_header` copies what they need from the course into the

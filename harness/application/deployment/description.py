@@ -2,10 +2,7 @@
 
 All that the user has asked for, whether by options, in a file or in a marker of pytest. No run changes it.
 
-A *service* is one of the user's programs, and runs as one or more *instances*. A *feed* gives the services input. A
-*dependency* is a server outside Kafka that they call. A *pipeline* says in which topics the records of some input
-topics must have their output. An `Aim` names the service and the topics whose requests trigger the faults of a
-scenario.
+An `Aim` names the service and the topics whose requests trigger the faults of a scenario.
 """
 
 import os

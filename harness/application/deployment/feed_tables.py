@@ -1,8 +1,7 @@
 """Reads `[feed.NAME]` of `fencepost.toml`. All functions raise InputError.
 
-A *feed* is input that Fencepost gives to the application at a steady rate: records for the topic NAME or, with `url`,
-HTTP requests. Their parts are *templates*, texts with placeholders such as `${id}`. With `file` or `command`, the
-templates are filled from *samples*, the user's own records.
+A feed writes records to the topic NAME or, with `url`, sends HTTP requests. With `file` or `command`, its templates are
+filled from samples.
 
 `FEED_KEYS` has the function that checks and converts each key. `inside` puts the key's name before an error.
 """

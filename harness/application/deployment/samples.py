@@ -1,7 +1,6 @@
 """The user's own records for a feed, from a file or from the output of a command.
 
-A *feed* is the input that Fencepost gives to an application, and a *sample* is one record that it takes as a model. A
-feed that runs out of samples begins again, and `renewed` then gives each a new id.
+A feed that runs out of samples begins again, and `renewed` then gives each a new id.
 """
 
 import json

@@ -1,7 +1,7 @@
 """The built-in scenarios: named lists of faults, such as `lost-ack`, for testing a user's Kafka application.
 
-A scenario is timed by a *point*: a step of the application. Its first fault begins there (`at_point`). Only in
-`rebalance` does that fault begin at once, and end there (`until`). The main points are:
+A scenario is timed by a point. Its first fault begins there (`at_point`). Only in `rebalance` does that fault begin at
+once, and end there (`until`). The main points are:
 
 - `producing`: a leader appends a batch. `acknowledged`: it has sent the acknowledgement, which has not arrived yet.
 - `sending:Produce`: a write is about to leave the application.
@@ -9,7 +9,7 @@ A scenario is timed by a *point*: a step of the application. Its first fault beg
 - `sending-commit`: an offset commit is about to leave the application, so a kill still prevents it.
 - `committing`: the coordinator has begun that commit. `committed`: it has sent the acknowledgement.
 - `working`: either `producing` or `fetched`. `processed`: either `acknowledged` or `sending-commit`.
-- `calling`: a call is about to reach a *dependency*, such as a database, through Fencepost's proxy.
+- `calling`: a call is about to reach a dependency, such as a database, through Fencepost's proxy.
 
 An `Aim` narrows the point to one part of the application, as in `fetched:orders`. In a fault's target, `here` is the
 broker at which the step took place, `peer` the instance that took it, and `struck NAME` the node that the fault of that

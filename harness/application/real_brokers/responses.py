@@ -6,7 +6,7 @@ Each decoded response goes through three steps here:
 - The brokers' addresses become those of the relay, so that the client does not bypass it.
 - It gets fields that begin with `_`, such as the outcome of each batch. They are not sent; the history's operations are
   made from them. An *attempt* is one sending of a batch, and has a name in the history.
-- Its *points* are returned: the moments for which a fault can wait, such as "acknowledged".
+- Its points are returned: the moments for which a fault can wait, such as "acknowledged".
 """
 
 from collections.abc import Iterator

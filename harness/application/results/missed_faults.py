@@ -1,9 +1,8 @@
 """Finds the faults and scenarios that did not test the application.
 
-Each is a *gap*, a reason for UNKNOWN: a run must not pass because its fault did not happen. A fault misses if it was
-never injected, if the end that it waited for (`until`) never came, or if it was over before the application had
-connected. A *scenario* is a named group of faults, which waits for a step of the application. Faults with `draws` were
-generated from a seed; they may miss, because nobody asked for them.
+Each is a gap: a run must not pass because its fault did not happen. A fault misses if it was never injected, if the end
+that it waited for (`until`) never came, or if it was over before the application had connected. Faults with `draws`
+were generated from a seed; they may miss, because nobody asked for them.
 
 `execution` is the simulated cluster with its history, and `course` is the harness's record of the run.
 """

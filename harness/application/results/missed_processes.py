@@ -3,7 +3,7 @@
 Such a fault hits a simulated host, and is passed on to the real process of that application instance as a signal. It
 *misses* if there was no process, or if the Kafka client ran elsewhere, as in a container. Then the run has not tested
 what it claims. `course.signalled` has what became of each signal; it is None if Fencepost did not start the
-application. A *scenario* is a named group of faults, and a *gap* is a reason against VALID.
+application.
 
 A client that went on always prevents VALID, and so does a requested fault that found no client. A generated fault that
 found none is like one that was skipped: the run counts if another fault had an effect.

@@ -1,8 +1,7 @@
 """What an application does in a run without faults. Seeds aim their faults by it.
 
-A fault can wait for a *point*, a step of the application such as `application:committed` or
-`application:fetched:orders`. A fault that waits for a step which never comes tests nothing. So the profile counts how
-often each point was reached, and notes which partitions, requests, groups and timeouts the application uses.
+A fault that waits for a point which never comes tests nothing. So the profile counts how often each point was reached,
+and notes which partitions, requests, groups and timeouts the application uses.
 
 The history has an `AppRequest` for each request (type INVOKE) and each success (OK). Its `key` is the partition or the
 group. Those with `OWN_CLIENT_ID` are the harness's own.

@@ -1,7 +1,7 @@
 """Reads the records of a finished run, of which its history has only hashes: its outputs, and a violation's keys.
 
 The history stores no record, so that it can be shared. The bytes are still in the `execution`, the simulated cluster
-that served the run. They are needed to compare two runs without faults, which must agree to serve as a *baseline* for
+that served the run. They are needed to compare two runs without faults, which must agree to serve as a baseline for
 the others, and to show the user which keys a violation is about.
 """
 

@@ -1,8 +1,6 @@
 """Aims each scenario at the work of each service and group. Otherwise it would hit only whoever comes first.
 
-A *scenario* is a named group of faults that waits for a step of the application, such as `crash-after-commit`. Its
-*aim* narrows that step to one service, consumer group or dependency, with the topics of its work. The aims come from
-the *profile*, which says what the application did in a run without faults.
+The aims come from the profile, and have the topics of their work.
 
 Example: two services each have one group. `crash-after-commit` then runs twice, as `crash-after-commit:billing` and
 `crash-after-commit:shipping`. If one of them never commits, its run is marked as not applicable.

@@ -4,9 +4,8 @@ Each episode begins at a step of the application, such as its 17th commit, which
 without faults. So the faults fall anywhere in its life, however fast the machine is. From there the general steps of
 the nemesis go on. As in other campaigns, a seed uses only some of the episodes and kinds (swarm testing).
 
-An *episode* is a few faults that belong together. A `Generator` makes some of them, given the earlier ones in its
-`Context`; `chain`, `repeat`, `mix` and `sometimes` combine generators. An *effect*, such as CRASH or LAG, stands for
-all kinds of fault that have it. The *profile* is what the application did in a run without faults.
+A `Generator` makes some faults of an episode, given the earlier ones in its `Context`; `chain`, `repeat`, `mix` and
+`sometimes` combine generators. An *effect*, such as CRASH or LAG, stands for all kinds of fault that have it.
 """
 
 from collections.abc import Callable, Sequence

@@ -1,9 +1,8 @@
 """An application's run without faults, and the runs of schedules that build on it.
 
-A *schedule* is a list of faults, or a *scenario*: a named group of faults that waits for a step of the application. A
-run without faults comes first if the others need it as their *reference*: to compare their output with, or to learn
-which services and groups there are, so that each scenario can be *aimed* at each. The seed chooses which occurrence of
-its step a scenario hits.
+A schedule is a list of faults, or a scenario. A run without faults comes first if the others need it as their
+*reference*: to compare their output with, or to learn which services and groups there are, so that each scenario can be
+*aimed* at each. The seed chooses which occurrence of its step a scenario hits.
 """
 
 import time

@@ -1,8 +1,7 @@
 """How Fencepost's own threads wait on a clock that jumps.
 
-With `--skip-waits`, the run's clock jumps to the next deadline whenever all threads sleep. Python's timeouts would
-still count real time. So a thread registers its deadline as an *alarm*, and waits without a timeout. The thread that
-moves the clock jumps no further than `next_ns`, and then calls `ring`. NEVER is later than any other time.
+Python's timeouts count real time. So a thread registers its deadline as an alarm, and waits without a timeout. The
+thread that moves the clock jumps no further than `next_ns`, and then calls `ring`. NEVER is later than any other time.
 """
 
 import contextlib

@@ -1,11 +1,10 @@
 """Decides whether the clock may jump past what a process waits for.
 
-With `--skip-waits`, the clock of the tested programs jumps to the next deadline whenever all their threads sleep. A
-preloaded C library replaces libc's waits, and *books* each one: it writes the deadline to shared memory. There, in
-`process.task`, it also counts the kernel's timers, and the `questions`: unanswered requests to servers outside the run.
+In `process.task`, the library counts the kernel's timers, and the `questions`: unanswered requests to servers outside
+the run.
 
-A jump is safe only if every wait is *understood*: the library has booked it, or it has no timeout and only a thread of
-the run can end it. To see the latter, `thread.call()` reads the system call's number and arguments from /proc.
+A jump is safe only if every wait is understood. For a wait that is not booked, `thread.call()` reads the system call's
+number and arguments from /proc.
 """
 
 import os

@@ -1,9 +1,5 @@
 """The clock of `--skip-waits`, which saves the time that a tested application spends asleep.
 
-A preloaded C library puts each program *on the clock*: it reads the time from shared memory, the *page*, and *books*
-each wait by writing its deadline there. A wait is *understood* if it is booked, or if only a thread of the run can end
-it. The deadlines of Fencepost's own threads are *alarms*.
-
 The simulated cluster's thread moves the clock while it waits in `select`, so its own work takes no time:
 
 - If a wait is not understood, or a server outside the run owes an answer, the clock runs at the real rate.

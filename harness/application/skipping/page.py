@@ -1,9 +1,5 @@
 """The shared memory that holds the clock of `--skip-waits`. `native/clock.h` has the same constants and layout.
 
-A test of a real application mostly waits for timeouts. To save that time, its programs get a clock that Fencepost moves
-to the next deadline whenever all of them sleep. *The library* is the C code in `native`. It is loaded into each program
-with LD_PRELOAD, and replaces libc's functions that read the time or wait. Such a program is *on the clock*.
-
 The library reads the time from this memory, and writes there until when each thread sleeps. It also notes what still
 runs in real time: the kernel's timers, and *other servers*, such as a database that is not on the clock. A jump while
 such a server prepares its response would cause a false timeout.

@@ -1,8 +1,7 @@
 """Finds the processes and threads of a run in /proc, and tells whether any of them can run.
 
-With `--skip-waits`, the run's clock jumps to the next deadline when none can. *The library* is C code that is preloaded
-into the tested programs. It replaces libc's waits, and writes each thread's deadline to shared memory, as
-`page.tasks[tid].due_ns`; that is 0 outside such a wait. When the clock gets there, `wake` ends the wait with a signal.
+The library books each thread's deadline as `page.tasks[tid].due_ns`; that is 0 outside a wait. When the clock gets
+there, `wake` ends the wait with a signal.
 """
 
 import contextlib

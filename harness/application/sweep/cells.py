@@ -1,9 +1,7 @@
 """Runs one case of a sweep in a worker process, and says what has become of it.
 
-A *sweep* fails each request of an application in each way. A *case* is one such failure, with the short run that tries
-it; a `Cell` is the case with its outcome. A case whose fault never hit is *not reached*, which is neither a pass nor a
-failure. Before that is said, its `fallback` run is tried. A run that is UNKNOWN only because the machine was too slow
-is repeated once.
+A case whose fault never hit is *not reached*, which is neither a pass nor a failure. Before that is said, its
+`fallback` run is tried. A run that is UNKNOWN only because the machine was too slow is repeated once.
 """
 
 import time

@@ -1,9 +1,6 @@
 """`fencepost advise`: which failures lose data or stop this cluster, and which changes help?
 
-The command reads the user's files or running cluster, simulates failures of it, and prints a table. A *row* of that
-table is a kind of failure, such as `broker` or `disk`. A *gate* is a row that --must-survive or --must-stay-writable
-names; if there are gates, only they decide the exit code. A *fact* is something about the deployment on which a row
-depends, such as that the brokers run on separate machines.
+The command reads the user's files or running cluster, simulates failures of it, and prints a table.
 
 This module declares the options and calls the steps in order. Its imports are late, so that `--help` is fast.
 """

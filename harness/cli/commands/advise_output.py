@@ -1,8 +1,7 @@
 """The output of `fencepost advise`: text, Markdown for a ticket, or JSON.
 
-`advise` simulates failures of the user's cluster, one *row* for each kind, and proposes changes. An `Answer` holds that
-result with what the user gave. By default it is printed as one screen. The full text and the Markdown are made from the
-same `Section`s. A *gate* is a row that must pass for the exit code 0.
+An `Answer` holds the result of `advise` with what the user gave. By default it is printed as one screen. The full text
+and the Markdown are made from the same `Section`s.
 """
 
 from collections.abc import Iterator, Sequence

@@ -1,8 +1,8 @@
 """`fencepost real kafka --runs`: the campaign, the repetition of its failures, and the output.
 
-A *campaign* is one run for each seed, here on real servers. The *target* says which servers and clients a run has, and
-the *request* has its seed, duration and faults. A `Job` joins the two for a child process, and the *subject* gives the
-campaign the job of each seed. Afterwards the first failure of each rule is repeated, and *shrunk* to fewer faults.
+The target says which servers and clients a run has, and the *request* has its seed, duration and faults. A `Job` joins
+the two for a child process, and the subject gives the campaign the job of each seed. Afterwards the first failure of
+each rule is repeated, and *shrunk* to fewer faults.
 """
 
 from collections import Counter

@@ -1,7 +1,7 @@
 """Hypothesis strategies for property tests of the simulated cluster: its size, its settings, and whole runs.
 
 A `Shape` has the numbers of nodes and clients. A `RunSpec` is the whole input of one simulated run. Settings that it
-does not give come from its *profile*; the default one, `campaign`, has shorter timeouts than Kafka.
+does not give come from its profile; the default one, `campaign`, has shorter timeouts than Kafka.
 """
 
 from collections.abc import Sequence

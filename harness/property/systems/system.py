@@ -13,9 +13,9 @@ An exception from a call means:
 - `Unclear`, or a type in `System.unclear`: the call is indeterminate.
 - Any other: a bug in the adaptor or in the system. It is raised again.
 
-A linearizable history may still prove nothing, for example if every write was refused. Such a reason is a *gap* in the
-`Evidence`, and makes the verdict unknown. Under Hypothesis, `defer` sets that example aside and `note_tested` counts
-the others; the test fails if too few are left. `desire` only warns. A `crashed` operation is an indeterminate one.
+A linearizable history may still prove nothing, for example if every write was refused. Such a reason is a gap in the
+`Evidence`. Under Hypothesis, `defer` sets that example aside and `note_tested` counts the others; the test fails if too
+few are left. `desire` only warns. A `crashed` operation is an indeterminate one.
 """
 
 from collections.abc import Sequence

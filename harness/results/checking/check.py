@@ -1,7 +1,7 @@
 """Checks any history against a model: reads it, pairs and interprets it, checks it within limits, decides the verdict.
 
 This is `fencepost check --model`. The lines of the file are paired into *calls*, each an invocation with its
-completion. What could not be read or used is recorded in a `ReadContext`. A *gap* there or in the check, such as an
+completion. What could not be read or used is recorded in a `ReadContext`. A gap there or in the check, such as an
 exhausted time limit, is a reason for `unknown`; so the verdict is `valid` only if something was checked and nothing is
 in doubt.
 

@@ -1,6 +1,6 @@
 """The output of the commands `why`, `messages`, `diff`, `faults` and `what-if`.
 
-The debugger steps through a stored run. These commands answer a question at its current *position*: what caused this
+The debugger steps through a stored run. These commands answer a question at its current position: what caused this
 event, which messages arrived or are in flight, what changed between two times, and how the run would go on without a
 fault or with another setting. The answers are computed elsewhere; this module selects and prints them.
 """

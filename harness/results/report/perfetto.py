@@ -6,7 +6,7 @@ watermarks are counters, and messages are flows. Times are virtual microseconds.
 The format calls the type of an event `ph`: M names a process or a thread, X is a span, b and e begin and end a span
 that may overlap others, i is an instant, s and f start and finish a flow, and C is a value of a counter.
 
-The input is the run's *picture*, the data that the HTML report draws. It has a *lane* for each node and partition, with
+The input is the run's picture, the data that the HTML report draws. It has a lane for each node and partition, with
 the intervals of its roles. Its `arrows` (messages) and `operations` refer to events by their position.
 """
 

@@ -1,7 +1,7 @@
 """Check a stored history again. Nothing is simulated: the checkers see only the file.
 
 This is `fencepost check RUN_DIR`. A file with events missing could pass every checker. So each sign of damage becomes a
-*gap*: a reason why the verdict is `unknown` even without a violation.
+gap.
 """
 
 from pathlib import Path

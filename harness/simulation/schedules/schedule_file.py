@@ -3,7 +3,7 @@
 A file has a list of faults, or an object with that list as `faults` and optionally a `mode`. The object may also have a
 `workload` and its `duration`, so that the run does not depend on what a seed generates. Short forms such as `"at":
 "2s"` are converted to the *stored form*, `"at_us": 2000000`. That is the form of `spec.json`, the file with the whole
-input (the *spec*) of a stored run.
+input (the spec) of a stored run.
 
 These JSON fields show where the data comes from:
 

@@ -4,8 +4,7 @@ A declaration has the request's key, versions and handler. Its `records` say whi
 a `Sent`, a `Received` or a `Change`, whose `f` is the operation's name, as in Jepsen. Its `errors` say what a fault may
 inject.
 
-A *frame* is a decoded request or response on the simulated network. The *model* is the simulated cluster, and kio is
-the library that has Kafka's schemas.
+kio is the library that has Kafka's schemas.
 
 Each API has its own classes of frames, named like the model's messages. So a fault can wait for
 `received:ProduceRequest` or `sent:JoinGroupResponse` with real clients too, and the debugger shows these names.

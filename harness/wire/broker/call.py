@@ -3,12 +3,8 @@
 The model's requests are for one partition, group or topic each. A handler asks the broker's own handlers for each part,
 and continues in a function that gets all their responses. Every handler ends with `respond`, `end` or `hang_up`.
 
-The *model* is the simulated broker. A *frame* is the decoded request, and its *session* is its connection.
-
 Faults of the protocol act here too. A `fail` fault gives a request an error, either instead of its effect or after it
 (*applied*). A `throttle` fault delays the connection's next request. A fault's `meet` notes that it has hit a request.
-A *point*, such as "producing", is a moment for which a fault can wait; the nemesis is the part that injects faults. A
-*gap* is a reason why the run cannot be VALID.
 """
 
 from collections.abc import Callable, Container, Iterable, Iterator, Mapping

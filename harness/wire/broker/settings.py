@@ -4,8 +4,7 @@ The first of these that is set wins: the topic's or the group's *own* value, thi
 dynamic value, the broker's static value, and the default. For example, a topic without `retention.ms` inherits the
 broker's `log.retention.ms`, or else `log.retention.minutes`, or else `log.retention.hours`.
 
-A *call* is one request at a simulated broker, and `call.image` is that broker's metadata. `definitions` has the
-settings that a release of Kafka knows for a *scope*: "topic", "group" or "broker".
+`definitions` has the settings that a release of Kafka knows for a *scope*: "topic", "group" or "broker".
 """
 
 from collections.abc import Mapping

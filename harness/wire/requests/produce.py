@@ -1,12 +1,12 @@
 """Produce (0). Source: KafkaApis.handleProduceRequest, UnifiedLog.analyzeAndValidateRecords, LogValidator.
 
-A *call* is one request at a simulated broker. `handle` validates each partition's batch as Kafka does. A valid batch
-goes to the model of the broker, which appends and replicates it. An invalid one gets a `Refusal`, an error that needs
-no model. `_respond` joins both kinds of result into one response.
+`handle` validates each partition's batch as Kafka does. A valid batch goes to the model of the broker, which appends
+and replicates it. An invalid one gets a `Refusal`, an error that needs no model. `_respond` joins both kinds of result
+into one response.
 
 The history gets an operation `app-produce` for each batch: `_batches` gives its invocation, and `_outcome` its
 completion. The response field `_outcomes` serves only that, and is not sent. `_ERRORS` lists the errors that a fault
-may inject. A *point*, such as "acknowledged", is a moment for which a fault can wait.
+may inject.
 """
 
 from collections.abc import Iterator

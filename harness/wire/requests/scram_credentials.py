@@ -1,7 +1,7 @@
 """DescribeUserScramCredentials (50) and AlterUserScramCredentials (51), of KIP-554.
 
-A *call* is one request at a simulated broker, and a `Refusal` is an error that the handler gives by itself. A change
-goes to the model of the cluster as an admin request, and counts on all brokers once the controller has confirmed it.
+A `Refusal` is an error that the handler gives by itself. A change goes to the model of the cluster as an admin request,
+and counts on all brokers once the controller has confirmed it.
 
 No secret gets here, because requests are recorded for a replay. The *vault* has taken the salt and the salted password
 out of the request, keeps them under a serial number, and has put that number in place of the salt.

@@ -1,9 +1,8 @@
 """InitProducerId (22), AddPartitionsToTxn (24), AddOffsetsToTxn (25), EndTxn (26) and TxnOffsetCommit (28).
 
-A *call* is one request at a simulated broker. Each handler translates it for the model of the broker, and `call.ask`
-passes the model's response to a `_respond` function. In `@api`, `records` lists the operations that the history gets.
-`errors` lists those that a fault may inject: transient ones `before` or `after` the request's effect, those that force
-an abort, and `final` ones. A *point*, such as "ending-transaction", is a moment for which a fault can wait.
+Each handler translates it for the model of the broker, and `call.ask` passes the model's response to a `_respond`
+function. In `@api`, `records` lists the operations that the history gets. `errors` lists those that a fault may inject:
+transient ones `before` or `after` the request's effect, those that force an abort, and `final` ones.
 
 The model uses the errors of the newest versions. Old versions get the errors that their clients know.
 """

@@ -1,9 +1,9 @@
 """Searches the orders of writes that pruning leaves open.
 
 An isolation level holds if the writes of each key have an order that leaves a graph of "must happen before" acyclic.
-Its nodes are *events*: the starts and commits of transactions (`event // width`), and helper nodes called *junctions*.
-*Pruning* has already added the orders that are forced. A *choice* says which of two writes comes first, and adds edges,
-each from a `tail` to a `head`. For the SAT solver it is a *literal*: a number whose negation is the opposite choice.
+`precedence` describes its events and junctions; `event // width` is the transaction of an event. *Pruning* has already
+added the orders that are forced. A *choice* says which of two writes comes first, and adds edges, each from a `tail` to
+a `head`. For the SAT solver it is a *literal*: a number whose negation is the opposite choice.
 
 Most open pairs of writes never matter, so they become variables lazily. The search keeps one order of all events. If
 two writes of a key conflict in it, the search chooses which comes first, and moves the events accordingly. A choice

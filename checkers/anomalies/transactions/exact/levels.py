@@ -5,7 +5,7 @@ affected level to a text that says what was missed. The exact search (`refutatio
 writes, and returns None if one fits, or else a proof that none does.
 
 It decides the nine EXACT_LEVELS both ways. Any other level holds if one of these nine that implies it holds. If not,
-the level stays undecided: it gets a *gap*, which makes the verdict UNKNOWN.
+the level stays undecided, and gets a gap.
 """
 
 from fencepost.checkers.anomalies.transactions.analysis import AnalysisState

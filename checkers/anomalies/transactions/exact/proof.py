@@ -1,8 +1,7 @@
 """Builds the proof that some transactions have no order at an isolation level, as short as it cheaply can.
 
-The search has left a graph of "must come before" with a cycle. Its nodes are *events*: a transaction, or its start and
-its commit; `event // width` is the transaction. A *junction* is a helper node that bundles many edges, and stands for
-no transaction. An edge goes from its `tail` to its `head`.
+The search has left a graph of "must come before" with a cycle. Its nodes are the events and junctions of `precedence`;
+`event // width` is the transaction of an event. An edge goes from its `tail` to its `head`.
 
 An edge may rest on an order of two writes to one key. Its `step` says where that comes from: the history has GIVEN it,
 the solver has CHOSEN it, or it was inferred in that round of pruning. An inferred order needs a reason of its own,

@@ -3,9 +3,9 @@
 A wrote a key before B did if the opposite order would close a cycle. That is so if A's write precedes B's commit, or if
 A commits before a reader of B's version starts. Each inferred order adds edges, which may force further orders.
 
-This runs before the SAT search for an order of the writes, and leaves it fewer choices. The graph says what must
-happen before what. Its nodes are *events*: transaction t has `width` of them from `width * t` on, its start and its
-commit, which are one event under serializability. Events from `first_junction` on only bundle edges.
+This runs before the SAT search for an order of the writes, and leaves it fewer choices. The graph says what must happen
+before what. Transaction t has the `width` events from `width * t` on. Events from `first_junction` on only bundle
+edges.
 
 Each pass sorts the graph, computes the ancestors of every event, and adds the edges that each forced order implies
 (`edges_of`). The edges carry a rising `step`, so that a proof can justify them by earlier ones.

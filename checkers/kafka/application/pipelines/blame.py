@@ -14,7 +14,7 @@ should commit only after the output is stored.
 
 The `reader` has what the cluster saw. `reader.finish()` returns all partitions, each with its sends, its fetches
 (`reads`) and its commits by group. `reader.contents` has the ids of a send's records. An input that is None is not in
-Kafka: it is an HTTP request, or a row of an *outbox*, a table that the application copies to a topic.
+Kafka: it is an HTTP request, or a row of an outbox.
 """
 
 from collections.abc import Mapping, Sequence

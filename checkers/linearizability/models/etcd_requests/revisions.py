@@ -1,7 +1,6 @@
 """Prepares a report of etcd's robustness tests for the linearizability search, using its revisions and watches.
 
-A *revision* numbers the changes of the whole store, and responses carry it. A *failed* (`crashed`) write is one whose
-result is unknown.
+A *failed* (`crashed`) write is one whose result is unknown.
 
 A failed write may take effect at any later time, and hundreds of them make a search endless. But each change makes
 exactly one revision. So a failed write has made one that no acknowledged write has made, and that fits what watches and

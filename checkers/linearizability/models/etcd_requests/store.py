@@ -1,6 +1,6 @@
 """The state of etcd's store, and what each request does to it.
 
-This is the sequential model against which etcd's robustness reports are checked. Each write makes the next *revision*
+This is the sequential model against which etcd's robustness reports are checked. Each write makes the next revision
 of the whole store. For each type of request, a function returns the next state and the answer that is due. `step`
 accepts an operation if its real answer does not differ from that. An answer with revision 0 is an error, and a field
 that is None is not compared.

@@ -1,4 +1,4 @@
-"""Turn a user's cluster into one that the simulation (the *model*) can run: count its nodes, and fit its topics.
+"""Turn a user's cluster into one that the simulation (the model) can run: count its nodes, and fit its topics.
 
 A *description* is what the user's files say: topics, and nodes as (source, properties). It is *whole* if it has all the
 nodes, as a Compose file does. Then the topics must fit those brokers. A single `server.properties` is not whole, so the

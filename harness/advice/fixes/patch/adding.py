@@ -1,8 +1,8 @@
 """Adds new settings to one of the user's files, in the syntax and with the indentation that the file has there.
 
-A *slot* is the place where a file takes further settings of a node: among the lines of a properties file, in a YAML map
-or list, or in a block of Terraform. Its `neighbours` are the settings that are there already. The result is a `Splice`:
-text to insert at one position. Nothing else is rewritten, so comments and layout stay.
+A slot is among the lines of a properties file, in a YAML map or list, or in a block of Terraform. Its `neighbours` are
+the settings that are there already. The result is a `Splice`: text to insert at one position. Nothing else is
+rewritten, so comments and layout stay.
 
 If the layout is not one that is surely understood, `NotSafe` is raised, and the user is told to make the change by
 hand.

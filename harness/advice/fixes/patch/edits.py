@@ -1,8 +1,8 @@
 """Turns the proposals of `advise` into changes of the user's files, and says what must be done by hand.
 
-A *proposal*, such as min.insync.replicas=2, becomes one *wish* for each place that needs the value: a line to replace,
-or a *slot* where a new setting goes. Each wish that can safely be fulfilled gives a `Splice`, a change of text at one
-position. The others keep the reason why not. An `Edit` reports either outcome.
+A proposal, such as min.insync.replicas=2, becomes one *wish* for each place that needs the value: a line to replace, or
+a slot. Each wish that can safely be fulfilled gives a `Splice`, a change of text at one position. The others keep the
+reason why not. An `Edit` reports either outcome.
 
 The patch must do no harm if it is applied alone. So it raises no minimum ISR without the replicas for it, and no
 replication factor without the brokers.

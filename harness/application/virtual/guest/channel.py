@@ -1,8 +1,7 @@
 """The messages between a process of the application and the host. Each is a tuple that begins with its kind.
 
-In virtual time the two take turns. The *host* is Fencepost's process, which simulates the cluster and owns the clock. A
-*fork server* is a Python process that has imported the application's libraries, and forks for each start of it. The
-comment on each kind lists the other fields of its tuple in parentheses.
+In virtual time the two take turns. `virtual.launch` describes the fork server. The comment on each kind lists the other
+fields of its tuple in parentheses.
 """
 
 import marshal

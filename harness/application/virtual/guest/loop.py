@@ -1,8 +1,7 @@
 """The event loop: asyncio's own, with the simulation's clock and connections.
 
-This runs inside an application's process in virtual time. The *host* is Fencepost's process, which simulates the
-cluster. `scheduler.block` lets the host and the other threads run, and `scheduler.refuse` ends the process because it
-does something that cannot be simulated. A *turn* is one iteration of the loop.
+`scheduler.block` lets the host and the other threads run, and `scheduler.refuse` ends the process because it does
+something that cannot be simulated. A *turn* is one iteration of the loop.
 
 The seed varies what asyncio leaves open: the order of timers that are due at the same time, the order of connections
 that have data, when a thread's result arrives, and how late the loop wakes up. Callbacks of `call_soon` keep their

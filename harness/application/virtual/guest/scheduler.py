@@ -1,8 +1,5 @@
 """Runs the threads of the process one at a time, and lets the host advance the time when all of them wait.
 
-This runs inside an application's process in virtual time. The *host* is Fencepost's process, which simulates the
-cluster and owns the clock.
-
 A thread waits in `block`. The scheduler then chooses one of the threads that are due, by the seed, and releases the
 lock on which that thread waits. If none is due, it sends the host WAIT with the earliest time at which one will be. The
 host answers with the new time and its messages, such as a broker's bytes or a signal.

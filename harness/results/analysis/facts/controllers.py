@@ -1,10 +1,5 @@
 """Says what is unusual about an event of the metadata quorum or of a controller, for the explanation of a violation.
 
-Each function takes one kind of event, compares it with `past` (the cluster's state at any event), and yields *remarks*:
-sentences that are shown beside the event. A remark's weight says how much it explains: CONTEXT helps to understand,
-UNUSUAL is worth a look, and CONTRARY means that the node acted against the state of the cluster. A remark may cite the
-other event that it speaks of. No verdict depends on remarks.
-
 Example: a controller sends a request. The remark is "broker 2 was no longer the controller: broker 3 had taken over at
 8.608 s, in epoch 3".
 """

@@ -1,10 +1,5 @@
 """Says what is unusual about an event of a group or a transaction, for the explanation of a violation.
 
-Each function takes one kind of event, compares it with `past` (the cluster's state at any event), and yields *remarks*:
-sentences that are shown beside the event. A remark's weight says how much it explains: CONTEXT helps to understand,
-UNUSUAL is worth a look, and CONTRARY means that the node acted against the state of the cluster. No verdict depends on
-remarks.
-
 Example: a coordinator accepts a commit. The remark is "its sender, the member m1, had been removed at 4.000 s".
 """
 

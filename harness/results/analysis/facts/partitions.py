@@ -1,10 +1,5 @@
 """Says what is unusual about an event of a partition, for the explanation of a violation.
 
-Each public function takes one kind of event, and compares it with the replicas' logs and the committed metadata at that
-moment, which `past` gives. It yields *remarks*: sentences that are shown beside the event. A remark's weight says how
-much it explains: CONTEXT helps to understand, UNUSUAL is worth a look, and CONTRARY means that the node acted against
-the state of the cluster. No verdict depends on remarks.
-
 Example: broker 2 becomes the leader. The remark is "broker 2 had a log that ended at offset 57, but the records below
 offset 58 were committed".
 """
