@@ -10,7 +10,13 @@ from typing import Any, NamedTuple
 
 from fencepost.harness.advice.cluster_files.described.fitted import real_racks
 from fencepost.harness.advice.cluster_files.described.placement import WeakPartitions, weak_partitions
-from fencepost.harness.advice.cluster_files.described.topics import INTERNAL_TOPICS, MIN_ISR, Topic, weakest, with_topic
+from fencepost.harness.advice.cluster_files.described.topics import (
+    INTERNAL_TOPICS,
+    MIN_ISR,
+    DescribedTopic,
+    weakest,
+    with_topic,
+)
 from fencepost.harness.cli.configuration_files import (
     Configuration,
     consumer_options,
@@ -76,7 +82,7 @@ class RunOptions(NamedTuple):
     not_modelled: list[str]
     may_decide: dict[str, str]
     plugins: list[str]
-    topics: tuple[Topic, ...] = ()
+    topics: tuple[DescribedTopic, ...] = ()
     weak_partitions: tuple[WeakPartitions, ...] = ()
     release: str | None = None
     auto_offset_reset: str | None = None

@@ -15,7 +15,7 @@ from fencepost.harness.simulation.spec import RunSpec
 from fencepost.harness.simulation.spec_reading import spec_from_data
 from fencepost.harness.simulation.spec_validation import check_spec
 from fencepost.harness.wire.contents import ContentSpec
-from fencepost.harness.wire.payloads.schemas import Schema
+from fencepost.harness.wire.payloads.schemas import PayloadSchema
 from fencepost.histories.errors import InputError
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
 from fencepost.model.configuration.checked import read_server_properties, read_topic_properties
@@ -119,7 +119,7 @@ class WireSpec:
     #: name -> password. With any, clients must log in. The passwords are not stored, and are empty in a replay.
     users: dict[str, str] = field(default_factory=dict, repr=False)
     #: The schemas of the records, as in `KnownSchemas`.
-    schemas: Mapping[str, Schema | str] = field(default_factory=dict)
+    schemas: Mapping[str, PayloadSchema | str] = field(default_factory=dict)
 
     @property
     def release(self) -> Release:
@@ -214,7 +214,7 @@ def wire_spec_from_data(data: Any, where: str) -> WireSpec:
         spec = WireSpec(spec_from_data(data["run"], where), topics, dict(data["properties"]), limits, contents, users)
         schemas = data.get("schemas", {}).items()
         spec = replace(
-            spec, schemas={key: one if isinstance(one, str) else Schema.from_data(one) for key, one in schemas}
+            spec, schemas={key: one if isinstance(one, str) else PayloadSchema.from_data(one) for key, one in schemas}
         )
         check_wire_spec(spec, where)
     except (AttributeError, KeyError, TypeError, ValueError):

@@ -46,7 +46,7 @@ _ACTIONS, _GATES, _TABLE, _END = range(4)
 
 
 @dataclass(frozen=True, slots=True)
-class Line:
+class AnswerLine:
     """One line of the answer's first screen.
 
     verdict: what colours it.
@@ -80,11 +80,11 @@ class _Page:
 
     def __init__(self, width: int) -> None:
         self.width = width
-        self._parts: list[list[Line]] = [[] for _ in range(_END + 1)]
+        self._parts: list[list[AnswerLine]] = [[] for _ in range(_END + 1)]
 
-    def wrapped(self, text: str, lead: str = "", most: int | None = _MOST_IN_PARAGRAPH) -> list[Line]:
+    def wrapped(self, text: str, lead: str = "", most: int | None = _MOST_IN_PARAGRAPH) -> list[AnswerLine]:
         return [
-            Line(line)
+            AnswerLine(line)
             for line in textwrap.wrap(
                 printable(text),
                 self.width,
@@ -96,7 +96,7 @@ class _Page:
             )
         ]
 
-    def add(self, part: int, lines: Sequence[Line], reserve: int | None = None) -> bool:
+    def add(self, part: int, lines: Sequence[AnswerLine], reserve: int | None = None) -> bool:
         """Add lines, and return whether they were added.
 
         reserve: add them only if so many lines stay free.
@@ -106,27 +106,27 @@ class _Page:
         self._parts[part] += lines
         return True
 
-    def has_room(self, lines: Sequence[Line], reserve: int) -> bool:
+    def has_room(self, lines: Sequence[AnswerLine], reserve: int) -> bool:
         heights = [max(1, math.ceil(len(line.text) / self.width)) for line in (*self.lines(), *lines)]
         # A narrower terminal gets the same content in more lines.
         return sum(heights) + reserve <= MOST_LINES * max(WIDTH, self.width) // self.width
 
-    def lines(self) -> list[Line]:
-        lines: list[Line] = []
+    def lines(self) -> list[AnswerLine]:
+        lines: list[AnswerLine] = []
         for part in self._parts:
             if lines and part:
-                lines.append(Line(""))
+                lines.append(AnswerLine(""))
             lines += part
         return lines
 
 
-def screen(advice: Advice, summary: Summary, around: Surroundings, width: int = WIDTH) -> list[Line]:
+def screen(advice: Advice, summary: Summary, around: Surroundings, width: int = WIDTH) -> list[AnswerLine]:
     """Return the lines. What does not fit is counted in the last ones, and left to --verbose."""
     page, changes, warnings = _page_with_changes(advice, summary, around, width)
     unshown = [count(number, f"more {what}") for number, what in ((changes, "change"), (warnings, "warning")) if number]
     page.add(_TABLE, page.wrapped(_unknown(advice), most=2), _LAST_LINES)
     if around.replay:
-        page.add(_END, [Line(f"replay a loss: {around.replay}", is_command=True)], _LAST_LINES)
+        page.add(_END, [AnswerLine(f"replay a loss: {around.replay}", is_command=True)], _LAST_LINES)
     if not summary.needed:
         for text in summary.optional:
             page.add(_ACTIONS, page.wrapped(f"optional: {text}.", "  "), _LAST_LINES)
@@ -164,8 +164,8 @@ def _page_with_changes(advice: Advice, summary: Summary, around: Surroundings, w
     return page, changes, warnings
 
 
-def _add_essentials(page: _Page, advice: Advice, summary: Summary, cluster: str, table: list[Line]) -> None:
-    page.add(_ACTIONS, [Line(line.text, summary.verdict, True) for line in page.wrapped(summary.headline)])
+def _add_essentials(page: _Page, advice: Advice, summary: Summary, cluster: str, table: list[AnswerLine]) -> None:
+    page.add(_ACTIONS, [AnswerLine(line.text, summary.verdict, True) for line in page.wrapped(summary.headline)])
     if summary.still_lost:
         page.add(_ACTIONS, page.wrapped(f"{summary.still_lost}.", "  "))
     page.add(_GATES, list(_gates(advice, page)))
@@ -205,7 +205,7 @@ def _topics(advice: Advice) -> str:
     return f"{words}; worst of {others + 1} groups of topics" if others else words
 
 
-def _gates(advice: Advice, page: _Page) -> Iterator[Line]:
+def _gates(advice: Advice, page: _Page) -> Iterator[AnswerLine]:
     verdict, table, plan = advice.gate_verdict, advice.table, advice.plan
     if verdict is None:
         return
@@ -223,7 +223,7 @@ def _gates(advice: Advice, page: _Page) -> Iterator[Line]:
         label = f"Gates {GATE_WORDS[wanted].upper()}" if wanted == verdict else GATE_WORDS[wanted]
         if named:
             parts.append(f"{label}: {' '.join(named)}")
-    yield from (Line(line.text, verdict) for line in page.wrapped("; ".join(parts), most=3))
+    yield from (AnswerLine(line.text, verdict) for line in page.wrapped("; ".join(parts), most=3))
 
 
 def _data(row: RowResult) -> str:
@@ -245,7 +245,9 @@ def _stop(row: RowResult, time_us: int | None) -> str | None:
     return _UNKNOWN if row.evidence.reasons else None
 
 
-def _condensed(table: dict[str, RowResult], times: int, page: _Page, columns: int, most: int | None) -> list[Line]:
+def _condensed(
+    table: dict[str, RowResult], times: int, page: _Page, columns: int, most: int | None
+) -> list[AnswerLine]:
     """Rows with the same outcome share a line.
 
     columns, most: as in `_TABLE_FORMS`.
@@ -274,7 +276,7 @@ def _condensed(table: dict[str, RowResult], times: int, page: _Page, columns: in
     for cells, failures in rows:
         lead = "".join(cell.ljust(width) for cell, width in zip(cells, widths, strict=True))
         lines += page.wrapped(failures, lead, most)
-    return [Line(lines[0].text, is_heading=True), *lines[1:]]
+    return [AnswerLine(lines[0].text, is_heading=True), *lines[1:]]
 
 
 def _name(name: str, row: RowResult) -> str:

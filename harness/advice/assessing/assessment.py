@@ -15,16 +15,16 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
-from fencepost.harness.advice.assessing.changes import BROKERS, FACTORS, Change, changed
+from fencepost.harness.advice.assessing.changes import BROKERS, FACTORS, SettingChange, changed
 from fencepost.harness.advice.assessing.improvements import Improvement, Search
 from fencepost.harness.advice.assessing.problems import Circumstances, Problem, problems, with_problems
-from fencepost.harness.advice.cluster.deployment import Deployment
+from fencepost.harness.advice.cluster.deployment import DeploymentFacts
 from fencepost.harness.advice.cluster.layout import layout_of
 from fencepost.harness.advice.cluster.releases import Release
-from fencepost.harness.advice.cluster.subjects import Subject
+from fencepost.harness.advice.cluster.subjects import AdviceSubject
 from fencepost.harness.advice.cluster_files.described.facts import FactName
 from fencepost.harness.advice.failures.random_runs import check_run
-from fencepost.harness.advice.failures.scenarios import DISK, POWER, Scenario, machine_scenario, scenarios
+from fencepost.harness.advice.failures.scenarios import DISK, POWER, FailureScenario, machine_scenario, scenarios
 from fencepost.harness.advice.failures.simulator import Case, Simulator, work
 from fencepost.harness.advice.results.outcome import DataLoss
 from fencepost.harness.advice.results.reliance import with_facts
@@ -44,7 +44,7 @@ _REPEATED = 4
 
 
 @dataclass(frozen=True, slots=True)
-class Plan:
+class AssessmentOptions:
     """The options of an assessment.
 
     seeds: the seeds of the runs with random faults.
@@ -79,10 +79,10 @@ class Assessment:
     improvements: for the subject with all its replicas in sync, and with those that its problems ask for.
     """
 
-    subject: Subject
+    subject: AdviceSubject
     table: Table
     improvements: list[Improvement] = field(default_factory=list)
-    settings_for: dict[str, tuple[tuple[Change, ...] | None, int]] = field(default_factory=dict)
+    settings_for: dict[str, tuple[tuple[SettingChange, ...] | None, int]] = field(default_factory=dict)
     problems: list[Problem] = field(default_factory=list)
 
     def mildest(self, loss: DataLoss = DataLoss.COPY_LEFT) -> str | None:
@@ -106,14 +106,14 @@ class Advice:
     shrunk: the minimal failure for the mildest loss.
     """
 
-    plan: Plan
+    plan: AssessmentOptions
     release: Release
     groups: list[Assessment]
     shrunk: Shrunk | None = None
     interrupted: bool = False
     #: Why the workers were lost, if that interrupted it.
     lost: str | None = None
-    deployment: Deployment = field(default_factory=Deployment)
+    deployment: DeploymentFacts = field(default_factory=DeploymentFacts)
     outlook: Outlook = field(default_factory=Outlook)
     #: The rows that belong to no group.
     own_rows: Table = field(default_factory=dict)
@@ -141,7 +141,7 @@ class Advice:
         return dict(Counter(rule for row in self.table.values() for run in row.outcomes for rule in run.other_rules))
 
 
-def check_gates(subjects: Sequence[Subject], plan: Plan, outlook: Outlook) -> None:
+def check_gates(subjects: Sequence[AdviceSubject], plan: AssessmentOptions, outlook: Outlook) -> None:
     """Raise InputError if a gate names a row that does not exist, or that this cluster does not have."""
     present = {RANDOM, *outlook.own_rows()}.union(*(scenarios(layout_of(subject)) for subject in subjects))
     for option, names in (("--must-survive", plan.must_survive), ("--must-stay-writable", plan.must_stay_writable)):
@@ -163,9 +163,9 @@ def check_gates(subjects: Sequence[Subject], plan: Plan, outlook: Outlook) -> No
 
 
 def advise(
-    subjects: Sequence[Subject],
+    subjects: Sequence[AdviceSubject],
     release: Release,
-    plan: Plan,
+    plan: AssessmentOptions,
     watch: ProgressListener = NO_PROGRESS,
     shrinking: Callable[[Shrinker], None] = lambda _: None,
     known: Circumstances | None = None,
@@ -218,7 +218,7 @@ def advise(
     return advice
 
 
-def _strict(subject: Subject) -> Subject:
+def _strict(subject: AdviceSubject) -> AdviceSubject:
     """Return the subject for runs in which no loss is tolerated, not even one that Kafka documents."""
     return replace(
         subject,
@@ -227,18 +227,18 @@ def _strict(subject: Subject) -> Subject:
     )
 
 
-def _without_problems(group: Assessment) -> Subject:
+def _without_problems(group: Assessment) -> AdviceSubject:
     """The subject on which improvements are tried: in sync, and with the replicas that its problems ask for."""
     changes = [change for one in group.problems for change in one.changes if change.name in (BROKERS, *FACTORS)]
     return changed(group.subject.repaired or group.subject, changes)
 
 
-def _search(simulator: Simulator, subject: Subject, release: Release) -> Search:
+def _search(simulator: Simulator, subject: AdviceSubject, release: Release) -> Search:
     cases = scenarios(layout_of(subject), only_key=True)
     return Search(simulator, subject, release, cases, simulator.table(subject, cases, "simulating failures"))
 
 
-def _cases(subject: Subject, plan: Plan, is_weakest: bool) -> dict[str, Sequence[Case]]:
+def _cases(subject: AdviceSubject, plan: AssessmentOptions, is_weakest: bool) -> dict[str, Sequence[Case]]:
     """Return all scenarios and random seeds for the weakest group and for gated rows, otherwise the key scenarios."""
     layout = layout_of(subject)
     key = scenarios(layout, only_key=True)
@@ -250,7 +250,7 @@ def _cases(subject: Subject, plan: Plan, is_weakest: bool) -> dict[str, Sequence
     }
 
 
-def _machine_cases(group: Assessment, deployment: Deployment) -> dict[str, list[Scenario]]:
+def _machine_cases(group: Assessment, deployment: DeploymentFacts) -> dict[str, list[FailureScenario]]:
     """Each machine with several nodes loses its power, and its disk if they share it."""
     layout, machines = layout_of(group.subject), deployment.machines
     cases = {"power": [machine_scenario(layout, one, POWER) for one in machines]}

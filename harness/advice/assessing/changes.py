@@ -13,7 +13,7 @@ from math import ceil
 from typing import TypeVar
 
 from fencepost.harness.advice.cluster.releases import DEFAULT_RETENTION_MINUTES, RETENTION, Release
-from fencepost.harness.advice.cluster.subjects import Subject
+from fencepost.harness.advice.cluster.subjects import AdviceSubject
 from fencepost.harness.advice.results.rows import PAUSE_MINUTES
 from fencepost.harness.simulation.spec import config_of
 from fencepost.model.configuration.cluster.precedence import (
@@ -56,7 +56,7 @@ T = TypeVar("T")
 
 
 @dataclass(frozen=True, slots=True)
-class Change:
+class SettingChange:
     """A setting under Kafka's name, or a property of the cluster, with its proposed and its present value."""
 
     name: str
@@ -76,7 +76,7 @@ class Change:
         return int(self.value) if self.name in FACTORS else 0
 
 
-def possible_changes(subject: Subject, release: Release) -> list[tuple[Change, ...]]:
+def possible_changes(subject: AdviceSubject, release: Release) -> list[tuple[SettingChange, ...]]:
     """Return the safer values that the platform allows, cheapest first. Those in one tuple only help together."""
     if subject.is_transaction_log:
         return _of_transaction_log(subject)
@@ -91,51 +91,51 @@ def possible_changes(subject: Subject, release: Release) -> list[tuple[Change, .
     may_duplicate = not producer.enable_idempotence and producer.retries > 0
     for_three_brokers = (
         more_brokers(subject, _SAFE_COUNT),
-        *(Change(name, str(_SAFE_COUNT), str(now)) for name, now in numbers if now < _SAFE_COUNT),
-        *([Change(MIN_ISR, "2", str(minimum))] if minimum < 2 else []),
+        *(SettingChange(name, str(_SAFE_COUNT), str(now)) for name, now in numbers if now < _SAFE_COUNT),
+        *([SettingChange(MIN_ISR, "2", str(minimum))] if minimum < 2 else []),
     )
     retention = spec.properties.get(RETENTION, str(DEFAULT_RETENTION_MINUTES))
     # Each entry is (whether the cluster has this weakness, the changes that remove it).
-    candidates: list[tuple[bool, tuple[Change, ...]]] = [
-        (producer.acks != "all", (Change("acks", "all", producer.acks),)),
-        (may_duplicate and release.version >= (0, 11), (Change("enable.idempotence", "true", "false"),)),
-        (subject.is_unclean or kafka.unclean_leader_election_enable, (Change(UNCLEAN, "false", "true"),)),
+    candidates: list[tuple[bool, tuple[SettingChange, ...]]] = [
+        (producer.acks != "all", (SettingChange("acks", "all", producer.acks),)),
+        (may_duplicate and release.version >= (0, 11), (SettingChange("enable.idempotence", "true", "false"),)),
+        (subject.is_unclean or kafka.unclean_leader_election_enable, (SettingChange(UNCLEAN, "false", "true"),)),
         # Offsets must outlast the simulated pause of a consumer group.
-        (int(retention) <= PAUSE_MINUTES, (Change(RETENTION, str(DEFAULT_RETENTION_MINUTES), retention),)),
+        (int(retention) <= PAUSE_MINUTES, (SettingChange(RETENTION, str(DEFAULT_RETENTION_MINUTES), retention),)),
         # These two are set only if the real replicas are crowded into one rack.
-        (bool(subject.racks or subject.offsets_racks), (Change(PLACEMENT, "over all racks", "uneven"),)),
-        *((now < replicas, (Change(name, str(replicas), str(now)),)) for name, now in numbers),
-        (minimum < replicas - 1, (Change(MIN_ISR, str(replicas - 1), str(minimum)),)),
+        (bool(subject.racks or subject.offsets_racks), (SettingChange(PLACEMENT, "over all racks", "uneven"),)),
+        *((now < replicas, (SettingChange(name, str(replicas), str(now)),)) for name, now in numbers),
+        (minimum < replicas - 1, (SettingChange(MIN_ISR, str(replicas - 1), str(minimum)),)),
         (shape.brokers < _SAFE_COUNT, for_three_brokers),
-        (members < _SAFE_COUNT, (Change(quorum, str(_SAFE_COUNT), str(members)),)),
-        (release.can_have_elr and not kafka.eligible_leader_replicas_enable, (Change(ELR, "true", "false"),)),
-        (bool(flushes), (Change(FLUSH, "1", min(flushes, default="")),)),
+        (members < _SAFE_COUNT, (SettingChange(quorum, str(_SAFE_COUNT), str(members)),)),
+        (release.can_have_elr and not kafka.eligible_leader_replicas_enable, (SettingChange(ELR, "true", "false"),)),
+        (bool(flushes), (SettingChange(FLUSH, "1", min(flushes, default="")),)),
     ]
     return [changes for applies, changes in candidates if applies and _is_allowed(changes[0], subject)]
 
 
-def _is_allowed(change: Change, subject: Subject) -> bool:
+def _is_allowed(change: SettingChange, subject: AdviceSubject) -> bool:
     """A topic's own value can be changed even where that of the brokers cannot."""
     return change.name not in subject.limits.fixed or subject.spec.topic_config.get(change.name) == change.before
 
 
-def more_brokers(subject: Subject, wanted: int) -> Change:
+def more_brokers(subject: AdviceSubject, wanted: int) -> SettingChange:
     """The change to the fewest brokers that the platform allows, and at least so many."""
     step = subject.limits.zones or 1
-    return Change(BROKERS, str(ceil(wanted / step) * step), str(subject.spec.shape.brokers))
+    return SettingChange(BROKERS, str(ceil(wanted / step) * step), str(subject.spec.shape.brokers))
 
 
-def _of_transaction_log(subject: Subject) -> list[tuple[Change, ...]]:
+def _of_transaction_log(subject: AdviceSubject) -> list[tuple[SettingChange, ...]]:
     """Only its own settings. The other topics have the changes that concern the whole cluster."""
     replicas = min(_SAFE_COUNT, subject.spec.shape.brokers)
     wanted = (
         (TRANSACTIONS_REPLICATION, replicas, subject.replicas),
         (TRANSACTIONS_MIN_ISR, replicas - 1, subject.given_minimum),
     )
-    return [(Change(name, str(value), str(now)),) for name, value, now in wanted if now < value]
+    return [(SettingChange(name, str(value), str(now)),) for name, value, now in wanted if now < value]
 
 
-def changed(subject: Subject, changes: Iterable[Change]) -> Subject:
+def changed(subject: AdviceSubject, changes: Iterable[SettingChange]) -> AdviceSubject:
     """Apply the changes to the subject. A changed setting applies to all topics, including __consumer_offsets."""
     for change in changes:
         spec, name = subject.spec, change.name
@@ -165,7 +165,7 @@ def changed(subject: Subject, changes: Iterable[Change]) -> Subject:
     return subject
 
 
-def _with_replicas(subject: Subject, replicas: str) -> Subject:
+def _with_replicas(subject: AdviceSubject, replicas: str) -> AdviceSubject:
     """The model caps a topic's own minimum at its replicas, so more of them bring back the user's value."""
     spec, own = subject.spec, dict(subject.spec.topic_config)
     if MIN_ISR in own:
@@ -173,13 +173,13 @@ def _with_replicas(subject: Subject, replicas: str) -> Subject:
     return replace(subject, spec=replace(spec, properties={**spec.properties, REPLICATION: replicas}, topic_config=own))
 
 
-def _stricter(subject: Subject, change: Change) -> str:
+def _stricter(subject: AdviceSubject, change: SettingChange) -> str:
     if change.name != MIN_ISR:
         return change.value
     return str(max(int(change.value), config_of(subject.spec).kafka.min_insync_replicas))
 
 
-def _with_nodes(subject: Subject, name: str, number: int) -> Subject:
+def _with_nodes(subject: AdviceSubject, name: str, number: int) -> AdviceSubject:
     """Add nodes. New brokers get new racks, unless the zones are fixed. A combined cluster gets combined nodes."""
     shape = subject.spec.shape
     if name == ZOOKEEPERS:

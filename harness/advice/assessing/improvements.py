@@ -12,10 +12,10 @@ from dataclasses import dataclass
 from functools import partial
 
 from fencepost.checkers.core.decision import UNKNOWN
-from fencepost.harness.advice.assessing.changes import Change, changed, needed, possible_changes
+from fencepost.harness.advice.assessing.changes import SettingChange, changed, needed, possible_changes
 from fencepost.harness.advice.cluster.layout import layout_of
 from fencepost.harness.advice.cluster.releases import Release
-from fencepost.harness.advice.cluster.subjects import Subject
+from fencepost.harness.advice.cluster.subjects import AdviceSubject
 from fencepost.harness.advice.failures.scenarios import scenarios
 from fencepost.harness.advice.failures.simulator import Case, Cases, Simulator
 from fencepost.harness.advice.results.outcome import UNTIL_REPAIRED_US, DataLoss
@@ -41,7 +41,7 @@ class Improvement:
     slows: row -> how long writes are interrupted now, in virtual microseconds, if that is longer than before.
     """
 
-    changes: tuple[Change, ...]
+    changes: tuple[SettingChange, ...]
     saves: tuple[str, ...]
     softens: Mapping[str, str]
     deduplicates: tuple[str, ...]
@@ -56,7 +56,9 @@ class Search:
     cases, table: what was simulated without changes, and its outcomes.
     """
 
-    def __init__(self, simulator: Simulator, subject: Subject, release: Release, cases: Cases, table: Table) -> None:
+    def __init__(
+        self, simulator: Simulator, subject: AdviceSubject, release: Release, cases: Cases, table: Table
+    ) -> None:
         self._simulator, self._subject = simulator, subject
         self._candidates = possible_changes(subject, release)
         self._cases, self._table = cases, table
@@ -64,8 +66,8 @@ class Search:
     def improvements(self) -> list[Improvement]:
         """Apply the candidates in order. One that does not help alone is deferred until a later one needs it."""
         found: list[Improvement] = []
-        applied: list[Change] = []
-        waiting: list[tuple[Change, ...]] = []
+        applied: list[SettingChange] = []
+        waiting: list[tuple[SettingChange, ...]] = []
         state = {name: row for name, row in self._table.items() if name != RANDOM}
         for candidate in self._candidates:
             is_for_duplicates = candidate[0].name == "enable.idempotence"
@@ -90,13 +92,13 @@ class Search:
             state |= self._try(applied, [name for name in rows if name not in state])
         return [] if self._simulator.interrupted else found
 
-    def settings_for(self, name: str) -> tuple[tuple[Change, ...] | None, int]:
+    def settings_for(self, name: str) -> tuple[tuple[SettingChange, ...] | None, int]:
         """Return the fewest settings that prevent a row's loss (or None), and how many of its runs still lose data.
 
         The settings are chosen from a few runs, so that number can be above 0.
         """
 
-        def helps(changes: Sequence[Change]) -> bool:
+        def helps(changes: Sequence[SettingChange]) -> bool:
             return bool(changes) and not self._try(changes, [name])[name].loss
 
         settings = [changes[0] for changes in self._candidates if changes[0].is_setting]
@@ -109,16 +111,16 @@ class Search:
 
     def _reaches(
         self,
-        applied: Sequence[Change],
-        candidate: Sequence[Change],
+        applied: Sequence[SettingChange],
+        candidate: Sequence[SettingChange],
         wanted: Table,
-        others: Sequence[tuple[Change, ...]],
+        others: Sequence[tuple[SettingChange, ...]],
     ) -> bool:
         """Return whether the candidate, with only these other changes, is as good as `wanted`."""
         changes = [*applied, *_flat(others), *candidate]
         return all(not _is_better(row, self._try(changes, [name]).get(name, row)) for name, row in wanted.items())
 
-    def _try(self, changes: Sequence[Change], names: Sequence[str]) -> dict[str, RowResult]:
+    def _try(self, changes: Sequence[SettingChange], names: Sequence[str]) -> dict[str, RowResult]:
         """Simulate these rows with the changes: their key scenarios, and the one that lost most without changes."""
         subject = changed(self._subject, changes)
         layout = layout_of(subject)
@@ -140,7 +142,7 @@ class Search:
         return [case for case, outcome in runs if outcome.loss]
 
 
-def _flat(groups: Sequence[tuple[Change, ...]]) -> list[Change]:
+def _flat(groups: Sequence[tuple[SettingChange, ...]]) -> list[SettingChange]:
     return [change for changes in groups for change in changes]
 
 
@@ -156,7 +158,7 @@ def _is_better(after: RowResult, before: RowResult) -> bool:
     return _losses(after) != _losses(before) or (before.duplicates and not after.duplicates)
 
 
-def _compare(step: tuple[Change, ...], state: Table, better: Table, before: Table, after: Table) -> Improvement:
+def _compare(step: tuple[SettingChange, ...], state: Table, better: Table, before: Table, after: Table) -> Improvement:
     """Return what a step of changes gains and costs.
 
     state, better: the rows that improve, before and after.

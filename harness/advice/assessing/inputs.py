@@ -8,13 +8,13 @@ lacks.
 from dataclasses import replace
 
 from fencepost.harness.advice.assessing.problems import Circumstances
-from fencepost.harness.advice.cluster.deployment import Deployment
+from fencepost.harness.advice.cluster.deployment import DeploymentFacts
 from fencepost.harness.advice.cluster.releases import Release
-from fencepost.harness.advice.cluster.subjects import NEW_TOPIC, Subject, subjects, transaction_log
+from fencepost.harness.advice.cluster.subjects import NEW_TOPIC, AdviceSubject, subjects, transaction_log
 from fencepost.harness.advice.cluster_files.described.description import Description, values_of
 from fencepost.harness.advice.cluster_files.described.facts import FactName
 from fencepost.harness.advice.cluster_files.described.placement import WeakPartitions
-from fencepost.harness.advice.cluster_files.described.slots import Limits
+from fencepost.harness.advice.cluster_files.described.slots import HostedLimits
 from fencepost.harness.advice.cluster_files.described.topics import INTERNAL_TOPICS, SHARE_TOPIC, TRANSACTIONS_TOPIC
 from fencepost.harness.simulation.spec import RunSpec, config_of
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
@@ -28,8 +28,8 @@ def subjects_of(
     description: Description,
     weak: tuple[WeakPartitions, ...],
     clients: list[GivenProperties],
-    deployment: Deployment,
-) -> list[Subject]:
+    deployment: DeploymentFacts,
+) -> list[AdviceSubject]:
     """The groups of the user's topics, weakest first, then those of the internal topics that clients need.
 
     weak: the partitions that are out of sync or badly spread over racks.
@@ -49,7 +49,7 @@ def subjects_of(
     return [_limited(subject, description.limits) for subject in found]
 
 
-def _limited(subject: Subject, limits: Limits) -> Subject:
+def _limited(subject: AdviceSubject, limits: HostedLimits) -> AdviceSubject:
     """Attach what a hosted service does not let the user change, also to the subject's fully in-sync variant."""
     return replace(subject, limits=limits, repaired=subject.repaired and _limited(subject.repaired, limits))
 

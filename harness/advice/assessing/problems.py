@@ -13,9 +13,9 @@ from dataclasses import dataclass, field, replace
 from functools import reduce
 
 from fencepost.checkers.core.decision import Evidence
-from fencepost.harness.advice.assessing.changes import Change, more_brokers
-from fencepost.harness.advice.cluster.deployment import Deployment
-from fencepost.harness.advice.cluster.subjects import Replicas, Subject
+from fencepost.harness.advice.assessing.changes import SettingChange, more_brokers
+from fencepost.harness.advice.cluster.deployment import DeploymentFacts
+from fencepost.harness.advice.cluster.subjects import AdviceSubject, ReplicaState
 from fencepost.harness.advice.names import some_topics
 from fencepost.harness.advice.results.outcome import PERMANENT_US, UNTIL_REPAIRED_US, FailureOutcome
 from fencepost.harness.advice.results.rows import LOSING_DISKS, ONE_NODE, RANDOM, ROWS
@@ -75,7 +75,7 @@ class Problem:
     voids: bool = False
     writes_us: int | None = None
     groups_us: int | None = None
-    changes: tuple[Change, ...] = ()
+    changes: tuple[SettingChange, ...] = ()
 
     @property
     def sentence(self) -> str:
@@ -99,16 +99,16 @@ class Circumstances:
     has_consumers: bool = False
     partly_shown: tuple[str, ...] = ()
     is_minimum_unsure: bool = False
-    deployment: Deployment = field(default_factory=Deployment)
+    deployment: DeploymentFacts = field(default_factory=DeploymentFacts)
     outlook: Outlook = field(default_factory=Outlook)
 
 
-def setting_names(subject: Subject) -> tuple[str, str]:
+def setting_names(subject: AdviceSubject) -> tuple[str, str]:
     """The settings of the subject's replication factor and of its minimum."""
     return (TRANSACTIONS_REPLICATION, TRANSACTIONS_MIN_ISR) if subject.is_transaction_log else (REPLICATION, MIN_ISR)
 
 
-def problems(subject: Subject, known: Circumstances, table: Table) -> list[Problem]:
+def problems(subject: AdviceSubject, known: Circumstances, table: Table) -> list[Problem]:
     """The problems of a subject, worst first.
 
     table: its simulated rows.
@@ -122,7 +122,7 @@ def problems(subject: Subject, known: Circumstances, table: Table) -> list[Probl
     return sorted(found, key=lambda one: one.headline is None)
 
 
-def _unmodelled(subject: Subject, known: Circumstances) -> Iterator[Problem]:
+def _unmodelled(subject: AdviceSubject, known: Circumstances) -> Iterator[Problem]:
     for name in dict.fromkeys((*subject.unmodelled, *known.unmodelled)):
         effect, reach, _ = UNMODELLED[name]
         if reach in _ROWS_OF and (name != PLACEMENT_OF_TRANSACTIONS or subject.is_transaction_log):
@@ -136,7 +136,7 @@ def _unmodelled(subject: Subject, known: Circumstances) -> Iterator[Problem]:
             )
 
 
-def _not_given(subject: Subject, known: Circumstances) -> Iterator[Problem]:
+def _not_given(subject: AdviceSubject, known: Circumstances) -> Iterator[Problem]:
     if known.partly_shown:
         yield Problem(
             "Give the whole output of kafka-topics --describe: "
@@ -152,7 +152,7 @@ def _not_given(subject: Subject, known: Circumstances) -> Iterator[Problem]:
         )
 
 
-def _of_topics(subject: Subject, state: Replicas, known: Circumstances, table: Table) -> Iterator[Problem]:
+def _of_topics(subject: AdviceSubject, state: ReplicaState, known: Circumstances, table: Table) -> Iterator[Problem]:
     """Yield the gravest problem of the user's topics, if they have one.
 
     state: the numbers of `assigned` and `in_sync` replicas, and min.insync.replicas as `minimum`. From Kafka 3.7
@@ -216,19 +216,23 @@ def _stops(table: Table, name: str) -> bool:
     return name in table and (table[name].writes_us or 0) >= UNTIL_REPAIRED_US
 
 
-def _for_availability(subject: Subject, factor: str, minimum: str, state: Replicas) -> tuple[Change, ...]:
+def _for_availability(
+    subject: AdviceSubject, factor: str, minimum: str, state: ReplicaState
+) -> tuple[SettingChange, ...]:
     """The changes after which one replica can stop."""
     replicas = max(state.assigned, 3)
-    lower = (Change(minimum, str(replicas - 1), str(state.minimum)),) if state.minimum >= replicas else ()
+    lower = (SettingChange(minimum, str(replicas - 1), str(state.minimum)),) if state.minimum >= replicas else ()
     return (*_more_replicas(subject, factor, state, replicas), *lower)
 
 
-def _more_replicas(subject: Subject, factor: str, state: Replicas, replicas: int) -> tuple[Change, ...]:
+def _more_replicas(
+    subject: AdviceSubject, factor: str, state: ReplicaState, replicas: int
+) -> tuple[SettingChange, ...]:
     brokers = (more_brokers(subject, replicas),) if subject.spec.shape.brokers < replicas else ()
-    return (*brokers, Change(factor, str(replicas), str(state.assigned))) if state.assigned < replicas else ()
+    return (*brokers, SettingChange(factor, str(replicas), str(state.assigned))) if state.assigned < replicas else ()
 
 
-def _of_offsets(subject: Subject, state: Replicas, known: Circumstances) -> Iterator[Problem]:
+def _of_offsets(subject: AdviceSubject, state: ReplicaState, known: Circumstances) -> Iterator[Problem]:
     no_group = "no consumer group can work"
     if state.assigned > subject.spec.shape.brokers:
         yield Problem(

@@ -16,7 +16,7 @@ from fencepost.harness.advice.cluster_files.described.facts import (
     NODES,
     Fact,
     FactName,
-    Source,
+    FactSource,
     assumed,
     merged_facts,
     refuted,
@@ -53,7 +53,7 @@ _IF_NOT_SHOWN = {
 
 
 @dataclass(frozen=True, slots=True)
-class Deployment:
+class DeploymentFacts:
     """What is known of the cluster besides its settings."""
 
     #: The gravest first. A name can occur several times, for different nodes.
@@ -72,14 +72,14 @@ class Deployment:
 
 def deployment_of(
     description: Description, spec: RunSpec, vouched: Collection[FactName] = (), typed: Sequence[Property] = ()
-) -> Deployment:
+) -> DeploymentFacts:
     """Check the facts of a cluster. One that only options describe has none.
 
     vouched: the names of --assume.
     typed: the settings of --broker-property.
     """
     if not description.nodes:
-        return Deployment()
+        return DeploymentFacts()
     on_zookeeper, sites = spec.mode != "kraft", description.sites
     if description.platform in _PLAIN:
         sites = addressed_sites(description, spec.shape, on_zookeeper)
@@ -99,10 +99,10 @@ def deployment_of(
         failing = sorted((fact for fact in own if not fact.holds), key=lambda fact: fact.holds is None)
         if name in vouched:
             despite = f", although {failing[0].words}" if failing else ""
-            facts.append(Fact(name, Source.USER, f"you vouch for it{despite}", "--assume", is_assumed=True))
+            facts.append(Fact(name, FactSource.USER, f"you vouch for it{despite}", "--assume", is_assumed=True))
         else:
             facts += failing or own
-    return Deployment(tuple(facts), () if FactName.MACHINES in vouched else tuple(shared_machines(sites)))
+    return DeploymentFacts(tuple(facts), () if FactName.MACHINES in vouched else tuple(shared_machines(sites)))
 
 
 def _not_shown(name: FactName) -> Fact:
@@ -124,7 +124,11 @@ def _qualified(fact: Fact, platform: Platform) -> Fact:
     """Correct a fact for where it comes from. Different addresses, for example, may still belong to one machine."""
     if platform in _PLAIN and fact.holds and fact.name in (FactName.MACHINES, FactName.DISKS):
         fact = replace(fact, is_assumed=True)
-    return replace(fact, source=Source.CLUSTER) if (platform, fact.source) == (Platform.RUNNING, Source.FILE) else fact
+    return (
+        replace(fact, source=FactSource.CLUSTER)
+        if (platform, fact.source) == (Platform.RUNNING, FactSource.FILE)
+        else fact
+    )
 
 
 def _of_quorum(description: Description, spec: RunSpec) -> list[Fact]:
@@ -182,4 +186,6 @@ def _of_creation(broker: list[Property], platform: Platform) -> Fact:
     fact = shown(FactName.NO_OTHER_TOPICS, f"{AUTO_CREATE} is false", item.origin)
     if item.value.lower() != "false":
         fact = refuted(fact.name, f"topics are created on first use ({AUTO_CREATE})", item.origin, "")
-    return fact if position_of(item.origin) or platform is Platform.RUNNING else replace(fact, source=Source.DEFAULT)
+    return (
+        fact if position_of(item.origin) or platform is Platform.RUNNING else replace(fact, source=FactSource.DEFAULT)
+    )

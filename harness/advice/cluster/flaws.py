@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 from fencepost.harness.advice.cluster.releases import Release
-from fencepost.harness.advice.cluster.subjects import Subject
+from fencepost.harness.advice.cluster.subjects import AdviceSubject
 from fencepost.harness.simulation.spec import config_of
 from fencepost.model.configuration.cluster.precedence import Version
 
@@ -17,50 +17,50 @@ _FIRST: Version = (0, 0)
 _OPEN: Version = (99, 0)
 
 
-def _always(subject: Subject) -> bool:
+def _always(subject: AdviceSubject) -> bool:
     return True
 
 
-def _is_replicated(subject: Subject) -> bool:
+def _is_replicated(subject: AdviceSubject) -> bool:
     return subject.replicas > 1
 
 
-def _has_replicated_offsets(subject: Subject) -> bool:
+def _has_replicated_offsets(subject: AdviceSubject) -> bool:
     return 1 < config_of(subject.spec).kafka.offsets_topic_replication_factor <= subject.spec.shape.brokers
 
 
-def _is_replicated_without_fsync(subject: Subject) -> bool:
+def _is_replicated_without_fsync(subject: AdviceSubject) -> bool:
     return _is_replicated(subject) and subject.setting("log.flush.interval.messages", "flush.messages") != "1"
 
 
-def _has_elr(subject: Subject) -> bool:
+def _has_elr(subject: AdviceSubject) -> bool:
     return config_of(subject.spec).kafka.eligible_leader_replicas_enable
 
 
-def _has_dynamic_quorum(subject: Subject) -> bool:
+def _has_dynamic_quorum(subject: AdviceSubject) -> bool:
     return config_of(subject.spec).kafka.quorum_dynamic and subject.spec.shape.controllers > 1
 
 
-def _has_several_controllers(subject: Subject) -> bool:
+def _has_several_controllers(subject: AdviceSubject) -> bool:
     return subject.spec.shape.controllers > 1
 
 
-def _has_long_combined_sessions(subject: Subject) -> bool:
+def _has_long_combined_sessions(subject: AdviceSubject) -> bool:
     kafka = config_of(subject.spec).kafka
     is_long = 2 * kafka.broker_session_timeout_us > kafka.initial_broker_registration_timeout_us
     return is_long and subject.spec.shape.combined and _has_several_controllers(subject)
 
 
-def _has_transactions(subject: Subject) -> bool:
+def _has_transactions(subject: AdviceSubject) -> bool:
     return bool(config_of(subject.spec).producer.transactional_id)
 
 
-def _has_replicated_transactions(subject: Subject) -> bool:
+def _has_replicated_transactions(subject: AdviceSubject) -> bool:
     replicas = config_of(subject.spec).kafka.transaction_state_log_replication_factor
     return _has_transactions(subject) and 1 < replicas <= subject.spec.shape.brokers
 
 
-def _has_old_transactions(subject: Subject) -> bool:
+def _has_old_transactions(subject: AdviceSubject) -> bool:
     """Return whether the brokers or the producers have only protocol version 1."""
     config = config_of(subject.spec)
     return (
@@ -69,7 +69,7 @@ def _has_old_transactions(subject: Subject) -> bool:
     )
 
 
-def _has_consumer_protocol(subject: Subject) -> bool:
+def _has_consumer_protocol(subject: AdviceSubject) -> bool:
     return config_of(subject.spec).client.uses_consumer_protocol
 
 
@@ -84,7 +84,7 @@ class _Flaw:
     bug_id: str
     mode: str
     effect: str
-    exposes: Callable[[Subject], bool] = _always
+    exposes: Callable[[AdviceSubject], bool] = _always
     first: Version = _FIRST
     fixed: Version = _OPEN
     seen: tuple[Version, ...] | None = None
@@ -266,7 +266,7 @@ class Exposure(NamedTuple):
     confirmed: bool
 
 
-def exposures(release: Release, subjects: Sequence[Subject]) -> list[Exposure]:
+def exposures(release: Release, subjects: Sequence[AdviceSubject]) -> list[Exposure]:
     """Return the flaws of the release that can affect any of the subjects, confirmed ones first."""
     found = [
         Exposure(flaw.bug_id, flaw.effect, flaw.seen is None or release.version in flaw.seen)
@@ -276,7 +276,7 @@ def exposures(release: Release, subjects: Sequence[Subject]) -> list[Exposure]:
     return sorted(found, key=lambda exposure: not exposure.confirmed)
 
 
-def removed_replica_warning(release: Release, subjects: Sequence[Subject]) -> str | None:
+def removed_replica_warning(release: Release, subjects: Sequence[AdviceSubject]) -> str | None:
     """Warn of ELR-REMOVED-REPLICA if a partition has, or is moving to, fewer replicas than its minimum."""
     states = [one for subject in subjects if _has_elr(subject) for one in (subject.state, subject.offsets_state) if one]
     if not release.can_have_elr or all(state.assigned >= state.minimum for state in states):

@@ -12,7 +12,7 @@ from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from fencepost.harness.advice.cluster.subjects import Subject
+from fencepost.harness.advice.cluster.subjects import AdviceSubject
 from fencepost.harness.simulation.spec import config_of
 from fencepost.model.configuration.shape import Shape
 
@@ -54,7 +54,7 @@ class Layout:
         return tuple(position for position in self.quorum if position >= self.brokers)
 
 
-def layout_of(subject: Subject) -> Layout:
+def layout_of(subject: AdviceSubject) -> Layout:
     """Reduce the subject's cluster to its quorum and the brokers that hold the partition or the group's offsets.
 
     subject: a group of topics with equal settings. Its `spec.shape` has the nodes and racks of the user's cluster.

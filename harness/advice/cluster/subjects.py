@@ -1,6 +1,6 @@
 """Groups the user's topics, so that `fencepost advise` simulates each group once and not each topic.
 
-A group with its cluster is a `Subject`. Partitions belong together if they have equal settings, equally many
+A group with its cluster is an `AdviceSubject`. Partitions belong together if they have equal settings, equally many
 replicas in sync, and an equal spread over racks. So a topic with one lagging partition is in two groups.
 
 A partition is assessed as it is: one with 2 of 3 replicas in sync is simulated with 2 replicas. A `RunSpec` is the
@@ -13,8 +13,8 @@ from dataclasses import dataclass, field, replace
 from typing import NamedTuple
 
 from fencepost.harness.advice.cluster_files.described.placement import WeakPartitions
-from fencepost.harness.advice.cluster_files.described.slots import Limits
-from fencepost.harness.advice.cluster_files.described.topics import TRANSACTIONS_TOPIC, Topic, with_topic
+from fencepost.harness.advice.cluster_files.described.slots import HostedLimits
+from fencepost.harness.advice.cluster_files.described.topics import TRANSACTIONS_TOPIC, DescribedTopic, with_topic
 from fencepost.harness.simulation.spec import RunSpec, config_of
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.model.configuration.cluster.precedence import MIN_ISR, OFFSETS_REPLICATION, UNCLEAN
@@ -23,12 +23,12 @@ from fencepost.model.configuration.modelled import NEVER
 from fencepost.model.configuration.shape import Shape
 
 #: Stands for the topics that get the brokers' defaults.
-NEW_TOPIC = Topic("")
+NEW_TOPIC = DescribedTopic("")
 #: The kinds of weak partition that have too many replicas in one rack, worst first.
 _CROWDED = ("one-rack", "rack-below-min-isr")
 
 
-class Replicas(NamedTuple):
+class ReplicaState(NamedTuple):
     """The state of a partition.
 
     minimum: its min.insync.replicas, even if that is above `assigned`.
@@ -46,7 +46,7 @@ class Replicas(NamedTuple):
 
 
 @dataclass(frozen=True, slots=True)
-class Subject:
+class AdviceSubject:
     """A cluster and one group of its topics.
 
     spec: the user's cluster, with the settings of these topics.
@@ -65,12 +65,12 @@ class Subject:
     topics: tuple[str, ...] = ()
     racks: tuple[str, ...] = ()
     offsets_racks: tuple[str, ...] = ()
-    state: Replicas | None = None
-    offsets_state: Replicas | None = None
+    state: ReplicaState | None = None
+    offsets_state: ReplicaState | None = None
     unmodelled: tuple[str, ...] = ()
-    repaired: "Subject | None" = None
+    repaired: "AdviceSubject | None" = None
     has_new_topics: bool = True
-    limits: Limits = field(default_factory=Limits)
+    limits: HostedLimits = field(default_factory=HostedLimits)
     own_settings: tuple[tuple[str, str], ...] = ()
 
     @property
@@ -107,8 +107,11 @@ class Subject:
 
 
 def subjects(
-    spec: RunSpec, topics: Sequence[Topic], weak: Sequence[WeakPartitions] = (), offsets: Topic | None = None
-) -> list[Subject]:
+    spec: RunSpec,
+    topics: Sequence[DescribedTopic],
+    weak: Sequence[WeakPartitions] = (),
+    offsets: DescribedTopic | None = None,
+) -> list[AdviceSubject]:
     """The groups of the topics, weakest first. Without topics, there is one group with the brokers' defaults.
 
     weak: shows which partitions, also of __consumer_offsets, have too many replicas in one rack.
@@ -121,11 +124,13 @@ def subjects(
         for number in found.partitions
     }
     cluster = _Cluster(
-        spec, offsets or Topic(OFFSETS_TOPIC), {kind for (topic, _), kind in crowded.items() if topic == OFFSETS_TOPIC}
+        spec,
+        offsets or DescribedTopic(OFFSETS_TOPIC),
+        {kind for (topic, _), kind in crowded.items() if topic == OFFSETS_TOPIC},
     )
     # `groups` and `names` are indexed by `_key`. `keys` caches that key, because thousands of topics may be alike.
-    groups: dict[tuple[object, ...], Subject] = {}
-    names: dict[tuple[object, ...], dict[str, Topic]] = {}
+    groups: dict[tuple[object, ...], AdviceSubject] = {}
+    names: dict[tuple[object, ...], dict[str, DescribedTopic]] = {}
     keys: dict[tuple[object, ...], tuple[object, ...]] = {}
     for topic in topics or [NEW_TOPIC]:
         for state, kind in dict.fromkeys(
@@ -141,11 +146,14 @@ def subjects(
 
 
 def transaction_log(
-    spec: RunSpec, described: Topic | None, weak: Sequence[WeakPartitions] = (), offsets: Topic | None = None
-) -> list[Subject]:
+    spec: RunSpec,
+    described: DescribedTopic | None,
+    weak: Sequence[WeakPartitions] = (),
+    offsets: DescribedTopic | None = None,
+) -> list[AdviceSubject]:
     """The groups of __transaction_state. Its coordinators write to it like producers with acks=all."""
     kafka = config_of(spec).kafka
-    topic = described or Topic(TRANSACTIONS_TOPIC)
+    topic = described or DescribedTopic(TRANSACTIONS_TOPIC)
     settings = {MIN_ISR: str(kafka.transaction_state_log_min_isr), UNCLEAN: "false", **dict(topic.settings)}
     topic = replace(
         topic,
@@ -161,7 +169,7 @@ class _Cluster:
     kinds: how partitions of __consumer_offsets are crowded.
     """
 
-    def __init__(self, spec: RunSpec, offsets: Topic, kinds: set[str]) -> None:
+    def __init__(self, spec: RunSpec, offsets: DescribedTopic, kinds: set[str]) -> None:
         self._spec, self._offsets, self._config = spec, offsets, config_of(spec)
         kafka = self._config.kafka
         self._crowding = next((kind for kind in _CROWDED if kind in kinds), None)
@@ -171,22 +179,25 @@ class _Cluster:
             key=lambda state: (state.has_leader, state.in_sync, -state.assigned),
         )
 
-    def states(self, topic: Topic) -> Iterator[tuple[int, Replicas]]:
+    def states(self, topic: DescribedTopic) -> Iterator[tuple[int, ReplicaState]]:
         """Yield the number and the state of each partition, or one state if the placement is not known."""
         kafka = self._config.kafka
         minimum = int({**topic.modelled, **self._spec.topic_config}.get(MIN_ISR, kafka.min_insync_replicas))
         return self._states(topic, topic.replicas or kafka.default_replication_factor, minimum)
 
-    def _states(self, topic: Topic, factor: int, minimum: int) -> Iterator[tuple[int, Replicas]]:
+    def _states(self, topic: DescribedTopic, factor: int, minimum: int) -> Iterator[tuple[int, ReplicaState]]:
         # `stages` has each partition as it is, and again as a running reassignment will leave it.
         placed = [partition for partition in topic.stages if partition.replicas]
         for one in placed:
             assigned = min(len(one.replicas), self._spec.shape.brokers)
-            yield one.number, Replicas(assigned, max(1, min(len(one.isr), assigned)), minimum, one.leader is not None)
+            yield (
+                one.number,
+                ReplicaState(assigned, max(1, min(len(one.isr), assigned)), minimum, one.leader is not None),
+            )
         if not placed:
-            yield 0, Replicas(factor, factor, minimum)
+            yield 0, ReplicaState(factor, factor, minimum)
 
-    def subject(self, topic: Topic, state: Replicas, crowding: str | None) -> Subject:
+    def subject(self, topic: DescribedTopic, state: ReplicaState, crowding: str | None) -> AdviceSubject:
         """The subject for the topic's partitions in this state."""
         subject = self._build_subject(topic, state, self._offsets_state, crowding)
         if not (state.is_degraded or self._offsets_state.is_degraded):
@@ -196,7 +207,9 @@ class _Cluster:
             subject, repaired=self._build_subject(topic, whole, offsets, None if state.is_degraded else crowding)
         )
 
-    def _build_subject(self, topic: Topic, state: Replicas, offsets: Replicas, crowding: str | None) -> Subject:
+    def _build_subject(
+        self, topic: DescribedTopic, state: ReplicaState, offsets: ReplicaState, crowding: str | None
+    ) -> AdviceSubject:
         spec, shape, defaults = self._spec, self._spec.shape, self._config.properties
         # The model gives __consumer_offsets the brokers' settings. So its overrides (`own`) become broker settings,
         # and the user's topic gets the brokers' former values as overrides (`kept`). TOPIC_PROPERTIES maps a topic's
@@ -218,7 +231,7 @@ class _Cluster:
                     settings=tuple({**kept, **topic.modelled}.items()),
                 ),
             )
-        return Subject(
+        return AdviceSubject(
             spec,
             racks=_in_one_rack(shape, crowding, state),
             offsets_racks=_in_one_rack(shape, self._crowding, offsets),
@@ -228,7 +241,7 @@ class _Cluster:
         )
 
 
-def _named(subject: Subject, topics: dict[str, Topic], of_all: dict[str, str]) -> Subject:
+def _named(subject: AdviceSubject, topics: dict[str, DescribedTopic], of_all: dict[str, str]) -> AdviceSubject:
     own = {pair for topic in topics.values() for pair in (topic.modelled | of_all).items()}
     return replace(
         subject,
@@ -239,7 +252,7 @@ def _named(subject: Subject, topics: dict[str, Topic], of_all: dict[str, str]) -
     )
 
 
-def _in_one_rack(shape: Shape, kind: str | None, state: Replicas) -> tuple[str, ...]:
+def _in_one_rack(shape: Shape, kind: str | None, state: ReplicaState) -> tuple[str, ...]:
     """Return the largest rack once for each crowded replica: all, or so many that fewer than the minimum remain."""
     replicas = state.in_sync
     if kind is None:
@@ -252,7 +265,7 @@ def _in_one_rack(shape: Shape, kind: str | None, state: Replicas) -> tuple[str, 
     return tuple(rack for rack, _ in sizes.most_common(1) for _ in range(min(together, replicas)))
 
 
-def _key(subject: Subject) -> tuple[object, ...]:
+def _key(subject: AdviceSubject) -> tuple[object, ...]:
     """Return a key that is equal for topics that behave alike, whether a value is their own or the brokers'."""
     return (
         subject.state,
@@ -264,5 +277,5 @@ def _key(subject: Subject) -> tuple[object, ...]:
     )
 
 
-def _strength(subject: Subject) -> tuple[bool, int, bool, int, bool]:
+def _strength(subject: AdviceSubject) -> tuple[bool, int, bool, int, bool]:
     return subject.replicas > 1, subject.minimum, not subject.is_unclean, subject.replicas, not subject.racks

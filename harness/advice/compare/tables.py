@@ -30,7 +30,7 @@ class Column(NamedTuple):
     scatter_us: int
 
 
-class Table(NamedTuple):
+class MeasurementTable(NamedTuple):
     """How a measurement is shown.
 
     headline: the figure that is plotted.
@@ -41,8 +41,8 @@ class Table(NamedTuple):
     headline: str
 
 
-TABLES: dict[str, Table] = {
-    "failover": Table(
+TABLES: dict[str, MeasurementTable] = {
+    "failover": MeasurementTable(
         "the active controller, which is also a broker, is killed",
         (
             Column("elected", "elected", "another controller elected", None, 2_000_000),
@@ -51,12 +51,12 @@ TABLES: dict[str, Table] = {
         ),
         "first_change",
     ),
-    "topic-create": Table(
+    "topic-create": MeasurementTable(
         "a topic of ten partitions is created, and deleted",
         (Column("create", "created", "created", None, 1_000), Column("delete", "deleted", "deleted", None, 1_000)),
         "create",
     ),
-    "broker-crash": Table(
+    "broker-crash": MeasurementTable(
         "a broker is killed",
         (
             Column("detected", "detected", "the crash detected", None, 2_000_000),
@@ -64,7 +64,7 @@ TABLES: dict[str, Table] = {
         ),
         "recovered",
     ),
-    "controlled-shutdown": Table(
+    "controlled-shutdown": MeasurementTable(
         "a broker shuts down cleanly",
         (
             Column("moved", "moved", "its last leadership moved", None, 20_000),
@@ -72,7 +72,7 @@ TABLES: dict[str, Table] = {
         ),
         "ended",
     ),
-    "migration": Table(
+    "migration": MeasurementTable(
         "the cluster migrates from ZooKeeper to KRaft, without pauses between steps",
         (
             Column("enable", "enable", "every broker is registered with the quorum", None, 1_000_000),

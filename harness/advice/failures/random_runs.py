@@ -17,7 +17,7 @@ from fencepost.checkers.kafka.record_rules import ACKED
 from fencepost.checkers.kafka.replication.committed_records import COMPLETENESS, NOWHERE
 from fencepost.checkers.kafka.run.requested_faults import injected_faults
 from fencepost.harness.advice.cluster.layout import layout_of
-from fencepost.harness.advice.cluster.subjects import Subject
+from fencepost.harness.advice.cluster.subjects import AdviceSubject
 from fencepost.harness.advice.failures.scenario_run import reduced
 from fencepost.harness.advice.results.outcome import NOTHING_ACKNOWLEDGED, DataLoss, FailureOutcome
 from fencepost.harness.results.runs.run import RunResult, run
@@ -39,7 +39,7 @@ _OFFSETS_PARTITIONS = 3
 _BROKERS = 3
 
 
-def random_spec(subject: Subject, seed: int) -> RunSpec:
+def random_spec(subject: AdviceSubject, seed: int) -> RunSpec:
     """Return the spec of one seed, with the brokers that the replicas need; at least three if the cluster has them."""
     spec, layout = subject.spec, layout_of(subject)
     layout = replace(layout, brokers=max(layout.brokers, min(_BROKERS, spec.shape.brokers)))

@@ -31,7 +31,7 @@ def is_ok(answer: Event | None) -> bool:
     return answer is not None and answer.type == OK
 
 
-class Clients:
+class ScenarioClients:
     """Sends the operations of the clients, and waits for their answers."""
 
     def __init__(self, driver: Driver, copies: Copies, producer: ClientConfig, waits: Waits) -> None:

@@ -15,7 +15,7 @@ from fencepost.harness.advice.cluster.releases import DEFAULT_RETENTION_MINUTES,
 from fencepost.harness.advice.failures.scenario_clients import (
     ADMIN,
 )
-from fencepost.harness.advice.failures.scenarios import Scenario
+from fencepost.harness.advice.failures.scenarios import FailureScenario
 from fencepost.harness.advice.failures.scripted_run import NoEvidenceError, NotWorstError, ScriptedRun
 from fencepost.harness.advice.results.outcome import (
     DataLoss,
@@ -34,12 +34,12 @@ _SEEDS = 12
 
 
 @dataclass(frozen=True, slots=True)
-class Task:
+class ScenarioTask:
     """One scenario on the user's cluster, reduced to the layout."""
 
     spec: RunSpec
     layout: Layout
-    scenario: Scenario
+    scenario: FailureScenario
 
 
 def reduced(spec: RunSpec, layout: Layout, clients: int, offsets_partitions: int) -> RunSpec:
@@ -52,7 +52,7 @@ def reduced(spec: RunSpec, layout: Layout, clients: int, offsets_partitions: int
     )
 
 
-def simulate(task: Task) -> FailureOutcome:
+def simulate(task: ScenarioTask) -> FailureOutcome:
     """Run the scenario. A crash of the model gives an outcome with a gap in its evidence."""
     spec = reduced(task.spec, task.layout, clients=ADMIN + 1, offsets_partitions=1)
     spec = replace(
@@ -76,7 +76,7 @@ def simulate(task: Task) -> FailureOutcome:
     return unknown("no simulated power loss destroyed the page cache")
 
 
-def _worst_outcome(spec: RunSpec, layout: Layout, scenario: Scenario) -> FailureOutcome:
+def _worst_outcome(spec: RunSpec, layout: Layout, scenario: FailureScenario) -> FailureOutcome:
     """Run the scenario. If the order of the repairs may have saved data, run it again with a worse order.
 
     - A broker that had lost data was `overtaken`: another one returned before it and was elected. Now it returns first.

@@ -50,7 +50,7 @@ class Hit(NamedTuple):
 
 
 @dataclass(frozen=True, slots=True)
-class Scenario:
+class FailureScenario:
     """One failure. Each step comes just after an acknowledgement. Nodes are repaired in the order in which they failed.
 
     last: faults that begin at once.
@@ -76,13 +76,13 @@ class Entry(NamedTuple):
     """
 
     row: str
-    scenario: Scenario
+    scenario: FailureScenario
     is_key: bool
 
 
-def scenarios(layout: Layout, only_key: bool = False) -> dict[str, list[Scenario]]:
+def scenarios(layout: Layout, only_key: bool = False) -> dict[str, list[FailureScenario]]:
     """The scenarios of each row that applies to the cluster, in the order of `ROWS`; key scenarios come first."""
-    found: dict[str, dict[Scenario, None]] = {name: {} for name in ROWS}
+    found: dict[str, dict[FailureScenario, None]] = {name: {} for name in ROWS}
     entries = [
         entry
         for enumerated in (_alone, _over_time, _log_directories, _in_pairs, _during_maintenance, _racks, _everywhere)
@@ -116,7 +116,7 @@ def _alone(layout: Layout) -> Iterator[Entry]:
         for position in (LEADER, *layout.followers[:1]):
             yield Entry(
                 row,
-                Scenario((Hit(kind, position),), active),
+                FailureScenario((Hit(kind, position),), active),
                 is_key=kind != STOP and active == first and position in (LEADER, first),
             )
         for position in dict.fromkeys((active, *_quorum_roles(layout))):
@@ -125,7 +125,7 @@ def _alone(layout: Layout) -> Iterator[Entry]:
             if active == first or position == active:
                 yield Entry(
                     "controller-disk" if kind == DISK else own,
-                    Scenario((Hit(kind, position),), active),
+                    FailureScenario((Hit(kind, position),), active),
                     is_key=kind in _KEY_KINDS and position in (first, layout.quorum[0]) and active == first,
                 )
 
@@ -134,11 +134,11 @@ def _over_time(layout: Layout) -> Iterator[Entry]:
     """A disk fills up, or offsets expire."""
     active = layout.controllers[0]
     for position in (LEADER, *layout.replicas[1:2]):
-        yield Entry("full-disk", Scenario((Hit(FULL_DISK, position),), active), is_key=position == LEADER)
+        yield Entry("full-disk", FailureScenario((Hit(FULL_DISK, position),), active), is_key=position == LEADER)
     # The broker halts at its next write, which may come before a follower has fetched the last one.
-    yield Entry("full-disk", Scenario((Hit(CRASH, LEADER),), active), is_key=True)
+    yield Entry("full-disk", FailureScenario((Hit(CRASH, LEADER),), active), is_key=True)
     if layout.offsets:
-        yield Entry(EXPIRY, Scenario((), active, is_pause=True), is_key=True)
+        yield Entry(EXPIRY, FailureScenario((), active, is_pause=True), is_key=True)
 
 
 def _log_directories(layout: Layout) -> Iterator[Entry]:
@@ -154,7 +154,7 @@ def _log_directories(layout: Layout) -> Iterator[Entry]:
         for position in replicas[:2]:
             yield Entry(
                 "log-dir",
-                Scenario((Hit(LOG_DIRECTORY, position, directory),), layout.controllers[0]),
+                FailureScenario((Hit(LOG_DIRECTORY, position, directory),), layout.controllers[0]),
                 is_key=position == replicas[0],
             )
 
@@ -176,7 +176,7 @@ def _in_pairs(layout: Layout) -> Iterator[Entry]:
                 continue
             hits = sorted(map(Hit, kinds, pair), key=lambda hit: -KINDS.index(hit.kind))
             is_key = kinds[0] == kinds[1] and kinds[0] in _KEY_KINDS and (LEADER in pair or pair == layout.quorum[:2])
-            yield Entry(_pair_row(hits[0].kind), Scenario(tuple(hits), active), is_key)
+            yield Entry(_pair_row(hits[0].kind), FailureScenario(tuple(hits), active), is_key)
 
 
 def _pair_row(kind: str) -> str:
@@ -195,14 +195,18 @@ def _during_maintenance(layout: Layout) -> Iterator[Entry]:
         row = _by_kind(kind, "crash", "power", "disk") + ("-during-maintenance" if down == 1 else "-several-down")
         for position in (LEADER, *followers[down : down + 1]):
             yield Entry(
-                row, Scenario((Hit(kind, position),), active, stops), is_key=kind in _KEY_KINDS and position == LEADER
+                row,
+                FailureScenario((Hit(kind, position),), active, stops),
+                is_key=kind in _KEY_KINDS and position == LEADER,
             )
         if down == 1 and layout.dedicated:
-            yield Entry(_pair_row(kind), Scenario((Hit(kind, layout.dedicated[0]),), active, stops), is_key=False)
+            yield Entry(
+                _pair_row(kind), FailureScenario((Hit(kind, layout.dedicated[0]),), active, stops), is_key=False
+            )
     # A dedicated member of the quorum is stopped, and then the partition's leader or the quorum's leader fails.
     for kind, member in product(KINDS, layout.dedicated[1:2]):
         for position in (LEADER, layout.dedicated[0]):
-            yield Entry(_pair_row(kind), Scenario((Hit(kind, position),), active, _hits([member])), is_key=False)
+            yield Entry(_pair_row(kind), FailureScenario((Hit(kind, position),), active, _hits([member])), is_key=False)
 
 
 def _racks(layout: Layout) -> Iterator[Entry]:
@@ -218,13 +222,13 @@ def _racks(layout: Layout) -> Iterator[Entry]:
         first = next(iter(different))
         is_key = kind in _KEY_KINDS and (held == first or any(map(gt, held, first)))
         hits = _hits(members, kind)
-        yield Entry("rack-disks" if kind == DISK else "rack", Scenario(hits, active), is_key)
+        yield Entry("rack-disks" if kind == DISK else "rack", FailureScenario(hits, active), is_key)
         # The same failure while a broker of another rack is stopped.
         outside = ([one for one in (LEADER, *order) if one not in members] for order in layout.follower_orders)
         for other in dict.fromkeys(brokers[0] for brokers in outside if brokers):
             yield Entry(
                 "rack-disks-maintenance" if kind == DISK else "rack-during-maintenance",
-                Scenario(hits, active, _hits([other])),
+                FailureScenario(hits, active, _hits([other])),
                 is_key,
             )
 
@@ -232,26 +236,28 @@ def _racks(layout: Layout) -> Iterator[Entry]:
 def _everywhere(layout: Layout) -> Iterator[Entry]:
     active, brokers = layout.controllers[0], range(layout.brokers)
     yield Entry(
-        "rolling-restart", Scenario((), active, _hits((*layout.dedicated, *brokers)), is_rolling=True), is_key=True
+        "rolling-restart",
+        FailureScenario((), active, _hits((*layout.dedicated, *brokers)), is_rolling=True),
+        is_key=True,
     )
     for down in dict.fromkeys((tuple(brokers), (*layout.dedicated, *brokers))):
-        yield Entry("power-everywhere", Scenario(_hits(down, POWER), active), is_key=len(down) == layout.brokers)
+        yield Entry("power-everywhere", FailureScenario(_hits(down, POWER), active), is_key=len(down) == layout.brokers)
     if layout.brokers < 2:
         return
     for kind in (STOP, CRASH):
         yield Entry(
             "full-restart",
-            Scenario((Hit(kind, LEADER),), active, _hits(brokers[1:], kind), is_settled=False),
+            FailureScenario((Hit(kind, LEADER),), active, _hits(brokers[1:], kind), is_settled=False),
             is_key=True,
         )
         yield Entry(
             "last-replica-power",
-            Scenario((Hit(POWER, LEADER),), active, _hits(layout.followers, kind), is_settled=False),
+            FailureScenario((Hit(POWER, LEADER),), active, _hits(layout.followers, kind), is_settled=False),
             is_key=True,
         )
 
 
-def machine_scenario(layout: Layout, machine: Machine, kind: str) -> Scenario:
+def machine_scenario(layout: Layout, machine: Machine, kind: str) -> FailureScenario:
     """The failure of a machine that has the leader, and as many other replicas as its brokers and their racks allow."""
     racks = {site.rack for site in machine.sites if site.is_broker}
     brokers = range(layout.brokers)
@@ -262,4 +268,4 @@ def machine_scenario(layout: Layout, machine: Machine, kind: str) -> Scenario:
     else:
         positions = list(brokers[: machine.brokers])
     hits = _hits(dict.fromkeys((*layout.quorum[: machine.voters], *positions)), kind)
-    return Scenario(hits, layout.controllers[0])
+    return FailureScenario(hits, layout.controllers[0])

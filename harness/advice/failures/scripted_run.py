@@ -33,7 +33,7 @@ from fencepost.harness.advice.failures.scenario_clients import (
     PROBE,
     SECOND,
     TOPIC,
-    Clients,
+    ScenarioClients,
     consume,
     is_ok,
 )
@@ -44,8 +44,8 @@ from fencepost.harness.advice.failures.scenarios import (
     PARTITION,
     POWER,
     STOP,
+    FailureScenario,
     Hit,
-    Scenario,
 )
 from fencepost.harness.advice.results.outcome import (
     NOTHING_ACKNOWLEDGED,
@@ -93,7 +93,7 @@ class ScriptedRun:
         self._driver = Driver(spec, self._waits.step_us)
         self._cluster = self._driver.cluster
         self._copies = Copies(self._cluster, GROUPS[0], PARTITION)
-        self._clients = Clients(self._driver, self._copies, self._producer, self._waits)
+        self._clients = ScenarioClients(self._driver, self._copies, self._producer, self._waits)
         self._replication_us = _REPLICATION_HOPS * self._clients.hop_us
         #: Node ids by position.
         self._ids: list[int] = []
@@ -107,7 +107,9 @@ class ScriptedRun:
         #: A broker that lost data, and was still down when another one returned and was elected.
         self.overtaken: int | None = None
 
-    def outcome(self, scenario: Scenario, returns_first: int | None = None, together: bool = False) -> FailureOutcome:
+    def outcome(
+        self, scenario: FailureScenario, returns_first: int | None = None, together: bool = False
+    ) -> FailureOutcome:
         """Inject the scenario's faults, repair the nodes, and return what was lost and how long the outages were.
 
         returns_first: the position of the broker that is repaired before the other brokers.
@@ -211,7 +213,7 @@ class ScriptedRun:
 
     # --- during the failure ---------------------------------------------------------------------------------------
 
-    def _play(self, scenario: Scenario) -> None:
+    def _play(self, scenario: FailureScenario) -> None:
         on_brokers = [hit for hit in scenario.last if hit.position < self._layout.brokers]
         losing_power = next((self._ids[hit.position] for hit in on_brokers if hit.kind == POWER), None)
         for hit in scenario.earlier:

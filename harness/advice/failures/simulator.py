@@ -8,10 +8,10 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 
 from fencepost.harness.advice.cluster.layout import layout_of
-from fencepost.harness.advice.cluster.subjects import Subject
+from fencepost.harness.advice.cluster.subjects import AdviceSubject
 from fencepost.harness.advice.failures.random_runs import check_run, random_spec
-from fencepost.harness.advice.failures.scenario_run import Task, simulate
-from fencepost.harness.advice.failures.scenarios import Scenario
+from fencepost.harness.advice.failures.scenario_run import ScenarioTask, simulate
+from fencepost.harness.advice.failures.scenarios import FailureScenario
 from fencepost.harness.advice.results.outcome import FailureOutcome, unknown
 from fencepost.harness.advice.results.table import RowResult
 from fencepost.harness.runtime.pool import WorkersLostError
@@ -21,26 +21,26 @@ from fencepost.harness.runtime.workers import Workers
 from fencepost.harness.simulation.spec import RunSpec
 
 #: A scenario, or the seed of a run with random faults.
-Case = Scenario | int
+Case = FailureScenario | int
 Cases = Mapping[str, Sequence[Case]]
 
 
-def work(task: Task | RunSpec) -> FailureOutcome:
+def work(task: ScenarioTask | RunSpec) -> FailureOutcome:
     """Run one task in a worker process."""
-    return simulate(task) if isinstance(task, Task) else check_run(task)
+    return simulate(task) if isinstance(task, ScenarioTask) else check_run(task)
 
 
 class Simulator:
     """After Ctrl-C or the loss of the workers, `interrupted` is set and each run that is not done has a gap."""
 
-    def __init__(self, workers: "Workers[Task | RunSpec, FailureOutcome]", watch: ProgressListener) -> None:
+    def __init__(self, workers: "Workers[ScenarioTask | RunSpec, FailureOutcome]", watch: ProgressListener) -> None:
         self._workers = workers
         self._watch = watch
         self._done: dict[tuple[object, Case], FailureOutcome] = {}
         self.interrupted = False
         self.lost: str | None = None
 
-    def table(self, subject: Subject, cases: Cases, doing: str) -> dict[str, RowResult]:
+    def table(self, subject: AdviceSubject, cases: Cases, doing: str) -> dict[str, RowResult]:
         """Return the rows with the outcomes of their cases, in the same order.
 
         doing: the text of the progress line.
@@ -49,7 +49,8 @@ class Simulator:
         cluster = (json.dumps(replace(subject.spec, sources={}).to_data(), sort_keys=True), layout)
         new = [case for case in _distinct(cases.values()) if (cluster, case) not in self._done]
         tasks = (
-            random_spec(subject, case) if isinstance(case, int) else Task(subject.spec, layout, case) for case in new
+            random_spec(subject, case) if isinstance(case, int) else ScenarioTask(subject.spec, layout, case)
+            for case in new
         )
         if new and not self.interrupted:
             try:

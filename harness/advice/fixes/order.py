@@ -13,7 +13,7 @@ from fencepost.harness.advice.fixes.proposals import Proposal
 from fencepost.model.configuration.cluster.precedence import ELR, MIN_ISR, TRANSACTIONS_MIN_ISR
 
 
-class Step(NamedTuple):
+class Precaution(NamedTuple):
     """One precaution, in few words and in full, with the flaw that it avoids."""
 
     flaw: str
@@ -25,44 +25,44 @@ _UNCHANGED = (
     "let each reassignment finish unchanged",
     "Let a running reassignment finish, or cancel it, before you give its partitions another one.",
 )
-_REPLICAS_FIRST = Step(
+_REPLICAS_FIRST = Precaution(
     "ELR-REMOVED-REPLICA",
     "add replicas before raising the minimum",
     f"Add the replicas first. Never move a partition that will have fewer than {MIN_ISR}.",
 )
-_WITH_LEADERS = Step(
+_WITH_LEADERS = Precaution(
     "ELR-CLEARED",
     "change the minimum only while all partitions have leaders",
     f"Change {MIN_ISR} only while every partition has a leader.",
 )
-_WITHOUT_WRITES = Step(
+_WITHOUT_WRITES = Precaution(
     "ELR-RAISED-MINIMUM",
     "pause writes until all brokers have applied it",
     f"Stop producers and consumers, and raise {MIN_ISR}. Resume once each broker's metric last-applied-record-offset "
     "has reached the high watermark that kafka-metadata-quorum shows after the change.",
 )
 #: For a release that is only assumed. New clusters have eligible leader replicas from 4.1.
-_IF_NEWER = Step(
+_IF_NEWER = Precaution(
     "ELR-RAISED-MINIMUM",
     "from 4.1, pause writes to raise the minimum",
     f"If you have Kafka 4.1 or newer: {_WITH_LEADERS.text} {_WITHOUT_WRITES.text}",
 )
-_ELR_LAST = Step(
+_ELR_LAST = Precaution(
     "ELR-RAISED-MINIMUM",
     "enable eligible leader replicas last",
     f"Enable eligible leader replicas last, once all brokers and controllers have the new {MIN_ISR}.",
 )
 
 
-def safe_order(proposals: Sequence[Proposal], release: Release) -> list[Step]:
+def safe_order(proposals: Sequence[Proposal], release: Release) -> list[Precaution]:
     """Return the precautions for these proposals, in the order of the changes."""
     changes = [change for one in proposals for change in one.changes]
     minimums = [change for change in changes if change.name in (MIN_ISR, TRANSACTIONS_MIN_ISR)]
     raises = any(int(change.value) > int(change.before) for change in minimums)
     moves = any(change.name in (*FACTORS, PLACEMENT) for change in changes)
     steps = (
-        (moves, Step("REASSIGNMENT-CHANGED", *_UNCHANGED)),
-        (moves, Step("ZK-REASSIGNMENT-CHANGED", *_UNCHANGED)),
+        (moves, Precaution("REASSIGNMENT-CHANGED", *_UNCHANGED)),
+        (moves, Precaution("ZK-REASSIGNMENT-CHANGED", *_UNCHANGED)),
         (moves and raises, _REPLICAS_FIRST),
         (bool(minimums), _WITH_LEADERS),
         (raises, _WITHOUT_WRITES),
@@ -74,7 +74,7 @@ def safe_order(proposals: Sequence[Proposal], release: Release) -> list[Step]:
     return [*(step for applies, step in steps if applies and step.flaw in flaws), *last]
 
 
-def order_warning(steps: Sequence[Step]) -> str | None:
+def order_warning(steps: Sequence[Precaution]) -> str | None:
     """All steps in one sentence, with the flaw of the last one."""
     if not steps:
         return None

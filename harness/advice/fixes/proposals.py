@@ -7,9 +7,9 @@ combinations of failures is optional, not needed.
 from dataclasses import dataclass, replace
 
 from fencepost.harness.advice.assessing.assessment import Advice
-from fencepost.harness.advice.assessing.changes import FLUSH, Change
+from fencepost.harness.advice.assessing.changes import FLUSH, SettingChange
 from fencepost.harness.advice.assessing.improvements import Improvement
-from fencepost.harness.advice.cluster.subjects import Subject
+from fencepost.harness.advice.cluster.subjects import AdviceSubject
 from fencepost.harness.advice.names import some
 from fencepost.harness.advice.results.rows import MAINTENANCE, ONE_FAILURE
 from fencepost.harness.advice.wording.words import change_words, gains, when
@@ -21,8 +21,8 @@ from fencepost.model.configuration.cluster.precedence import ELR, REPLICATION
 class Proposal:
     """Changes that belong together, for one group of topics."""
 
-    changes: tuple[Change, ...]
-    subject: Subject
+    changes: tuple[SettingChange, ...]
+    subject: AdviceSubject
     #: What they achieve.
     reason: str
     is_needed: bool = True

@@ -22,7 +22,7 @@ from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.model.configuration.cluster.precedence import OFFSETS_REPLICATION
 
 
-class Move(NamedTuple):
+class ReplicaMove(NamedTuple):
     """The new replicas of a partition, under the names that Kafka's tool reads."""
 
     topic: str
@@ -36,7 +36,7 @@ class Reassignment:
 
     #: Whether a proposal changes replicas at all.
     is_needed: bool = False
-    moves: list[Move] = field(default_factory=list)
+    moves: list[ReplicaMove] = field(default_factory=list)
     #: A reason -> the topics or partitions that have no move because of it.
     left_out: dict[str, list[str]] = field(default_factory=dict)
 
@@ -62,7 +62,7 @@ def reassignment_of(proposals: Sequence[Proposal], description: Description) -> 
             if set(replicas) != set(partition.replicas):
                 load.subtract(partition.replicas)
                 load.update(replicas)
-                plan.moves.append(Move(name, partition.number, replicas))
+                plan.moves.append(ReplicaMove(name, partition.number, replicas))
     return plan
 
 

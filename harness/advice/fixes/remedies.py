@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from fencepost.harness.advice.assessing.assessment import Advice
 from fencepost.harness.advice.assessing.changes import BROKERS
 from fencepost.harness.advice.cluster_files.syntax.positions import position_of
-from fencepost.harness.advice.fixes.order import Step, safe_order
+from fencepost.harness.advice.fixes.order import Precaution, safe_order
 from fencepost.harness.advice.fixes.patch.edits import Edit, Patch
 from fencepost.harness.advice.fixes.patch.wishes import Given, retention_wishes
 from fencepost.harness.advice.fixes.proposals import Proposal, proposals_of
@@ -29,7 +29,7 @@ class Remedies:
     reassignment: Reassignment
     #: The proposed replicas would keep more than the volumes hold.
     needs_space: bool = False
-    order: Sequence[Step] = ()
+    order: Sequence[Precaution] = ()
 
     @property
     def warning(self) -> str | None:

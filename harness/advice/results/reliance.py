@@ -12,7 +12,7 @@ from collections.abc import Collection
 from dataclasses import replace
 
 from fencepost.checkers.core.decision import VALID
-from fencepost.harness.advice.cluster.deployment import Deployment
+from fencepost.harness.advice.cluster.deployment import DeploymentFacts
 from fencepost.harness.advice.cluster_files.described.facts import FactName
 from fencepost.harness.advice.results.rows import EXPIRED_RECORDS, EXPIRY, LOSING_DISKS, LOSING_POWER, RANDOM, ROWS
 from fencepost.harness.advice.results.table import RowResult, Table
@@ -82,7 +82,7 @@ def _survives_disk_loss(row: str, table: Table) -> bool:
     return row in _WITH_DISK_LOSS and all(one in table and table[one].verdict == VALID for one in _WITH_DISK_LOSS[row])
 
 
-def with_facts(table: Table, deployment: Deployment, of_machines: Table) -> dict[str, RowResult]:
+def with_facts(table: Table, deployment: DeploymentFacts, of_machines: Table) -> dict[str, RowResult]:
     """The table with a gap in each row that lacks a fact.
 
     of_machines: the failures of whole machines, by row.

@@ -11,7 +11,7 @@ _THREE = "needs at least 3 replicas"
 
 
 @dataclass(frozen=True, slots=True)
-class Row:
+class FailureRow:
     """One kind of failure.
 
     needs: why a cluster may not have this row.
@@ -31,51 +31,59 @@ PAUSE_MINUTES = 3 * 1440
 ROWS = {
     row.name: row
     for row in (
-        Row("rolling-restart", "all nodes are restarted, one at a time"),
-        Row("broker", "one broker stops or crashes"),
-        Row("isolation", "one broker is cut off from the network"),
-        Row("power", "one broker loses power", threat="power-of-one"),
-        Row("controller", "one controller or ZooKeeper server fails and keeps its disk", threat="controller"),
-        Row(FULL_DISK, "the disk of one broker is full"),
-        Row("log-dir", "one of a broker's log directories is lost", "needs brokers with several log.dirs"),
-        Row("disk", "one broker loses its disk", threat="disk-of-one"),
-        Row("controller-disk", "one controller or ZooKeeper server loses its disk"),
-        Row(EXPIRY, "a consumer group is stopped for three days", "needs enough brokers for __consumer_offsets"),
-        Row(
+        FailureRow("rolling-restart", "all nodes are restarted, one at a time"),
+        FailureRow("broker", "one broker stops or crashes"),
+        FailureRow("isolation", "one broker is cut off from the network"),
+        FailureRow("power", "one broker loses power", threat="power-of-one"),
+        FailureRow("controller", "one controller or ZooKeeper server fails and keeps its disk", threat="controller"),
+        FailureRow(FULL_DISK, "the disk of one broker is full"),
+        FailureRow("log-dir", "one of a broker's log directories is lost", "needs brokers with several log.dirs"),
+        FailureRow("disk", "one broker loses its disk", threat="disk-of-one"),
+        FailureRow("controller-disk", "one controller or ZooKeeper server loses its disk"),
+        FailureRow(EXPIRY, "a consumer group is stopped for three days", "needs enough brokers for __consumer_offsets"),
+        FailureRow(
             EXPIRED_RECORDS,
             "retention or compaction cleans a topic that must last",
             "needs the store of another program, or --permanent",
         ),
-        Row("crash-during-maintenance", "one broker is down, and another stops, crashes or is cut off", _TWO),
-        Row("power-during-maintenance", "one broker is down, and another loses power", _TWO),
-        Row("disk-during-maintenance", "one broker is down, and another loses its disk", _TWO),
-        Row("rack", "one rack stops, crashes, is cut off or loses power", _RACKS),
-        Row("rack-disks", "one rack loses all its disks", _RACKS),
-        Row("two-nodes", "two nodes fail at once, and neither loses power or its disk", "needs at least 2 nodes"),
-        Row("two-nodes-power", "two nodes fail at once, one or both by power loss", "needs at least 2 nodes"),
-        Row("two-nodes-disk", "two nodes fail at once, and one or both lose their disk", "needs at least 2 nodes"),
-        Row(
+        FailureRow("crash-during-maintenance", "one broker is down, and another stops, crashes or is cut off", _TWO),
+        FailureRow("power-during-maintenance", "one broker is down, and another loses power", _TWO),
+        FailureRow("disk-during-maintenance", "one broker is down, and another loses its disk", _TWO),
+        FailureRow("rack", "one rack stops, crashes, is cut off or loses power", _RACKS),
+        FailureRow("rack-disks", "one rack loses all its disks", _RACKS),
+        FailureRow(
+            "two-nodes", "two nodes fail at once, and neither loses power or its disk", "needs at least 2 nodes"
+        ),
+        FailureRow("two-nodes-power", "two nodes fail at once, one or both by power loss", "needs at least 2 nodes"),
+        FailureRow(
+            "two-nodes-disk", "two nodes fail at once, and one or both lose their disk", "needs at least 2 nodes"
+        ),
+        FailureRow(
             "rack-during-maintenance",
             "one broker is down, and another rack fails and keeps its disks",
             "needs at least 2 racks",
         ),
-        Row(
+        FailureRow(
             "rack-disks-maintenance",
             "one broker is down, and another rack loses all its disks",
             "needs at least 2 racks",
         ),
-        Row("crash-several-down", "two or more brokers are down, and another stops, crashes or is cut off", _THREE),
-        Row("power-several-down", "two or more brokers are down, and another loses power", _THREE),
-        Row("disk-several-down", "two or more brokers are down, and another loses its disk", _THREE),
-        Row("full-restart", "all brokers go down one by one, and the first one down returns first", _TWO, "first-back"),
-        Row(
+        FailureRow(
+            "crash-several-down", "two or more brokers are down, and another stops, crashes or is cut off", _THREE
+        ),
+        FailureRow("power-several-down", "two or more brokers are down, and another loses power", _THREE),
+        FailureRow("disk-several-down", "two or more brokers are down, and another loses its disk", _THREE),
+        FailureRow(
+            "full-restart", "all brokers go down one by one, and the first one down returns first", _TWO, "first-back"
+        ),
+        FailureRow(
             "last-replica-power",
             "all replicas but one go down, and the last loses power seconds later",
             _TWO,
             "last-one-left",
         ),
-        Row("power-everywhere", "all brokers lose power at once", threat="power-of-all"),
-        Row(RANDOM, "random faults", threat="drawn"),
+        FailureRow("power-everywhere", "all brokers lose power at once", threat="power-of-all"),
+        FailureRow(RANDOM, "random faults", threat="drawn"),
     )
 }
 #: The rows in which one node fails; and those with one ordinary failure, which may hit a whole rack.

@@ -3,7 +3,7 @@
 from dataclasses import dataclass
 from enum import StrEnum
 
-from fencepost.harness.advice.cluster_files.described.topics import Topic
+from fencepost.harness.advice.cluster_files.described.topics import DescribedTopic
 
 
 class Harm(StrEnum):
@@ -26,7 +26,7 @@ class Finding:
 
     harm: Harm
     text: str
-    topics: tuple[Topic, ...] = ()
+    topics: tuple[DescribedTopic, ...] = ()
     #: The (name, value) pairs that remove it if the topics set them.
     settings: tuple[tuple[str, str], ...] = ()
     #: Where the requirement is stated.

@@ -7,7 +7,12 @@ from fnmatch import fnmatchcase
 from fencepost.checkers.core.decision import Evidence
 from fencepost.harness.advice.cluster_files.described.description import Description, roles_of, values_of
 from fencepost.harness.advice.cluster_files.described.stores import Purpose, usual_purpose
-from fencepost.harness.advice.cluster_files.described.topics import INTERNAL_TOPICS, OF_RETENTION, SHARE_TOPIC, Topic
+from fencepost.harness.advice.cluster_files.described.topics import (
+    INTERNAL_TOPICS,
+    OF_RETENTION,
+    SHARE_TOPIC,
+    DescribedTopic,
+)
 from fencepost.harness.advice.cluster_files.described.volumes import BrokerVolumes
 from fencepost.harness.advice.names import SHORT_NAME, some_topics
 from fencepost.harness.advice.results.outcome import UNTIL_REPAIRED_US, DataLoss, FailureOutcome
@@ -146,7 +151,7 @@ def outlook_of(description: Description, options: RetentionOptions) -> Outlook:
 def _policies(description: Description, options: RetentionOptions, brokers: dict[str, Property]) -> Iterator[Policy]:
     """A store that is not described is left out, because its program may create it with the right settings."""
     named = {store.topic: store.purpose for store in description.stores}
-    topics = [*description.topics, *([Topic("")] if options.has_new_topics else [])]
+    topics = [*description.topics, *([DescribedTopic("")] if options.has_new_topics else [])]
     for topic in topics:
         purpose = named.get(topic.name) or usual_purpose(topic.name)
         # Filtered output of kafka-topics may have partitions without the line of their settings.
@@ -159,21 +164,23 @@ def _policies(description: Description, options: RetentionOptions, brokers: dict
     for name in options.permanent:
         if not any(_matches(topic, [name]) for topic in topics):
             own = {item.name: item for item in options.of_topics}
-            yield Policy(Topic(name, origin=_PERMANENT), own, brokers, Purpose.PERMANENT)
+            yield Policy(DescribedTopic(name, origin=_PERMANENT), own, brokers, Purpose.PERMANENT)
 
 
 def _of_undescribed(description: Description, brokers: dict[str, Property]) -> Iterator[Finding]:
     """Warn of stores whose settings are not known. One that a client uses first gets the brokers' defaults."""
-    described, defaults = {topic.name for topic in description.topics}, Policy(Topic(""), {}, brokers)
+    described, defaults = {topic.name for topic in description.topics}, Policy(DescribedTopic(""), {}, brokers)
     names = list(dict.fromkeys(store.topic for store in description.stores if store.topic not in described))
     if names and (time_ms := defaults.limit(TIME)) is not None:
         text = f"{some_topics(names)} must last, but the brokers' default retention is {time_words(time_ms)}"
         yield Finding(
-            Harm.WARNING, f"{text}; give the output of kafka-topics --describe to check", tuple(map(Topic, names))
+            Harm.WARNING,
+            f"{text}; give the output of kafka-topics --describe to check",
+            tuple(map(DescribedTopic, names)),
         )
 
 
-def _matches(topic: Topic, patterns: Sequence[str]) -> bool:
+def _matches(topic: DescribedTopic, patterns: Sequence[str]) -> bool:
     return bool(topic.name) and any(fnmatchcase(topic.name, pattern) for pattern in patterns)
 
 

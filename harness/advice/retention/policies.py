@@ -4,7 +4,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 from fencepost.harness.advice.cluster_files.described.stores import Purpose
-from fencepost.harness.advice.cluster_files.described.topics import INTERNAL_TOPICS, OF_RETENTION, Topic
+from fencepost.harness.advice.cluster_files.described.topics import INTERNAL_TOPICS, OF_RETENTION, DescribedTopic
 from fencepost.harness.advice.names import some_topics
 from fencepost.model.configuration.cluster.precedence import REPLICATION
 from fencepost.model.configuration.properties_file import Property, PropertyError
@@ -35,7 +35,7 @@ _ENDLESS = {TIME: 100 * _YEAR_MS, SIZE: 2**50}
 class Policy:
     """A topic with its own settings and the brokers', each by name. One without a name stands for new topics."""
 
-    topic: Topic
+    topic: DescribedTopic
     own: Mapping[str, Property]
     brokers: Mapping[str, Property]
     purpose: Purpose | None = None

@@ -7,14 +7,14 @@ because `advise` then simulates the consequence too.
 
 from typing import NamedTuple
 
-from fencepost.harness.advice.cluster.deployment import Deployment
+from fencepost.harness.advice.cluster.deployment import DeploymentFacts
 from fencepost.harness.advice.cluster_files.described.facts import Fact, FactName
 from fencepost.harness.advice.names import some
 from fencepost.harness.advice.results.reliance import SIMULATED_IF_FALSE
 from fencepost.harness.advice.wording.sentence import Sentence
 
 
-class Wording(NamedTuple):
+class FactWording(NamedTuple):
     """The phrases for one fact."""
 
     meaning: str
@@ -28,53 +28,53 @@ class Wording(NamedTuple):
 
 _NOT_LASTING = "a restart or a new container can erase a node's data"
 WORDING = {
-    FactName.ALL_READ: Wording("nothing else in the input changes the cluster", "unread input changes nothing"),
-    FactName.ENSEMBLE: Wording(
+    FactName.ALL_READ: FactWording("nothing else in the input changes the cluster", "unread input changes nothing"),
+    FactName.ENSEMBLE: FactWording(
         "the ZooKeeper servers form one ensemble",
         "one ensemble",
         "Form one ensemble",
         "the ZooKeeper servers are not one ensemble",
     ),
-    FactName.STORAGE: Wording(
+    FactName.STORAGE: FactWording(
         "the folders of brokers and controllers survive a restart",
         "lasting disks",
         "Use persistent storage",
         _NOT_LASTING,
     ),
-    FactName.ZOOKEEPER_STORAGE: Wording(
+    FactName.ZOOKEEPER_STORAGE: FactWording(
         "ZooKeeper's dataDir and dataLogDir survive a restart", "lasting disks", "Use persistent storage", _NOT_LASTING
     ),
-    FactName.MACHINES: Wording(
+    FactName.MACHINES: FactWording(
         "no two brokers, and no two members of the quorum, share a machine",
         "separate machines",
         "Use separate machines",
         "several nodes fail with one machine",
     ),
-    FactName.DISKS: Wording(
+    FactName.DISKS: FactWording(
         "no two of them share a disk", "separate disks", "Use separate disks", "several nodes fail with one disk"
     ),
-    FactName.NO_OTHER_TOPICS: Wording("no topic can appear besides those that are described", "no other topics"),
-    FactName.NO_REASSIGNMENT: Wording("no reassignment is taking replicas away", "no reassignment"),
+    FactName.NO_OTHER_TOPICS: FactWording("no topic can appear besides those that are described", "no other topics"),
+    FactName.NO_REASSIGNMENT: FactWording("no reassignment is taking replicas away", "no reassignment"),
 }
 
 
-def faults(deployment: Deployment) -> list[Fact]:
+def faults(deployment: DeploymentFacts) -> list[Fact]:
     """The facts that are false and call for a change, the gravest first."""
     return [fact for fact in _worth_naming(deployment) if fact.holds is False and fact.name not in SIMULATED_IF_FALSE]
 
 
-def _worth_naming(deployment: Deployment) -> list[Fact]:
+def _worth_naming(deployment: DeploymentFacts) -> list[Fact]:
     """Leave out the disks where the same remedy separates the machines."""
     remedies = {fact.remedy for fact in deployment.facts if fact.name is FactName.MACHINES}
     return [fact for fact in deployment.facts if fact.name is not FactName.DISKS or fact.remedy not in remedies]
 
 
-def fault_lines(deployment: Deployment) -> list[Sentence]:
+def fault_lines(deployment: DeploymentFacts) -> list[Sentence]:
     """A sentence for each fact that is false."""
     return [_advice(WORDING[fact.name].action, [fact]) for fact in faults(deployment)]
 
 
-def question_lines(deployment: Deployment) -> list[Sentence]:
+def question_lines(deployment: DeploymentFacts) -> list[Sentence]:
     """A sentence for each fact without a source. Facts that the same input would show share one."""
     names: dict[tuple[str, str, tuple[str, ...]], list[Fact]] = {}
     for fact in _worth_naming(deployment):
@@ -93,7 +93,7 @@ def _brief(fact: Fact) -> str:
     return fact.about(some(fact.nodes)).words
 
 
-def fact_notes(deployment: Deployment) -> list[str]:
+def fact_notes(deployment: DeploymentFacts) -> list[str]:
     """Say what else is assessed because a fact is false."""
     return [
         f"{_brief(fact)}, so "
@@ -107,7 +107,7 @@ def fact_notes(deployment: Deployment) -> list[str]:
     ]
 
 
-def assumed_line(deployment: Deployment) -> str:
+def assumed_line(deployment: DeploymentFacts) -> str:
     """Name all that is taken for granted, in a few words each."""
     names = [fact.name for fact in deployment.facts if fact.is_assumed]
     words = [WORDING[name].short for name in names if name is not FactName.DISKS or FactName.MACHINES not in names]
@@ -116,7 +116,7 @@ def assumed_line(deployment: Deployment) -> str:
     return ", ".join(dict.fromkeys(words))
 
 
-def fact_lines(deployment: Deployment) -> list[tuple[str, str]]:
+def fact_lines(deployment: DeploymentFacts) -> list[tuple[str, str]]:
     """Return (state, sentence) for every fact, with its source."""
     states = {True: "holds", False: "FALSE", None: "UNKNOWN"}
     return [

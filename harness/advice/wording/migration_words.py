@@ -13,7 +13,7 @@ from fencepost.histories.durations import measured_duration
 from fencepost.histories.plurals import count
 
 
-class Step(NamedTuple):
+class StepWords(NamedTuple):
     """One step of a migration, as the operator reads it.
 
     does: what the operator or the cluster does.
@@ -26,20 +26,20 @@ class Step(NamedTuple):
 
 #: The steps in order. The texts count them from 1, so "step 3" is `take-over`.
 WORDS = {
-    "start": Step("start the controllers", "stop the controllers"),
-    "enable": Step(
+    "start": StepWords("start the controllers", "stop the controllers"),
+    "enable": StepWords(
         "restart the brokers, migration enabled",
         "stop the controllers, restart the brokers with their old settings; after the last broker, roll back as in "
         "step 3",
     ),
-    "take-over": Step(
+    "take-over": StepWords(
         "the quorum takes over",
         "stop the controllers, the active one last, set /controller_epoch above "
         "kraft_controller_epoch in /migration if it is lower, delete /controller and /migration at once, restart the "
         "brokers with their old settings",
     ),
-    "restart": Step("restart the brokers in KRaft mode", "restart them as in step 2, then roll back as in step 3"),
-    "finalise": Step("restart the controllers, migration disabled", "none"),
+    "restart": StepWords("restart the brokers in KRaft mode", "restart them as in step 2, then roll back as in step 3"),
+    "finalise": StepWords("restart the controllers, migration disabled", "none"),
 }
 
 

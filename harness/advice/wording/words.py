@@ -12,12 +12,12 @@ from dataclasses import dataclass
 
 from fencepost.checkers.core.decision import INVALID, UNKNOWN, VALID
 from fencepost.harness.advice.assessing.assessment import Advice, Assessment
-from fencepost.harness.advice.assessing.changes import CONTROLLERS, PLACEMENT, PRICES, Change
+from fencepost.harness.advice.assessing.changes import CONTROLLERS, PLACEMENT, PRICES, SettingChange
 from fencepost.harness.advice.assessing.improvements import COPY_LEFT, OFFSETS_KEPT, RECORDS_KEPT, Improvement
-from fencepost.harness.advice.cluster.deployment import Deployment
+from fencepost.harness.advice.cluster.deployment import DeploymentFacts
 from fencepost.harness.advice.cluster.flaws import exposures
 from fencepost.harness.advice.cluster.layout import has_quorum_racks
-from fencepost.harness.advice.cluster.subjects import Subject
+from fencepost.harness.advice.cluster.subjects import AdviceSubject
 from fencepost.harness.advice.names import some, some_topics
 from fencepost.harness.advice.results.outcome import PERMANENT_US, UNTIL_REPAIRED_US, DataLoss
 from fencepost.harness.advice.results.rows import RANDOM, ROWS
@@ -64,7 +64,7 @@ def group_sections(group: Assessment, times: int, advice: Advice) -> list[Sectio
     return [*topics, _summary(group), *changes, Section(rows=rows, lines=_legend(group.table))]
 
 
-def _topics(subject: Subject) -> str:
+def _topics(subject: AdviceSubject) -> str:
     own = [f"{name}={value}" for name, value in subject.spec.topic_config.items() if name != "min.insync.replicas"]
     racks = [f"partitions with {len(subject.racks)} replicas in one rack"] if subject.racks else []
     settings = [count(subject.replicas, "replica"), f"min.insync.replicas={subject.given_minimum}", *own, *racks]
@@ -102,7 +102,7 @@ def _copies_words(fewest: int) -> str:
     return f"Every acknowledged record was on at least {fewest} brokers."
 
 
-def _changes(group: Assessment, times: int, deployment: Deployment) -> list[Section]:
+def _changes(group: Assessment, times: int, deployment: DeploymentFacts) -> list[Section]:
     lines, subject = [], group.subject.repaired or group.subject
     for action in dict.fromkeys(WORDING[fact.name].action for fact in faults(deployment)):
         lines.append(("first", f"{action}. Any changes below assume it."))
@@ -123,7 +123,7 @@ def _changes(group: Assessment, times: int, deployment: Deployment) -> list[Sect
     return [Section("Changes that help, cheapest first, each simulated on top of those above", lines=lines)]
 
 
-def change_words(change: Change, subject: Subject) -> str:
+def change_words(change: SettingChange, subject: AdviceSubject) -> str:
     """Describe a change: "min.insync.replicas=2 (is 1)". Mention a topic's own value that overrides the change."""
     if change.name == "default.replication.factor" and subject.topics:
         default = f"{change.name}={change.value} and " if subject.has_new_topics else ""
@@ -147,7 +147,7 @@ def change_words(change: Change, subject: Subject) -> str:
     return f"{change.name}={change.value}{'' if own else _place(change, subject)} (is {before}{''.join(own)})"
 
 
-def _place(change: Change, subject: Subject) -> str:
+def _place(change: SettingChange, subject: AdviceSubject) -> str:
     """Say where a setting belongs, if dedicated controllers read it. They do so in the same cases in all releases."""
     spec = subject.spec
     if spec.mode != "kraft" or spec.shape.combined:

@@ -18,7 +18,7 @@ from fencepost.harness.application.deployment.addresses import url_text
 from fencepost.harness.application.deployment.description import Deployment, Expectations
 from fencepost.harness.application.deployment.feeds import WHOLE_SAMPLE, Feed
 from fencepost.harness.application.deployment.file_values import inside
-from fencepost.harness.application.deployment.http_requests import Request
+from fencepost.harness.application.deployment.http_requests import HttpRequest
 from fencepost.harness.application.deployment.samples import Sample, Samples
 from fencepost.harness.application.deployment.templates import Template
 from fencepost.harness.application.processes.command import placeholders_in
@@ -41,7 +41,7 @@ class FedRequest(NamedTuple):
     id: that of the input; None if only the response has it.
     """
 
-    request: Request
+    request: HttpRequest
     id: str | None
 
 
@@ -112,7 +112,7 @@ def fed_request(feed: Feed, record_id: int, time_ms: int) -> FedRequest:
         body = feed.value.filled(record_id, time_ms, sample, escape).encode(errors="replace")
     own_id = endpoint.id.filled(record_id, time_ms, sample) if isinstance(endpoint.id, Template) else None
     target = endpoint.target.filled(record_id, time_ms, sample, url_text)
-    return FedRequest(Request(endpoint.method, target, headers, body), own_id)
+    return FedRequest(HttpRequest(endpoint.method, target, headers, body), own_id)
 
 
 def _sample(feed: Feed, record_id: int, time_ms: int) -> Sample:

@@ -16,7 +16,7 @@ from fencepost.harness.application.dependencies.running import require_dependenc
 from fencepost.harness.application.deployment.arguments import typed_fault
 from fencepost.harness.application.deployment.course import Course
 from fencepost.harness.application.deployment.description import Deployment
-from fencepost.harness.application.deployment.scenarios import SCENARIOS, Aim, Layout, Occurrence
+from fencepost.harness.application.deployment.scenarios import SCENARIOS, Occurrence, RunLayout, ScenarioAim
 from fencepost.harness.application.processes.cluster_server import ClusterServer
 from fencepost.harness.application.results.missed_faults import unknown_partition
 from fencepost.harness.application.results.profile import timeouts_us_of
@@ -92,10 +92,10 @@ def _with_scenarios(fault: GivenFault, deployment: Deployment) -> Sequence[Given
     if label and label in services:
         return [Occurrence(name, aim=deployment.aim_at(services[label]))]
     if label and scenario.hits_dependency:
-        return [Occurrence(name, aim=Aim(dependency=label))]
+        return [Occurrence(name, aim=ScenarioAim(dependency=label))]
     if label:
         # The label can only be a consumer group. Refuse it if the scenario's trigger is the same without the group.
-        aim = Aim(label, group=label, output="")
+        aim = ScenarioAim(label, group=label, output="")
         if scenario.point(aim) == scenario.point(aim._replace(group=None)):
             raise InputError(f"{fault!r:.80}: there is no such service, and only a commit can be chosen by its group")
         return [Occurrence(name, aim=aim)]
@@ -105,11 +105,11 @@ def _with_scenarios(fault: GivenFault, deployment: Deployment) -> Sequence[Given
     return [Occurrence(name, aim=deployment.aim_at(service)) for service in chosen] or [Occurrence(name)]
 
 
-def _layout(execution: WireExecution, deployment: Deployment, aim: Aim | None, prefix: str) -> Layout:
+def _layout(execution: WireExecution, deployment: Deployment, aim: ScenarioAim | None, prefix: str) -> RunLayout:
     """Return the node ids and the times that a scenario needs to build its faults. `prefix` goes before their names."""
-    aim = aim or Aim(output=deployment.aim_at(deployment.services[0]).output)
+    aim = aim or ScenarioAim(output=deployment.aim_at(deployment.services[0]).output)
     numbers = deployment.instances_of(aim)
-    return Layout(
+    return RunLayout(
         execution.cluster.brokers,
         [execution.hosts[number].node_id for number in numbers],
         aim,

@@ -66,7 +66,7 @@ def fitted(steps: Sequence[Step], course: Course) -> list[Step]:
     return [step._replace(amount_us=end - start) for step, (start, end) in zip(steps, pairwise(marks_us), strict=True)]
 
 
-class _Goal(NamedTuple):
+class _InputGoal(NamedTuple):
     """The amount of input that may be written in all, when that is to be reached, and the speed until then."""
 
     amount_us: int
@@ -81,11 +81,11 @@ class _PacedFeeder(Feeder):
         super().__init__(server, course.feeds, total_us)
         self._writer = self.writer = UnusualWriter(server, self._is_over, course)
         #: It is replaced as a whole, because the writing thread reads it.
-        self._goal = _Goal(0, 0.0, math.inf)
+        self._goal = _InputGoal(0, 0.0, math.inf)
 
     def allow(self, amount_us: int, speed: float) -> None:
         due_s = self._server.monotonic_s() + amount_us / speed / 1_000_000
-        self._goal = _Goal(self._goal.amount_us + amount_us, due_s, speed)
+        self._goal = _InputGoal(self._goal.amount_us + amount_us, due_s, speed)
         self._wake()
 
     @property

@@ -2,7 +2,7 @@
 
 All that the user has asked for, whether by options, in a file or in a marker of pytest. No run changes it.
 
-An `Aim` names the service and the topics whose requests trigger the faults of a scenario.
+A `ScenarioAim` names the service and the topics whose requests trigger the faults of a scenario.
 """
 
 import os
@@ -16,7 +16,7 @@ from fencepost.harness.application.deployment.addresses import Address, Listener
 from fencepost.harness.application.deployment.dependencies import Dependency
 from fencepost.harness.application.deployment.feeds import Endpoint, Feed
 from fencepost.harness.application.deployment.placeholders import Placeholder
-from fencepost.harness.application.deployment.scenarios import Aim
+from fencepost.harness.application.deployment.scenarios import ScenarioAim
 from fencepost.harness.application.deployment.security import Users
 from fencepost.harness.application.deployment.topic_schemas import TopicSchema
 from fencepost.harness.application.processes.command import PLACEHOLDERS, PORT, Command
@@ -216,11 +216,11 @@ class Deployment:
         """Return the instances of the service with this name."""
         return [number for number, one in enumerate(self.instances) if one.name == service]
 
-    def aim_at(self, service: Service) -> Aim:
+    def aim_at(self, service: Service) -> ScenarioAim:
         """Return the work of a service, as far as the description shows it."""
         is_alone = len(self.services) == 1
         pipelines = self.expected.pipelines if is_alone else service.pipelines
-        aim = Aim("" if is_alone else service.name, service.name)
+        aim = ScenarioAim("" if is_alone else service.name, service.name)
         if not pipelines:
             return aim._replace(input=self.fed[0]) if is_alone and self.fed else aim
         inputs, outputs = pipelines[0]
@@ -230,7 +230,7 @@ class Deployment:
             return aim  # a write to any topic counts
         return aim._replace(output=outputs[0] if outputs else "")
 
-    def instances_of(self, aim: Aim) -> Sequence[int]:
+    def instances_of(self, aim: ScenarioAim) -> Sequence[int]:
         """Return the instances whose requests count for a scenario."""
         return aim.instances or self.numbers_of(aim.service) or range(len(self.instances))
 

@@ -26,7 +26,7 @@ class NoResponseError(Exception):
     """A request got no whole response, and may have taken effect. The message has nothing of the request."""
 
 
-class Request(NamedTuple):
+class HttpRequest(NamedTuple):
     """An HTTP request.
 
     target: its path and its query.
@@ -68,7 +68,7 @@ def advice_for(response: http.client.HTTPResponse, may_quote: bool) -> str:
 
 @contextlib.contextmanager
 def response_to(
-    address: Address, request: Request, timeout_s: float, clock: Clock | None = None
+    address: Address, request: HttpRequest, timeout_s: float, clock: Clock | None = None
 ) -> Iterator[http.client.HTTPResponse]:
     """Yield the response. A login in the address is sent as basic authentication. Raises NoResponseError.
 

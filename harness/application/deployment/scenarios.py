@@ -11,9 +11,9 @@ once, and end there (`until`). The main points are:
 - `working`: either `producing` or `fetched`. `processed`: either `acknowledged` or `sending-commit`.
 - `calling`: a call is about to reach a dependency, such as a database, through Fencepost's proxy.
 
-An `Aim` narrows the point to one part of the application, as in `fetched:orders`. In a fault's target, `here` is the
-broker at which the step took place, `peer` the instance that took it, and `struck NAME` the node that the fault of that
-name has hit.
+A `ScenarioAim` narrows the point to one part of the application, as in `fetched:orders`. In a fault's target, `here` is
+the broker at which the step took place, `peer` the instance that took it, and `struck NAME` the node that the fault of
+that name has hit.
 """
 
 from collections.abc import Callable, Sequence
@@ -36,7 +36,7 @@ _USUAL_TIMEOUT_US, _BEYOND_TIMEOUT_US = 60_000_000, 5_000_000
 _KINDS_OF_CALL = 2 * MOST_PLACES
 
 
-class Aim(NamedTuple):
+class ScenarioAim(NamedTuple):
     """The part of the application whose steps trigger a scenario. By default, the steps of every part do.
 
     label: the name of the service or the group, if the scenario is run for several.
@@ -72,7 +72,7 @@ class Aim(NamedTuple):
         return f"{step}:{subjects[step]}" if subjects.get(step) else step
 
 
-class Layout(NamedTuple):
+class RunLayout(NamedTuple):
     """What a scenario needs to know of a run.
 
     brokers: their node ids.
@@ -85,7 +85,7 @@ class Layout(NamedTuple):
 
     brokers: Sequence[int]
     hosts: Sequence[int]
-    aim: Aim = Aim()
+    aim: ScenarioAim = ScenarioAim()
     prefix: str = ""
     timeout_us: int | None = None
     grace_us: int = 0
@@ -119,7 +119,7 @@ class Scenario(NamedTuple):
     requires: it cannot apply to an application without this habit.
     kills: it stops an instance, so Fencepost must control the application's processes.
     takes_time: it has several stages, and a short-lived application may exit before the last one.
-    outlasts_timeouts: its faults last longer than the clients' timeouts, so it needs `Layout.timeout_us`.
+    outlasts_timeouts: its faults last longer than the clients' timeouts, so it needs `RunLayout.timeout_us`.
     needs_spare_broker: all partitions must work without one of the brokers.
     deletes_input: it deletes input records that the application has not committed yet.
     hits_dependency: it disturbs calls to a dependency. If there is none, a run of `all` scenarios leaves it out.
@@ -127,7 +127,7 @@ class Scenario(NamedTuple):
 
     description: str
     needs: str
-    faults: Callable[[Layout], Faults]
+    faults: Callable[[RunLayout], Faults]
     instances: int = 1
     has_happened: Callable[[Sequence[Event]], bool] = lambda events: True
     aftermath_us: int = 0
@@ -150,15 +150,15 @@ class Scenario(NamedTuple):
     def hits_brokers(self) -> bool:
         """Whether it stops a broker or deletes records."""
         # Build the faults for a dummy layout, in which node 1 is the broker and node 0 the application.
-        faults = self.faults(Layout([1], [0]))
+        faults = self.faults(RunLayout([1], [0]))
         stops = Trait.KILLS_PROCESS | Trait.SHUTS_DOWN_PROCESS
         return self.deletes_input or any(
             has_trait(one["kind"], stops) and one["target"] not in ("peer", "node 0") for one in faults
         )
 
-    def point(self, aim: Aim) -> str:
+    def point(self, aim: ScenarioAim) -> str:
         """Return the step of the application that it waits for."""
-        step = str(_first_trigger(self.faults(Layout([1], [0], aim)))["point"]).removeprefix(APPLICATION)
+        step = str(_first_trigger(self.faults(RunLayout([1], [0], aim)))["point"]).removeprefix(APPLICATION)
         return APPLICATION + aim.narrowed(step)
 
 
@@ -166,16 +166,16 @@ class Occurrence(NamedTuple):
     """A scenario that hits one occurrence of its step.
 
     number: 1 is the first.
-    timeout_us: as in `Layout`.
+    timeout_us: as in `RunLayout`.
     aim: None aims it at the output topic of the application's first pipeline (input topic -> output topic).
     """
 
     name: str
     number: int = 1
     timeout_us: int | None = None
-    aim: Aim | None = None
+    aim: ScenarioAim | None = None
 
-    def faults(self, layout: Layout) -> Faults:
+    def faults(self, layout: RunLayout) -> Faults:
         """Return its faults, as a schedule file has them."""
         scenario = SCENARIOS[self.name]
         faults = scenario.faults(layout._replace(timeout_us=self.timeout_us or layout.timeout_us))
@@ -191,7 +191,7 @@ class Occurrence(NamedTuple):
 def faults_from_json(faults: Sequence[Any]) -> list[Any]:
     """Return the faults of a run, in which JSON has turned each `Occurrence` into a list."""
     return [
-        Occurrence(*one[:3], *(aim and Aim(*aim) for aim in one[3:])) if isinstance(one, list) else one
+        Occurrence(*one[:3], *(aim and ScenarioAim(*aim) for aim in one[3:])) if isinstance(one, list) else one
         for one in faults
     ]
 
@@ -211,7 +211,7 @@ def _after(name: str, edge: str, delay: str) -> dict[str, Any]:
     return {"at_point": {"point": f"fault:{edge}", "after": name, "delay": delay}}
 
 
-def _crash_before_commit(layout: Layout) -> Faults:
+def _crash_before_commit(layout: RunLayout) -> Faults:
     """Kill an instance after it has written its output, and before it commits the offsets of its input."""
     # If the output topic is known, wait for a write to it. A write outside Kafka ("") cannot be seen, so wait until the
     # commit is about to be sent. If the output is unknown (None), take whichever comes first.
@@ -219,7 +219,7 @@ def _crash_before_commit(layout: Layout) -> Faults:
     return [_fault("kill", _at(point), "peer", "200ms")]
 
 
-def _crash_before_send(layout: Layout) -> Faults:
+def _crash_before_send(layout: RunLayout) -> Faults:
     """The writes have no effect, and their error would come only after the kill. An auto-commit comes before it."""
     name, topic = f"{layout.prefix}held", {"subject": layout.aim.output} if layout.aim.output else {}
     error = {"request": "Produce", "error": NOT_LEADER_OR_FOLLOWER, "delay": "7s", "peers": list(layout.hosts), **topic}
@@ -233,7 +233,7 @@ def _fault(kind: str, when: dict[str, Any], target: str, duration: str | None = 
     return {"kind": kind, **when, "target": target, **({"duration": duration} if duration else {}), **fields}
 
 
-def _unreplicated_tail(layout: Layout) -> Faults:
+def _unreplicated_tail(layout: RunLayout) -> Faults:
     cut, death = f"{layout.prefix}cut", f"{layout.prefix}death"
     return [
         _fault("cut-roles", _at("producing"), "here", "500ms", name=cut, others="brokers"),
@@ -244,7 +244,7 @@ def _unreplicated_tail(layout: Layout) -> Faults:
     ]
 
 
-def _rolling_restart(layout: Layout) -> Faults:
+def _rolling_restart(layout: RunLayout) -> Faults:
     """Each broker waits until the one before it is back in an ISR."""
     faults, when = [], _at("working")
     for place, broker in enumerate(layout.brokers):
@@ -253,7 +253,7 @@ def _rolling_restart(layout: Layout) -> Faults:
     return faults
 
 
-def _deploy(layout: Layout) -> Faults:
+def _deploy(layout: RunLayout) -> Faults:
     """An instance is replaced when it has exited, or is killed after its grace period. The next follows in a second."""
     faults, when = [], _at("working")
     for place, host in enumerate(layout.hosts):
@@ -263,7 +263,7 @@ def _deploy(layout: Layout) -> Faults:
     return faults
 
 
-def _outage(layout: Layout) -> Faults:
+def _outage(layout: RunLayout) -> Faults:
     length = f"{min(layout.timeout_us or _USUAL_TIMEOUT_US, _LONGEST_US) + _BEYOND_TIMEOUT_US}us"
     first, *others = (f"node {broker}" for broker in layout.brokers)
     name = f"{layout.prefix}outage"
@@ -273,7 +273,7 @@ def _outage(layout: Layout) -> Faults:
     ]
 
 
-def _retention(layout: Layout) -> Faults:
+def _retention(layout: RunLayout) -> Faults:
     """The instance is killed, because a running client has fetched ahead and would not notice."""
     name, topic = f"{layout.prefix}away", {"topic": layout.aim.input} if layout.aim.input else {}
     return [
@@ -282,7 +282,7 @@ def _retention(layout: Layout) -> Faults:
     ]
 
 
-def _late_instance(layout: Layout) -> Faults:
+def _late_instance(layout: RunLayout) -> Faults:
     """Keep the last instance down from the start, until another one has fetched records."""
     return [_fault("kill", {"at": "0s"}, f"node {layout.hosts[-1]}", _LONGEST, until={"point": "application:fetched"})]
 
@@ -291,13 +291,13 @@ def _pause(when: dict[str, Any], until: str, delay: str) -> Faults:
     return [_fault("pause", when, "peer", _LONGEST, until={"point": until, "delay": delay})]
 
 
-def _of_calls(kind: str, layout: Layout, duration: str, **fields: Any) -> dict[str, Any]:
+def _of_calls(kind: str, layout: RunLayout, duration: str, **fields: Any) -> dict[str, Any]:
     """Return a fault that hits an instance's calls to a dependency. With `times=1`, it ends at its first hit."""
     dependency = {"dependency": layout.aim.dependency} if layout.aim.dependency else {}
     return _fault(kind, _at("working"), "peer", duration, **dependency, **fields)
 
 
-def _from_next_call(kind: str, layout: Layout, duration: str, **fields: Any) -> Faults:
+def _from_next_call(kind: str, layout: RunLayout, duration: str, **fields: Any) -> Faults:
     """The duration counts from the first call that is hit, because an application may collect its writes."""
     name = f"{layout.prefix}first"
     # `draws` marks a fault as generated, so the verdict does not demand that it happens.
@@ -305,7 +305,7 @@ def _from_next_call(kind: str, layout: Layout, duration: str, **fields: Any) -> 
     return [_of_calls(kind, layout, _LONGEST, name=name, times=1, **fields), rest]
 
 
-def _lost_answers(layout: Layout) -> Faults:
+def _lost_answers(layout: RunLayout) -> Faults:
     """The proxy cannot tell which call commits, so each loss hits another kind of call. Only the first must happen."""
     faults = [_of_calls("lose-answers", layout, _LONGEST, name=f"{layout.prefix}0", times=1)]
     for place in range(1, _KINDS_OF_CALL):
@@ -478,7 +478,7 @@ class Schedule(NamedTuple):
     name: str
     faults: Sequence[Any]
     is_optional: bool = False
-    aim: Aim = Aim()
+    aim: ScenarioAim = ScenarioAim()
 
     @property
     def title(self) -> str:

@@ -7,7 +7,7 @@ from pathlib import Path
 from fencepost.harness.application.deployment import file_values as values
 from fencepost.harness.application.deployment.file_values import Convert, inside, read_keys
 from fencepost.harness.wire.payloads.coding import normalized
-from fencepost.harness.wire.payloads.schemas import Format, PayloadError, Schema
+from fencepost.harness.wire.payloads.schemas import Format, PayloadError, PayloadSchema
 from fencepost.histories.errors import InputError
 
 MOST_NESTED, _MOST_FILES = 100, 500
@@ -25,7 +25,7 @@ class TopicSchema:
 
     topic: str
     part: str
-    schema: Schema
+    schema: PayloadSchema
     is_framed: bool = True
 
     @property
@@ -51,7 +51,7 @@ def read_schemas(given: object, folder: Path, outer: Collection[str]) -> Iterato
                     yield TopicSchema(topic, part, _read_schema(folder / name, message, folder), is_framed)
 
 
-def _read_schema(path: Path, message: str, folder: Path) -> Schema:
+def _read_schema(path: Path, message: str, folder: Path) -> PayloadSchema:
     if (kind := _FORMATS.get(path.suffix.lower())) is None:
         raise InputError("the name must end in .avsc or .avro for Avro, .proto for Protobuf, or .json for JSON")
     if message and kind is not Format.PROTOBUF:
@@ -63,13 +63,13 @@ def _read_schema(path: Path, message: str, folder: Path) -> Schema:
             roots = [path.parent, *(one for one in path.parents if one.is_relative_to(folder))]
             indexes_of(schema := replace(_with_imports(path, roots, {}), message=message))
         else:
-            normalized(schema := Schema(kind, values.read_text(path)))
+            normalized(schema := PayloadSchema(kind, values.read_text(path)))
     except PayloadError as error:
         raise InputError(str(error)) from None
     return schema
 
 
-def _with_imports(path: Path, roots: list[Path], read: dict[str, Schema], depth: int = 0) -> Schema:
+def _with_imports(path: Path, roots: list[Path], read: dict[str, PayloadSchema], depth: int = 0) -> PayloadSchema:
     """Read a file of Protobuf. `read` has the imports so far, because several files may share one."""
     from fencepost.harness.wire.payloads.protobuf import imports_in
 
@@ -84,4 +84,4 @@ def _with_imports(path: Path, roots: list[Path], read: dict[str, Schema], depth:
         if len(read) > _MOST_FILES:
             raise InputError(f"it imports more than {_MOST_FILES} files; give a schema with fewer")
         references.append((name, read[name]))
-    return Schema(Format.PROTOBUF, source, tuple(references))
+    return PayloadSchema(Format.PROTOBUF, source, tuple(references))

@@ -19,7 +19,7 @@ _LONGEST = 10_000
 
 
 @dataclass(slots=True)
-class Stage:
+class BuildStage:
     """An image.
 
     copies: each path in the container, with the file or the folder of the project that it has.
@@ -55,17 +55,17 @@ def words_of(line: str) -> list[str]:
         return line.split()
 
 
-def read_dockerfile(path: Path, context: Path, target: str | None) -> Stage:
+def read_dockerfile(path: Path, context: Path, target: str | None) -> BuildStage:
     """Return the stage `target`, or else the last. Raises InputError."""
     with inside(path):
         text = re.sub(r"\\[ \t]*\n", " ", re.sub(r"(?m)^[ \t]*#.*\n", "", read_text(path)))
-    stage, stages, arguments = Stage(), dict[str, Stage](), dict[str, str]()
+    stage, stages, arguments = BuildStage(), dict[str, BuildStage](), dict[str, str]()
     for instruction, rest in re.findall(r"(?m)^[ \t]*([A-Za-z]+)[ \t]+(\S.*)", text):
         words = _listed(rest) or words_of(interpolated(rest, arguments | stage.environment)[:_LONGEST]) or [""]
         match instruction.upper():
             case "FROM":
                 base = next((word for word in words if not word.startswith("--")), "")
-                stage = stages[words[-1]] = copy.deepcopy(stages.get(base, Stage()))
+                stage = stages[words[-1]] = copy.deepcopy(stages.get(base, BuildStage()))
             case "ENTRYPOINT":
                 stage.entrypoint = _listed(rest) or ["sh", "-c", rest.strip()]
             case "CMD":
@@ -91,7 +91,7 @@ def _listed(text: str) -> list[str]:
     return []
 
 
-def _note_copies(stage: Stage, context: Path, paths: list[str]) -> None:
+def _note_copies(stage: BuildStage, context: Path, paths: list[str]) -> None:
     for pattern in [one.lstrip("/") for one in paths[:-1] if "\0" not in one]:
         for source in (context / name for name in sorted(glob.glob(pattern, root_dir=context))):
             is_into_folder = paths[-1].endswith(("/", ".")) or stage.inside(paths[-1]) == stage.workdir

@@ -14,7 +14,7 @@ from fencepost.harness.advice.cluster_files.docker.containers import is_node, is
 from fencepost.harness.advice.cluster_files.docker.created_topics import created_topics
 from fencepost.harness.advice.cluster_files.syntax.yaml_tree import at, list_at, mapping_at, text_at, yaml_documents
 from fencepost.harness.application.deployment.file_values import inside, read_text
-from fencepost.harness.application.discovery.dockerfile import Stage, read_dockerfile, words_of
+from fencepost.harness.application.discovery.dockerfile import BuildStage, read_dockerfile, words_of
 from fencepost.histories.errors import InputError
 from fencepost.nemesis.core.targets import is_topic
 
@@ -57,7 +57,7 @@ class Container:
 
     definition: Definition
     role: Role
-    stage: Stage
+    stage: BuildStage
     context: Path | None
 
     @property
@@ -131,7 +131,7 @@ def _document(path: Path) -> Any:
 
 
 def _container(own: Definition, every: list[Definition]) -> Container:
-    stage, context = Stage(), None
+    stage, context = BuildStage(), None
     if "build" in own.keys:
         written = text_at(own.keys, "build") or text_at(own.keys, "build", "context")
         folder = [*own.texts_at("build"), *own.texts_at("build", "context"), "."][0]
@@ -153,7 +153,7 @@ def _words(own: Definition, key: str) -> list[str]:
     return own.texts_at(key) if isinstance(own.keys.get(key), list) else words_of("".join(own.texts_at(key)))
 
 
-def _role(own: Definition, stage: Stage, every: list[Definition]) -> Role:
+def _role(own: Definition, stage: BuildStage, every: list[Definition]) -> Role:
     service, is_built = own.service, "build" in own.keys
     if is_node(service):
         return Role.BROKER

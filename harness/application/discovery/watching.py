@@ -117,7 +117,7 @@ def discover(plan: Plan, seed: int, sample: Feed, watch: ProgressListener) -> Di
         if not set_up(cluster, plan.output, watch):
             return Discovery(failures=cluster.course.failures, output=cluster.course.output)
         watch.begin("watching")
-        observer = _Observer(cluster, sample, watch)
+        observer = _Watcher(cluster, sample, watch)
         policy: dict[str, Any] = {
             "output": plan.output,
             "guard": watch.paused,
@@ -136,7 +136,7 @@ def discover(plan: Plan, seed: int, sample: Feed, watch: ProgressListener) -> Di
         return observer.conclude(supervisors)
 
 
-class _Observer:
+class _Watcher:
     """Follows the history, and gives the application what it lacks."""
 
     def __init__(self, cluster: LiveCluster, sample: Feed, watch: ProgressListener) -> None:

@@ -23,7 +23,7 @@ _COMMIT = b"\0\0\0\1"
 
 
 @dataclass(slots=True)
-class Attempt:
+class RelayedBatch:
     """A batch that was passed on to a broker.
 
     offset: where a response or a fetch has shown it.
@@ -44,14 +44,14 @@ class BatchNames:
 
     def __init__(self, context: SharedContext) -> None:
         self._context = context
-        self.attempts: dict[str, Attempt] = {}
-        self._by_content: dict[Hashable, list[Attempt]] = defaultdict(list)
+        self.attempts: dict[str, RelayedBatch] = {}
+        self._by_content: dict[Hashable, list[RelayedBatch]] = defaultdict(list)
         self._known: dict[tuple[str, batches.BatchHeader], RecordBatch] = {}
 
     def on_sent(self, partition: str, name: str) -> None:
         """Note an attempt whose bytes are in the context."""
         data = self._context.batches[name].ljust(batches.HEADER_BYTES)
-        self.attempts[name] = Attempt(name, batches.read_header(data).base_timestamp_ms)
+        self.attempts[name] = RelayedBatch(name, batches.read_header(data).base_timestamp_ms)
         self._by_content[partition, self._content(data)].append(self.attempts[name])
 
     def batches_in(self, partition: str, records: bytes) -> list[RecordBatch]:
@@ -87,7 +87,7 @@ class BatchNames:
             self._context.note_gap(f"{partition} has a batch that was compacted, or that no client has sent like that")
         return batch
 
-    def _attempt(self, partition: str, header: batches.BatchHeader, data: bytes) -> Attempt | None:
+    def _attempt(self, partition: str, header: batches.BatchHeader, data: bytes) -> RelayedBatch | None:
         """Of equal attempts, take the one with this offset, or else the first that can have been appended."""
         equal = self._by_content[partition, self._content(data)]
         return min(

@@ -42,7 +42,7 @@ class Order(NamedTuple):
     arguments: tuple[Any, ...] = ()
 
 
-class Status(NamedTuple):
+class KeeperStatus(NamedTuple):
     """The answer to None, which is sent when all earlier orders are done.
 
     roles: as `RealCluster.roles` returns them.
@@ -96,4 +96,4 @@ def _obey(cluster: KafkaCluster, orders: Connection) -> None:
             for event in list(cluster.recorder.events)
             if isinstance(event, NodeStopped) and event.exit_code is not None
         ]
-        orders.send(Status(cluster.roles(), exits))
+        orders.send(KeeperStatus(cluster.roles(), exits))

@@ -13,7 +13,7 @@ from multiprocessing import Pipe
 from typing import Any
 
 from fencepost.harness.application.real_brokers import keeper
-from fencepost.harness.application.real_brokers.keeper import Order, Started, Status
+from fencepost.harness.application.real_brokers.keeper import KeeperStatus, Order, Started
 from fencepost.harness.real.kafka.connection.wire import Connection
 from fencepost.harness.real.kafka.managed.target import KafkaTarget
 from fencepost.histories.errors import InputError
@@ -53,11 +53,11 @@ class RealServers:
         with self._sending, suppress(OSError):
             self._orders.send(Order(method, arguments))
 
-    def status(self) -> Status:
+    def status(self) -> KeeperStatus:
         """Wait until all orders are done. Only one thread may call it. Raises EOFError or OSError if one has failed."""
         with self._sending:
             self._orders.send(None)
-        status: Status = self._orders.recv()
+        status: KeeperStatus = self._orders.recv()
         return status
 
     def connect(self, broker: int, timeout_s: float) -> Connection:

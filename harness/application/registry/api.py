@@ -13,10 +13,10 @@ from fencepost.harness.application.registry.subjects import (
     GLOBAL,
     LATEST,
     Code,
-    Entry,
-    Reference,
+    RegisteredSchema,
     RegistryError,
-    Setting,
+    RegistrySetting,
+    SchemaReference,
     Subjects,
     Version,
 )
@@ -33,7 +33,7 @@ class _UnknownRequestError(Exception):
     """No route has this method and path."""
 
 
-class _Given:
+class _RequestData:
     """The parameters and the body of a request."""
 
     def __init__(self, query: str, body: Mapping[str, Any]) -> None:
@@ -54,7 +54,7 @@ class _Given:
             raise RegistryError(HTTPStatus.BAD_REQUEST, "offset and limit must be numbers") from None
         return list(items)[offset:][: limit if limit > 0 else None]
 
-    def of_entry(self, entry: Entry) -> dict[str, Any]:
+    def of_entry(self, entry: RegisteredSchema) -> dict[str, Any]:
         is_compiled = self._is_serialized and entry.schema.format is Format.PROTOBUF
         schema = normalized(entry.schema) if is_compiled else entry.schema
         data = {"id": entry.id, "guid": str(entry.guid), "schemaType": schema.format, "schema": schema.text}
@@ -78,7 +78,7 @@ class RegistryApi:
         target: the path with the query.
         """
         path, _, query = target.partition("?")
-        request, given = [method, *(unquote(part) for part in path.split("/") if part)], _Given(query, body)
+        request, given = [method, *(unquote(part) for part in path.split("/") if part)], _RequestData(query, body)
         with self._lock:
             try:
                 answer = self._route(request, given)
@@ -95,7 +95,7 @@ class RegistryApi:
                     self._without_effect[f"{name:.60}"] = None
         return answer
 
-    def schema(self, key: str) -> Entry:
+    def schema(self, key: str) -> RegisteredSchema:
         """Return the schema that has or had this id or GUID. Raises RegistryError."""
         if (entry := self._subjects.entries.get(key)) is None:
             raise RegistryError(
@@ -111,7 +111,7 @@ class RegistryApi:
             notes[_MOST_NAMED:] = [f"the schema registry has {len(notes) - _MOST_NAMED} more notes of these kinds"]
         return notes + ([f"the schema registry accepts these fields, without effect: {names:.600}"] if names else [])
 
-    def _route(self, request: list[str], given: _Given) -> Any:
+    def _route(self, request: list[str], given: _RequestData) -> Any:
         subjects = self._subjects
         match request:
             case [method, "subjects", subject, *rest]:
@@ -151,7 +151,7 @@ class RegistryApi:
                 return {}
         raise _UnknownRequestError
 
-    def _of_subject(self, request: list[str], subject: str, given: _Given) -> Any:
+    def _of_subject(self, request: list[str], subject: str, given: _RequestData) -> Any:
         subjects, with_deleted = self._subjects, given.with_deleted
         match request:
             case ["POST", "versions"]:
@@ -177,7 +177,7 @@ class RegistryApi:
                 return subjects.delete(subject, number, given.flag("permanent"))[0]
         raise _UnknownRequestError
 
-    def _of_schema(self, rest: list[str], entry: Entry, given: _Given) -> Any:
+    def _of_schema(self, rest: list[str], entry: RegisteredSchema, given: _RequestData) -> Any:
         if not (uses := [one for one in self._subjects.all(with_deleted=True) if one.entry is entry]):
             raise RegistryError(Code.NO_SCHEMA, "the schema was deleted permanently")
         uses = [one for one in uses if given.with_deleted or not one.is_deleted]
@@ -194,21 +194,23 @@ class RegistryApi:
                 return [{"context": ".", "id": entry.id}]
         raise _UnknownRequestError
 
-    def _listed(self, given: _Given) -> list[Version]:
+    def _listed(self, given: _RequestData) -> list[Version]:
         prefix = str(given.take("subjectPrefix", "")).removeprefix(":*:")  # that stands for any context
         return [one for one in self._subjects.all(given.with_deleted) if one.subject.startswith(prefix)]
 
-    def _entry_of(self, given: _Given) -> Entry:
+    def _entry_of(self, given: _RequestData) -> RegisteredSchema:
         try:
             listed = given.take("references", ())
-            references = tuple(Reference(str(one["name"]), str(one["subject"]), int(one["version"])) for one in listed)
+            references = tuple(
+                SchemaReference(str(one["name"]), str(one["subject"]), int(one["version"])) for one in listed
+            )
             kind, text = Format(given.take("schemaType", Format.AVRO)), str.strip(given.take("schema"))
         except (ArithmeticError, KeyError, TypeError, ValueError):
             raise PayloadError("the body needs schema, and may have schemaType and references") from None
         return self._subjects.entry_of(kind, text, references)
 
 
-def _of_setting(method: str, setting: Setting, subject: str, value: object, given: _Given) -> str:
+def _of_setting(method: str, setting: RegistrySetting, subject: str, value: object, given: _RequestData) -> str:
     """Set, read or delete the value of a subject, and return it."""
     may_inherit = given.flag("defaultToGlobal") or subject == GLOBAL or method == "PUT"
     if not may_inherit and subject not in setting.own:

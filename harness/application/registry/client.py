@@ -13,8 +13,8 @@ from typing import Any
 from fencepost.harness.application.deployment.addresses import Address, Listener, url_text
 from fencepost.harness.application.deployment.file_values import inside
 from fencepost.harness.application.deployment.http_requests import (
+    HttpRequest,
     NoResponseError,
-    Request,
     response_to,
     whole_body,
 )
@@ -23,7 +23,7 @@ from fencepost.harness.application.processes.command import SCHEMA_REGISTRY
 from fencepost.harness.application.registry.api import RegistryApi
 from fencepost.harness.application.registry.server import CONTENT_TYPE, RegistryServer
 from fencepost.harness.wire.payloads.coding import Encoder, normalized
-from fencepost.harness.wire.payloads.schemas import Format, PayloadError, Schema
+from fencepost.harness.wire.payloads.schemas import Format, PayloadError, PayloadSchema
 from fencepost.histories.errors import InputError
 
 _TIMEOUT_S = 10
@@ -43,8 +43,8 @@ class Registry:
     ) -> None:
         self._address, self._api = address, RegistryApi()
         #: The answers so far. Schemas may share their references, and each is asked for once.
-        self._schemas: dict[str, Schema] = {}
-        self._versions: dict[tuple[str, Schema], Any] = {}
+        self._schemas: dict[str, PayloadSchema] = {}
+        self._versions: dict[tuple[str, PayloadSchema], Any] = {}
         #: Why the real one cannot be reached. Each further attempt could take the whole timeout.
         self._outage: str | None = None
         if address is None:
@@ -68,7 +68,7 @@ class Registry:
         """Return what the built-in one has refused, or has accepted without its effect."""
         return self._api.notes()
 
-    def fetch(self, key: str) -> Schema:
+    def fetch(self, key: str) -> PayloadSchema:
         """Return the schema with this id or GUID. Raises PayloadError."""
         if self._address is None:
             return normalized(self._api.schema(key).schema)
@@ -89,7 +89,7 @@ class Registry:
             except (KeyError, TypeError, ValueError):
                 raise InputError(f"{self._address} does not answer as a registry; check --schema-registry") from None
 
-    def _read(self, path: str, what: str, depth: int = 0) -> Schema:
+    def _read(self, path: str, what: str, depth: int = 0) -> PayloadSchema:
         if depth > MOST_NESTED:
             raise PayloadError(f"the references of {what} are nested more than {MOST_NESTED} deep")
         data, references = self._ask("GET", path, {}, what), []
@@ -98,9 +98,9 @@ class Registry:
             if version not in self._schemas:
                 self._schemas[version] = self._read(version, what, depth + 1)
             references.append((str(one["name"]), self._schemas[version]))
-        return Schema(Format(data.get("schemaType") or Format.AVRO), str(data["schema"]), tuple(references))
+        return PayloadSchema(Format(data.get("schemaType") or Format.AVRO), str(data["schema"]), tuple(references))
 
-    def _registered(self, subject: str, schema: Schema) -> Any:
+    def _registered(self, subject: str, schema: PayloadSchema) -> Any:
         """A reference has its name as its subject, as with Confluent's serializers."""
         if (subject, schema) in self._versions:
             return self._versions[subject, schema]
@@ -119,7 +119,7 @@ class Registry:
             raise PayloadError(self._outage)
         base, mark, query = address.after.partition("?")
         content = json.dumps(body).encode() if body else None
-        request = Request(method, base.rstrip("/") + path + mark + query, {"Content-Type": CONTENT_TYPE}, content)
+        request = HttpRequest(method, base.rstrip("/") + path + mark + query, {"Content-Type": CONTENT_TYPE}, content)
         try:
             with response_to(address, request, _TIMEOUT_S) as response:
                 if response.status != HTTPStatus.OK:

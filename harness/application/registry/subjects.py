@@ -12,7 +12,7 @@ from enum import IntEnum
 from typing import NamedTuple
 
 from fencepost.harness.wire.payloads.coding import normalized
-from fencepost.harness.wire.payloads.schemas import Format, PayloadError, Schema
+from fencepost.harness.wire.payloads.schemas import Format, PayloadError, PayloadSchema
 
 MOST_VERSIONS = 10_000
 _LARGEST_ID = 2**31 - 1
@@ -52,7 +52,7 @@ class RegistryError(PayloadError):
         self.code, self.status = code, int(str(code)[:3])
 
 
-class Reference(NamedTuple):
+class SchemaReference(NamedTuple):
     """Another schema, with the name under which one uses it."""
 
     name: str
@@ -61,7 +61,7 @@ class Reference(NamedTuple):
 
 
 @dataclass(frozen=True, slots=True)
-class Entry:
+class RegisteredSchema:
     """A schema of the registry.
 
     guid: follows from its content. So does its id, and the bytes of a record are the same in every run.
@@ -69,8 +69,8 @@ class Entry:
     doubt: why one of our libraries cannot read it, or nothing. It may still serve its clients.
     """
 
-    schema: Schema
-    references: tuple[Reference, ...]
+    schema: PayloadSchema
+    references: tuple[SchemaReference, ...]
     guid: uuid.UUID
     canonical: str
     doubt: str
@@ -86,11 +86,11 @@ class Version:
 
     subject: str
     number: int
-    entry: Entry
+    entry: RegisteredSchema
     is_deleted: bool = False
 
 
-class Setting:
+class RegistrySetting:
     """The compatibility level or the mode.
 
     values: the possible ones, with the default first.
@@ -113,11 +113,11 @@ class Subjects:
     """
 
     def __init__(self) -> None:
-        self.level = Setting(_LEVELS, Code.INVALID_LEVEL, Code.NO_LEVEL)
-        self.mode = Setting(_MODES, Code.INVALID_MODE, Code.NO_MODE)
+        self.level = RegistrySetting(_LEVELS, Code.INVALID_LEVEL, Code.NO_LEVEL)
+        self.mode = RegistrySetting(_MODES, Code.INVALID_MODE, Code.NO_MODE)
         self.notes: dict[str, None] = {}
         #: By id, and by GUID. It forgets none, because records may still name them.
-        self.entries: dict[str, Entry] = {}
+        self.entries: dict[str, RegisteredSchema] = {}
         self._versions: dict[str, list[Version]] = {}
         self._registered = 0
 
@@ -146,7 +146,7 @@ class Subjects:
                 return one
         raise RegistryError(Code.NO_VERSION, f"the subject has no version {number!r:.20}")
 
-    def find(self, subject: str, entry: Entry, with_deleted: bool = False) -> Version | None:
+    def find(self, subject: str, entry: RegisteredSchema, with_deleted: bool = False) -> Version | None:
         """Return the version that has this schema."""
         versions = reversed(self.versions(subject, with_deleted))
         return next((one for one in versions if one.entry.canonical == entry.canonical), None)
@@ -156,10 +156,10 @@ class Subjects:
         place = version.subject, version.number
         return [one for one in self.all() if any((to.subject, to.version) == place for to in one.entry.references)]
 
-    def entry_of(self, kind: Format, text: str, references: tuple[Reference, ...]) -> Entry:
+    def entry_of(self, kind: Format, text: str, references: tuple[SchemaReference, ...]) -> RegisteredSchema:
         """Return a schema with its id, without registering it."""
         used = {one.name: self.version(one.subject, str(one.version)).entry for one in references}
-        schema = Schema(kind, text, tuple((name, one.schema) for name, one in used.items()))
+        schema = PayloadSchema(kind, text, tuple((name, one.schema) for name, one in used.items()))
         doubt = canonical = ""
         try:
             text = normalized(schema).text
@@ -178,9 +178,9 @@ class Subjects:
             raise RegistryError(Code.INVALID_SCHEMA, "the schema is not JSON")
         content = ascii([kind.value, text, sorted((name, one.id) for name, one in used.items())])
         guid = uuid.UUID(bytes=hashlib.sha256(content.encode()).digest()[:16])
-        return self.entries.get(str(guid)) or Entry(schema, references, guid, canonical or str(guid), doubt)
+        return self.entries.get(str(guid)) or RegisteredSchema(schema, references, guid, canonical or str(guid), doubt)
 
-    def register(self, subject: str, entry: Entry) -> Version:
+    def register(self, subject: str, entry: RegisteredSchema) -> Version:
         """Return the version with this schema. A new one must be compatible."""
         if known := self.find(subject, entry):
             return known
@@ -200,7 +200,7 @@ class Subjects:
         versions.append(Version(subject, versions[-1].number + 1 if versions else 1, entry))
         return versions[-1]
 
-    def objections(self, subject: str, entry: Entry, earlier: Sequence[Version]) -> list[str]:
+    def objections(self, subject: str, entry: RegisteredSchema, earlier: Sequence[Version]) -> list[str]:
         """Return why the subject's level forbids a schema after these versions (CompatibilityChecker.java)."""
         if (level := self.level.of(subject)) == "NONE":
             return []
@@ -212,7 +212,7 @@ class Subjects:
                     found.append(f"it is not {direction} compatible with version {old.number} ({why})")
         return found
 
-    def _why_unreadable(self, subject: str, reader: Schema, writer: Schema) -> str | None:
+    def _why_unreadable(self, subject: str, reader: PayloadSchema, writer: PayloadSchema) -> str | None:
         if reader.format is not writer.format:
             return "it has another schema type"
         if reader.format is Format.AVRO:

@@ -12,7 +12,14 @@ from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from fencepost.harness.application.deployment.description import Deployment, Service
-from fencepost.harness.application.deployment.scenarios import GROUPS, PRODUCING, SCENARIOS, WRITING, Aim, Schedule
+from fencepost.harness.application.deployment.scenarios import (
+    GROUPS,
+    PRODUCING,
+    SCENARIOS,
+    WRITING,
+    ScenarioAim,
+    Schedule,
+)
 from fencepost.harness.application.results.profile import Profile, WorkingGroup
 from fencepost.histories.errors import InputError
 from fencepost.histories.suggestions import did_you_mean
@@ -64,7 +71,7 @@ def _must_be_hit(schedule: Schedule, deployment: Deployment, profile: Profile) -
     return not (schedule.is_optional and is_working)
 
 
-def _for_each_dependency(aim: Aim, deployment: Deployment, profile: Profile) -> Iterator[Aim]:
+def _for_each_dependency(aim: ScenarioAim, deployment: Deployment, profile: Profile) -> Iterator[ScenarioAim]:
     """Yield the aim once for each server that the application calls beside Kafka, such as its database."""
     only_calls = not profile.times_of(APPLICATION + aim.narrowed("working"), deployment.instances_of(aim))
     for one in deployment.dependencies:
@@ -72,9 +79,11 @@ def _for_each_dependency(aim: Aim, deployment: Deployment, profile: Profile) -> 
         yield aim._replace(label=label, dependency=one.name, only_calls=only_calls)
 
 
-def _named(schedule: Schedule, aims: Sequence[Aim], deployment: Deployment, profile: Profile) -> list[Aim]:
+def _named(
+    schedule: Schedule, aims: Sequence[ScenarioAim], deployment: Deployment, profile: Profile
+) -> list[ScenarioAim]:
     """Return the aims that NAME in `--schedule SCENARIO:NAME` means: a service, a dependency or a group."""
-    by_name: dict[str, list[Aim]] = {}
+    by_name: dict[str, list[ScenarioAim]] = {}
     for aim in aims:
         groups = [aim.group] if aim.group else [one.name for one in _groups_of(aim, deployment, profile)]
         for name in dict.fromkeys(filter(None, (aim.label, aim.service, aim.dependency, *groups))):
@@ -85,12 +94,12 @@ def _named(schedule: Schedule, aims: Sequence[Aim], deployment: Deployment, prof
     return by_name[schedule.aim.label]
 
 
-def _groups_of(aim: Aim, deployment: Deployment, profile: Profile) -> list[WorkingGroup]:
+def _groups_of(aim: ScenarioAim, deployment: Deployment, profile: Profile) -> list[WorkingGroup]:
     instances = set(deployment.instances_of(aim))
     return [group for group in profile.groups if instances.intersection(group.instances)]
 
 
-def _aims_of(service: Service, deployment: Deployment, profile: Profile) -> Iterator[Aim]:
+def _aims_of(service: Service, deployment: Deployment, profile: Profile) -> Iterator[ScenarioAim]:
     """Yield an aim for each consumer group of a service, or one for the whole service if it has none."""
     whole = deployment.aim_at(service)
     groups, numbers = _groups_of(whole, deployment, profile), deployment.instances_of(whole)
@@ -105,7 +114,7 @@ def _aims_of(service: Service, deployment: Deployment, profile: Profile) -> Iter
         yield aim
 
 
-def _with_topics(aim: Aim, group: WorkingGroup, deployment: Deployment, profile: Profile) -> Aim:
+def _with_topics(aim: ScenarioAim, group: WorkingGroup, deployment: Deployment, profile: Profile) -> ScenarioAim:
     """Return the aim with the group's input, and with the busiest output of that input's pipeline."""
 
     def writes(topic: str) -> int:
@@ -125,7 +134,7 @@ def _with_topics(aim: Aim, group: WorkingGroup, deployment: Deployment, profile:
     return aim._replace(input=topic, output=aim.output if writes(aim.output or "") else None)
 
 
-def _why_not_applicable(name: str, aim: Aim, deployment: Deployment, profile: Profile) -> str | None:
+def _why_not_applicable(name: str, aim: ScenarioAim, deployment: Deployment, profile: Profile) -> str | None:
     scenario, instances = SCENARIOS[name], deployment.instances_of(aim)
     if scenario.requires is GROUPS and not profile.times_of(f"{APPLICATION}assigned", instances):
         return GROUPS.not_applicable

@@ -83,7 +83,7 @@ def reported(run: Run, result: ApplicationResult, seconds: float) -> SeedOutcome
 
 
 @dataclass(slots=True)
-class Outcome:
+class ScheduleOutcome:
     """What became of a schedule.
 
     result: None if it was not run.
@@ -107,7 +107,7 @@ class Outcome:
     reduced: Reduced | None = None
 
     @classmethod
-    def of_reference(cls, watched: Watched) -> "Outcome":
+    def of_reference(cls, watched: Watched) -> "ScheduleOutcome":
         """Return that of a run without faults."""
         run = watched.run
         return cls(run.name, reported(run, watched.result, watched.seconds), run, is_reference=True)
@@ -135,7 +135,7 @@ class Outcome:
         return NOT_RUN if self.result is None else self.result.verdict
 
 
-def combine(outcomes: Sequence[Outcome]) -> Conclusion:
+def combine(outcomes: Sequence[ScheduleOutcome]) -> Conclusion:
     """Return the verdict on several schedules. One that cannot happen to the application is no run of the series."""
     series, whole = Series(OF_SCENARIOS), Claim(ClaimKind.COMPLETE_RUN)
     for outcome in outcomes:
@@ -212,11 +212,11 @@ class ScenarioSubject(ApplicationSubject):
         run = self.reference.run_of(self.plan, schedule, self.seed, turn=self.seed)
         return run._replace(is_quiet=self.showing is None)
 
-    def outcomes(self, campaign: Campaign) -> list[Outcome]:
+    def outcomes(self, campaign: Campaign) -> list[ScheduleOutcome]:
         """Return what has become of each schedule."""
         results, outcomes = list(campaign.named.values()), []
         for name, (schedule, not_applicable) in self.planned.items():
-            outcome = Outcome(schedule.title, campaign.named.get(name), is_of_all=schedule.is_optional)
+            outcome = ScheduleOutcome(schedule.title, campaign.named.get(name), is_of_all=schedule.is_optional)
             if outcome.result is None:
                 outcome.not_applicable = not_applicable or self._why_not_tried(schedule, results)
                 outcome.stopped = campaign.stopped

@@ -15,9 +15,9 @@ from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.harness.application.deployment.course import Outputs
 from fencepost.harness.application.deployment.scenarios import (
     SCENARIOS,
-    Aim,
-    Layout,
     Occurrence,
+    RunLayout,
+    ScenarioAim,
     Schedule,
 )
 from fencepost.harness.application.deployment.script import Script
@@ -62,7 +62,9 @@ class Reference:
         faults = schedule.faults
         if schedule.name in SCENARIOS:
             deployment, profile = plan.deployment, self.profile or Profile({})
-            aim = schedule.aim if plan.is_aimed else Aim(output=deployment.aim_at(deployment.services[0]).output)
+            aim = (
+                schedule.aim if plan.is_aimed else ScenarioAim(output=deployment.aim_at(deployment.services[0]).output)
+            )
             total = profile.times_of(
                 SCENARIOS[schedule.name].point(aim), deployment.instances_of(aim) if aim.label else ()
             )
@@ -99,7 +101,7 @@ def why_not_applicable(name: str, plan: Plan, used_apis: Set[str], has_spare_bro
     """Return why a scenario cannot apply to an application that sends these requests, or None."""
     scenario = SCENARIOS[name]
     # The cluster may not support a kind of fault. A dummy layout of one broker and one instance shows the kinds.
-    if why := plan.time.why_not(scenario.faults(Layout([1], [0]))):
+    if why := plan.time.why_not(scenario.faults(RunLayout([1], [0]))):
         return why
     if scenario.requires is not None and used_apis.isdisjoint(scenario.requires.apis):
         return scenario.requires.not_applicable

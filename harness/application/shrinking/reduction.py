@@ -152,7 +152,7 @@ def reduce_failure(failure: Attempt, budget_s: float, shrinks: bool, watch: Prog
     """Repeat one failure, and shrink it. Ctrl-C ends it, with the result so far. Raises FencepostError."""
     watch.begin(f"repeating {failure.rule}", "runs", limit_s=budget_s)
     with Workers(attempt, jobs) as workers:
-        search = _Search(failure, workers, budget_s, watch)
+        search = _Reduction(failure, workers, budget_s, watch)
         try:
             search.run(shrinks)
         except KeyboardInterrupt:
@@ -160,7 +160,7 @@ def reduce_failure(failure: Attempt, budget_s: float, shrinks: bool, watch: Prog
     return search.result
 
 
-class _Search:
+class _Reduction:
     """Repeats one failure and shrinks it. `result` always has the smallest failing run so far."""
 
     def __init__(

@@ -13,7 +13,7 @@ from enum import Enum, auto
 from functools import lru_cache
 
 from fencepost.harness.application.skipping.page import NAME
-from fencepost.harness.application.skipping.threads import ASLEEP, Process, Thread, read_proc
+from fencepost.harness.application.skipping.threads import ASLEEP, Thread, WatchedProcess, read_proc
 
 MACHINES = ("x86_64", "aarch64")
 #: A timer of the kernel may fire this late.
@@ -61,7 +61,7 @@ _KINDS = {
 _QUIET_FILES = ("pipe:", "anon_inode:[eventfd]", "anon_inode:[signalfd]", "anon_inode:inotify")
 
 
-def why_real_time(process: Process, now_ns: int) -> str | None:
+def why_real_time(process: WatchedProcess, now_ns: int) -> str | None:
     """Return why the clock must run at the real rate for a process, or None."""
     task = process.task
     if task.questions > 0 and _is_alive(process):
@@ -118,12 +118,12 @@ def _file_name(pid: int, file: int) -> str:
         return ""
 
 
-def _is_alive(process: Process) -> bool:
+def _is_alive(process: WatchedProcess) -> bool:
     """Whether it is neither paused nor dead."""
     return any(thread.state() in b"RSD" for thread in process.threads.values())
 
 
-def _lacks_library(process: Process) -> bool:
+def _lacks_library(process: WatchedProcess) -> bool:
     """Whether it sleeps without having mapped the clock's memory. One that still runs may be about to map it."""
     is_asleep = any(thread.state() == ASLEEP for thread in process.threads.values())
     return is_asleep and f"memfd:{NAME}".encode() not in read_proc(f"{process.pid}/maps")

@@ -38,7 +38,7 @@ class Port(IntEnum):
     CALLED = 4
 
 
-class Task(ctypes.Structure):
+class ThreadEntry(ctypes.Structure):
     """What the library notes under the id of a thread. All but the first field are about a whole process.
 
     Those are stored under the process's id, which is also the id of its main thread.
@@ -68,14 +68,14 @@ class Page(ctypes.Structure):
     contact_ns: when a program last wrote to another server, or read from one. Later if more is likely to come.
     alone_until_ns, alone_tid: up to this time, this thread may move the clock itself, because all others sleep.
     ports: a `Port` for each port number.
-    tasks: a `Task` for each thread id.
+    tasks: a `ThreadEntry` for each thread id.
     """
 
     _fields_ = (
         *((name, ctypes.c_int64) for name in ("floor_ns", "latest_ns", "lead_ns", "epoch_ns", "contact_ns")),
         *((name, ctypes.c_int64) for name in ("alone_until_ns", "alone_tid")),
         ("ports", ctypes.c_uint8 * (1 << 16)),
-        ("tasks", Task * _MOST_TASKS),
+        ("tasks", ThreadEntry * _MOST_TASKS),
     )
 
 

@@ -11,7 +11,7 @@ import threading
 import time
 from dataclasses import dataclass, field
 
-from fencepost.harness.application.skipping.page import WAKE_SIGNAL, Page, Task
+from fencepost.harness.application.skipping.page import WAKE_SIGNAL, Page, ThreadEntry
 
 #: States of a thread, as in proc_pid_stat(5). One that waits for a disk counts as busy.
 ASLEEP, GONE, _BUSY = b"S", b"X", b"RD"
@@ -49,7 +49,7 @@ class Thread:
     woken_for_ns: the last deadline for which it got the signal.
     """
 
-    def __init__(self, pid: int, tid: int, task: Task) -> None:
+    def __init__(self, pid: int, tid: int, task: ThreadEntry) -> None:
         self.pid, self.tid, self.task, self.woken_for_ns = pid, tid, task, 0
         self._stat = os.open(f"/proc/{pid}/task/{tid}/stat", os.O_RDONLY)
         self._call: int | None = None
@@ -84,7 +84,7 @@ class Thread:
 
 
 @dataclass(slots=True)
-class Process:
+class WatchedProcess:
     """One process.
 
     task: what the library notes about it.
@@ -93,7 +93,7 @@ class Process:
     """
 
     pid: int
-    task: Task
+    task: ThreadEntry
     threads: dict[int, Thread] = field(default_factory=dict)
     cpu_ns: int = 0
     understood_cpu_ns: int = -1
@@ -113,8 +113,8 @@ class RunThreads:
 
     def __init__(self, page: Page, mark: bytes) -> None:
         self._page, self._mark = page, mark
-        self.programs: dict[int, Process] = {}
-        self._own, self._leader = Process(os.getpid(), Task()), threading.get_native_id()
+        self.programs: dict[int, WatchedProcess] = {}
+        self._own, self._leader = WatchedProcess(os.getpid(), ThreadEntry()), threading.get_native_id()
         self._other_threads = _ids_in("/proc/self/task") - {self._leader}
         self._other_processes = _ids_in("/proc")
         self._of_programs: list[Thread] = []
@@ -210,11 +210,11 @@ class RunThreads:
         parent, group, session = map(int, fields[1:4])
         is_related = parent == self._own.pid or not self.programs.keys().isdisjoint((parent, group, session))
         if is_related or self._mark in (variables := read_proc(f"{pid}/environ")).split(b"\0"):
-            self.programs[pid] = Process(pid, self._page.tasks[pid])
+            self.programs[pid] = WatchedProcess(pid, self._page.tasks[pid])
         elif variables or fields[0] not in _BUSY:  # in the middle of exec it has none
             self._other_processes.add(pid)
 
-    def _set_threads(self, process: Process, tids: set[int]) -> None:
+    def _set_threads(self, process: WatchedProcess, tids: set[int]) -> None:
         for tid in process.threads.keys() - tids:
             ended = process.threads.pop(tid)
             ended.task.due_ns = 0

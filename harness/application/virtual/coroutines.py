@@ -30,7 +30,7 @@ from fencepost.harness.application.virtual.guest.scheduler import scheduler
 from fencepost.harness.application.virtual.launch import Child, Descriptors
 from fencepost.harness.application.virtual.objects.inventory import Inventory
 from fencepost.harness.application.virtual.objects.recording import record_changes
-from fencepost.harness.application.virtual.patches import Patch, show_to_application
+from fencepost.harness.application.virtual.patches import PatchedAttribute, show_to_application
 from fencepost.harness.runtime.frameworks import of_pytest
 
 #: A coroutine, or a function that returns one. That may take the bootstrap servers.
@@ -87,7 +87,7 @@ class Program(NamedTuple):
 
     application: Application
     objects: Inventory
-    patches: list[Patch]
+    patches: list[PatchedAttribute]
     instances: int
 
 

@@ -31,7 +31,7 @@ _STOPWATCHES = ("monotonic", "monotonic_ns", "perf_counter", "perf_counter_ns")
 
 
 @dataclass(frozen=True, slots=True)
-class Patch:
+class PatchedAttribute:
     """An attribute of a module that a test has replaced."""
 
     module: ModuleType
@@ -40,12 +40,12 @@ class Patch:
     fake: Any
 
 
-def find_patches(originals: Mapping[ModuleType, Mapping[str, Any]]) -> list[Patch]:
+def find_patches(originals: Mapping[ModuleType, Mapping[str, Any]]) -> list[PatchedAttribute]:
     """Return what differs from these attributes. Raises InputError for a clock that cannot work in virtual time."""
     _refuse_moving_clocks()
     of_asyncio = {name: vars(part)[name] for part in (asyncio.tasks, asyncio.runners) for name in part.__all__}
     return [
-        Patch(module, name, real, vars(module)[name])
+        PatchedAttribute(module, name, real, vars(module)[name])
         for module, attributes in {**originals, asyncio: of_asyncio}.items()
         for name, real in attributes.items()
         if vars(module).get(name, real) is not real
@@ -62,7 +62,7 @@ def _refuse_moving_clocks() -> None:
 
 
 @contextmanager
-def lifted(patches: list[Patch]) -> Iterator[None]:
+def lifted(patches: list[PatchedAttribute]) -> Iterator[None]:
     """Put the real attributes back inside the block."""
     for patch in patches:
         vars(patch.module)[patch.name] = patch.real
@@ -73,7 +73,7 @@ def lifted(patches: list[Patch]) -> Iterator[None]:
             vars(patch.module)[patch.name] = patch.fake
 
 
-def show_to_application(patches: list[Patch]) -> None:
+def show_to_application(patches: list[PatchedAttribute]) -> None:
     """In a fork that has joined the run, apply lifted patches for all code but that of `_SHIELDED`."""
     for patch in patches:
         if patch.name in _STOPWATCHES and getattr(patch.fake, "__module__", "") == "freezegun.api":
@@ -92,7 +92,7 @@ def _is_shielded(frame: FrameType) -> bool:
 class _Attribute:
     """An attribute of a module whose value depends on who asks."""
 
-    def __init__(self, patch: Patch) -> None:
+    def __init__(self, patch: PatchedAttribute) -> None:
         self._name, self._fake = patch.name, patch.fake
 
     def __get__(self, module: ModuleType, _: type) -> Any:
@@ -105,7 +105,7 @@ class _Attribute:
 class _Builtin:
     """Python finds a built-in function without asking its module, so the choice is made at each call."""
 
-    def __init__(self, patch: Patch) -> None:
+    def __init__(self, patch: PatchedAttribute) -> None:
         self._patch = patch
 
     def __call__(self, *given: Any, **named: Any) -> Any:

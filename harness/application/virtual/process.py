@@ -29,7 +29,7 @@ _FRAME = re.compile(r'^ +File "(.*)", line (\d+)', re.MULTILINE)
 _PACKAGE = re.compile(r"-packages/(\w+)")
 
 
-class Process:
+class GuestProcess:
     """A process that runs only inside `step`. Raises InputError if it cannot be started.
 
     on_output: gets the number of the stream, 1 or 2, and what the process has written to it.

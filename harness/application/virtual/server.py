@@ -18,7 +18,7 @@ from itertools import count
 from fencepost.harness.application.virtual.guest import channel
 from fencepost.harness.application.virtual.guest.channel import Message
 from fencepost.harness.application.virtual.pace import Pace
-from fencepost.harness.application.virtual.process import Process
+from fencepost.harness.application.virtual.process import GuestProcess
 from fencepost.harness.application.virtual.sleeper import Sleeper
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.harness.wire.recording import Kind
@@ -42,7 +42,7 @@ class Guest:
     connections: the gateway's number of each open connection, by its own.
     """
 
-    process: Process
+    process: GuestProcess
     instance: int
     seed: str
     on_message: Callable[[Message], None]
@@ -139,7 +139,7 @@ class VirtualServer:
 
     # --- processes ----------------------------------------------------------------------------------------------------
 
-    def add(self, process: Process, instance: int, start: int, on_message: Callable[[Message], None]) -> Guest:
+    def add(self, process: GuestProcess, instance: int, start: int, on_message: Callable[[Message], None]) -> Guest:
         """Let a new process take part.
 
         start: how often the instance has been started before.

@@ -26,7 +26,7 @@ from fencepost.harness.application.processes.stack_dumps import PROBE
 from fencepost.harness.application.virtual.guest import channel
 from fencepost.harness.application.virtual.guest.unsupported import Unsupported
 from fencepost.harness.application.virtual.launch import Invocation, Launch, why_not_python
-from fencepost.harness.application.virtual.process import Process
+from fencepost.harness.application.virtual.process import GuestProcess
 from fencepost.harness.application.virtual.server import Guest, VirtualServer
 from fencepost.harness.results.runs.output_lines import MOST_LINES, Line
 from fencepost.histories.errors import InputError
@@ -111,7 +111,7 @@ class VirtualSupervisor(Supervisor):
     ) -> None:
         super().__init__(server, command, numbers, variables)
         self._virtual, self._launcher, self._observed = server, launcher, observed
-        self._processes: list[Process] = []
+        self._processes: list[GuestProcess] = []
         #: The start of a line, by process and stream.
         self._unfinished: dict[tuple[int, int, int], bytes] = {}
         #: The instance and the lines that the command's listener has yet to get. It may not act during a step.
@@ -187,7 +187,7 @@ class VirtualSupervisor(Supervisor):
     def _spawn(self, instance: Instance, words: list[str], variables: Mapping[str, str]) -> _Supervised:
         on_output = partial(self._on_output, instance.number, instance.starts)
         program = Invocation(tuple(words), self._command.directory, self._command.environment.pairs)
-        process = Process(self._launcher.launch(program), variables, on_output, self._launcher.debug_us is None)
+        process = GuestProcess(self._launcher.launch(program), variables, on_output, self._launcher.debug_us is None)
         self._processes.append(process)
         on_message = partial(self._on_message, instance.number, instance.starts)
         guest = self._virtual.add(process, instance.number, instance.starts, on_message)

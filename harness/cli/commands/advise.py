@@ -28,8 +28,8 @@ from fencepost.histories.errors import EXIT_CODES, InputError
 from fencepost.histories.suggestions import did_you_mean
 
 if TYPE_CHECKING:
-    from fencepost.harness.advice.assessing.assessment import Plan
-    from fencepost.harness.advice.cluster.subjects import Subject
+    from fencepost.harness.advice.assessing.assessment import AssessmentOptions
+    from fencepost.harness.advice.cluster.subjects import AdviceSubject
     from fencepost.harness.advice.cluster_files.described.description import Description
     from fencepost.harness.advice.retention.outlook import Outlook
     from fencepost.harness.cli.run_spec import RunOptions
@@ -193,14 +193,14 @@ def _advise_failures(options: dict[str, Any], jobs: int, form: str) -> int:
     return EXIT_CODES[advice.verdict if advice.gate_verdict is None else advice.gate_verdict]
 
 
-def _plan(options: dict[str, Any], jobs: int, form: str) -> "Plan":
-    from fencepost.harness.advice.assessing.assessment import Plan
+def _plan(options: dict[str, Any], jobs: int, form: str) -> "AssessmentOptions":
+    from fencepost.harness.advice.assessing.assessment import AssessmentOptions
 
     first, budget_us = options["first"], options["budget"]
     must_survive = _rows(options, "must_survive")
     if options["permanent"] and (must_survive or options["must_stay_writable"]):
         must_survive = tuple(dict.fromkeys((*must_survive, EXPIRED_RECORDS)))
-    return Plan(
+    return AssessmentOptions(
         range(first, first + options["runs"]),
         jobs,
         options["store"],
@@ -220,7 +220,7 @@ def _rows(options: dict[str, Any], name: str) -> tuple[str, ...]:
     return tuple(dict.fromkeys(rows))
 
 
-def _outlook(options: dict[str, Any], description: "Description", groups: "list[Subject]") -> "Outlook":
+def _outlook(options: dict[str, Any], description: "Description", groups: "list[AdviceSubject]") -> "Outlook":
     """Compare retention with the volumes and the topics' purposes. Raises InputError for a wrong option."""
     from fencepost.harness.advice.cluster_files.described.volumes import quantity_bytes
     from fencepost.harness.advice.retention.outlook import RetentionOptions, outlook_of

@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from fencepost.checkers.kafka.application.rules import ALLOWANCES
-from fencepost.harness.application.deployment.scenarios import SCENARIOS, Aim, Schedule
+from fencepost.harness.application.deployment.scenarios import SCENARIOS, ScenarioAim, Schedule
 from fencepost.harness.cli import completion
 from fencepost.harness.cli import options as shared
 from fencepost.harness.cli.commands.application_kind import (
@@ -347,7 +347,7 @@ def cluster(**options: Any) -> int:
     from fencepost.harness.application.cluster.console import converse, refuse_crash
     from fencepost.harness.application.cluster.live_cluster import DeployedCluster
     from fencepost.harness.application.running.plan import Run
-    from fencepost.harness.application.running.scenario_runs import Outcome, reported
+    from fencepost.harness.application.running.scenario_runs import ScheduleOutcome, reported
     from fencepost.harness.cli.commands import application_output
     from fencepost.harness.real.system.signals import interruptible
     from fencepost.harness.results.terminal.junit import remove_junit
@@ -389,7 +389,7 @@ def cluster(**options: Any) -> int:
     with Progress() as progress:
         live.result(progress).store(live.store, "cluster", live.keeps_records)
     result = reported(Run("cluster", options["seed"]), live.result(), time.monotonic() - began)
-    return application_output.conclude(None, [Outcome("cluster", result)], options)
+    return application_output.conclude(None, [ScheduleOutcome("cluster", result)], options)
 
 
 def read_deployment(
@@ -473,7 +473,7 @@ def _schedules(text: str, mode: str | None) -> tuple[list[Schedule], str | None]
     if not unknown:
         # In SCENARIO:NAME, the label after the colon aims the faults at one service or group.
         parts = [(whole, *whole.partition(":")) for whole in names]
-        return [Schedule(name, [whole], text == "all", Aim(label)) for whole, name, _, label in parts], mode
+        return [Schedule(name, [whole], text == "all", ScenarioAim(label)) for whole, name, _, label in parts], mode
     if not Path(text).exists() and text not in examples():
         hint = did_you_mean(unknown[0], [*SCENARIOS, *examples()], listed_by="fencepost exec --help")
         raise InputError(f"--schedule {text}: there is no such scenario or file; {hint}")

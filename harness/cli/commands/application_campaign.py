@@ -21,7 +21,7 @@ from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.application.running.campaign import ApplicationSubject, applicable
 from fencepost.harness.application.running.generated_faults import application_kinds
 from fencepost.harness.application.running.plan import Plan
-from fencepost.harness.application.running.scenario_runs import Outcome
+from fencepost.harness.application.running.scenario_runs import ScheduleOutcome
 from fencepost.harness.application.running.series import Watched, run_without_faults
 from fencepost.harness.application.shrinking.reduction import reduce_failures
 from fencepost.harness.cli.commands import application_output, campaign_output
@@ -177,13 +177,13 @@ def can_go_on(plan: Plan, watched: Watched, schedules: Sequence[Schedule]) -> bo
     return has_steps and (result.verdict == "valid" or (is_busy and not plan.needs_baseline))
 
 
-def never_valid(plan: Plan, watched: Watched) -> Outcome:
+def never_valid(plan: Plan, watched: Watched) -> ScheduleOutcome:
     """Return the run without faults as the campaign's only result. No fault was tested, so VALID becomes UNKNOWN."""
     if watched.result.verdict == "valid":
         why = "the application neither wrote, fetched nor committed, so there is no step to aim a fault at"
         watched = watched._replace(result=watched.result.with_gap(Gap(GapKind.FAULT_MISSED, why)))
         plan.store(watched.result, watched.run.name)
-    return Outcome.of_reference(watched)
+    return ScheduleOutcome.of_reference(watched)
 
 
 def _refusals(campaign: Campaign, reference: ApplicationResult) -> dict[str, str]:

@@ -22,7 +22,7 @@ from fencepost.harness.application.results import summary
 from fencepost.harness.application.results.durations import add_durations
 from fencepost.harness.application.results.outcome_rows import add_outcomes
 from fencepost.harness.application.running.plan import Plan
-from fencepost.harness.application.running.scenario_runs import NOT_APPLICABLE, NOT_RUN, Outcome, combine
+from fencepost.harness.application.running.scenario_runs import NOT_APPLICABLE, NOT_RUN, ScheduleOutcome, combine
 from fencepost.harness.application.shrinking.reduction import Attempt, reduce_failure
 from fencepost.harness.cli.commands import ending
 from fencepost.harness.results.runs.replay import stored_results
@@ -43,7 +43,7 @@ from fencepost.nemesis.core.events import APPLICATION, FAULT_BEGAN, FAULT_ENDED
 
 def conclude(
     plan: Plan | None,
-    outcomes: Sequence[Outcome],
+    outcomes: Sequence[ScheduleOutcome],
     options: dict[str, Any],
     is_table: bool = False,
     done: Campaign | None = None,
@@ -80,7 +80,7 @@ def conclude(
     )
 
 
-def _reduce_exact_failures(plan: Plan | None, outcomes: Sequence[Outcome], options: dict[str, Any]) -> None:
+def _reduce_exact_failures(plan: Plan | None, outcomes: Sequence[ScheduleOutcome], options: dict[str, Any]) -> None:
     """If runs repeat exactly, repeat each failure to prove that, and shrink it."""
     if plan is None or not plan.is_exact or any(outcome.seen.is_interrupted for outcome in outcomes):
         return
@@ -148,7 +148,7 @@ def _when(fault: Mapping[str, Any], schedule: Sequence[Mapping[str, Any]]) -> st
     return f"{when} the first {event}{since}" if number == 1 else f"{when} {event} number {number}{since}"
 
 
-def _add_outcome(screen: Screen, outcome: Outcome, is_named: bool) -> None:
+def _add_outcome(screen: Screen, outcome: ScheduleOutcome, is_named: bool) -> None:
     """Add the result of one run; of a failure that was shrunk, the smallest run."""
     if (result := outcome.result) is None:
         return
@@ -164,11 +164,17 @@ def _add_outcome(screen: Screen, outcome: Outcome, is_named: bool) -> None:
     summary.add_stored(screen, shrunk or data)
 
 
-def _add_scenarios(screen: Screen, outcomes: Sequence[Outcome], conclusion: Conclusion) -> None:
+def _add_scenarios(screen: Screen, outcomes: Sequence[ScheduleOutcome], conclusion: Conclusion) -> None:
     """Add the verdict on several scenarios, the first that has this verdict unless it is VALID, and the others."""
     verdict = conclusion.verdict
     _add_total(screen, outcomes, conclusion)
-    by_verdict: dict[str, list[Outcome]] = {"invalid": [], "unknown": [], "valid": [], NOT_APPLICABLE: [], NOT_RUN: []}
+    by_verdict: dict[str, list[ScheduleOutcome]] = {
+        "invalid": [],
+        "unknown": [],
+        "valid": [],
+        NOT_APPLICABLE: [],
+        NOT_RUN: [],
+    }
     for outcome in outcomes:
         if not outcome.is_accepted:
             by_verdict[outcome.verdict].append(outcome)
@@ -212,7 +218,7 @@ def _add_totals(screen: Screen, runs: Sequence[Mapping[str, Any]], refusals: Col
     add_durations(screen, about)
 
 
-def _by_reason(outcomes: Iterable[Outcome]) -> str:
+def _by_reason(outcomes: Iterable[ScheduleOutcome]) -> str:
     """Return "zombie, rebalance (NoDuplicate); deploy (the command failed)"."""
     names: dict[str, list[str]] = {}
     for outcome in outcomes:
@@ -220,7 +226,7 @@ def _by_reason(outcomes: Iterable[Outcome]) -> str:
     return "; ".join(", ".join(same) + (f" ({reason})" if reason else "") for reason, same in names.items())
 
 
-def _add_total(screen: Screen, outcomes: Sequence[Outcome], conclusion: Conclusion) -> None:
+def _add_total(screen: Screen, outcomes: Sequence[ScheduleOutcome], conclusion: Conclusion) -> None:
     verdicts = [outcome.verdict for outcome in outcomes]
     left_out, verdict = verdicts.count(NOT_APPLICABLE), conclusion.verdict
     faults = f" {guarantees.faults_words(guarantees.faults_in(conclusion.claims))}" if verdict == "valid" else ""
@@ -234,14 +240,14 @@ def _add_total(screen: Screen, outcomes: Sequence[Outcome], conclusion: Conclusi
         screen.listed("unknown", [gap.message for gap in conclusion.gaps])
 
 
-def _add_left_to_sweep(screen: Screen, outcomes: Sequence[Outcome], verdict: str) -> None:
+def _add_left_to_sweep(screen: Screen, outcomes: Sequence[ScheduleOutcome], verdict: str) -> None:
     """After `--schedule all`, say what even that has not tried."""
     if any(outcome.is_of_all for outcome in outcomes):
         left = "each request's errors, unusual input, moved partitions (--sweep)"
         screen.listed("not tried", [left], Rank.ALWAYS if verdict == "valid" else Rank.HINT)
 
 
-def _add_triggered(screen: Screen, outcomes: Sequence[Outcome]) -> None:
+def _add_triggered(screen: Screen, outcomes: Sequence[ScheduleOutcome]) -> None:
     """If the application reached the trigger of only some scenarios, add the option that selects those."""
     applicable = [one for one in outcomes if one.verdict != NOT_APPLICABLE]
     happened = [one.name for one in applicable if not _is_not_triggered(_data(one))]
@@ -250,7 +256,7 @@ def _add_triggered(screen: Screen, outcomes: Sequence[Outcome]) -> None:
         screen.listed("advice", [advice], Rank.NEXT_STEP)
 
 
-def _print_table(page: Printer, outcomes: Sequence[Outcome], conclusion: Conclusion) -> None:
+def _print_table(page: Printer, outcomes: Sequence[ScheduleOutcome], conclusion: Conclusion) -> None:
     """Print every run in full, then a table of all."""
     for outcome in outcomes:
         _add_outcome(screen := Screen(page, verbose=True), outcome, is_named=True)
@@ -275,7 +281,7 @@ def _print_table(page: Printer, outcomes: Sequence[Outcome], conclusion: Conclus
     screen.show()
 
 
-def _data(outcome: Outcome) -> dict[str, Any]:
+def _data(outcome: ScheduleOutcome) -> dict[str, Any]:
     """A scenario that was not run has the fields that programs read of every run."""
     about = {"scenarios": [outcome.name]} | {
         name: [] for name in ("faults", "failures", "notes", "refusals", "missed_scenarios")
@@ -301,7 +307,7 @@ def _is_not_triggered(data: dict[str, Any]) -> bool:
     return bool(about["missed_scenarios"]) and not data["violations"] and not about["failures"]
 
 
-def _why(outcome: Outcome) -> str:
+def _why(outcome: ScheduleOutcome) -> str:
     data = _data(outcome)
     if why := outcome.not_applicable or outcome.stopped:
         return why
@@ -321,7 +327,7 @@ def _has_allowed_damage(data: Mapping[str, Any]) -> bool:
     return any(ALLOWED.name in claim["waived"] for claim in data["claims"])
 
 
-def junit_cases(outcomes: Sequence[Outcome], conclusion: Conclusion) -> Iterator[junit.Case]:
+def junit_cases(outcomes: Sequence[ScheduleOutcome], conclusion: Conclusion) -> Iterator[junit.Case]:
     """Yield a case for each schedule."""
     for outcome in outcomes:
         data, seconds = _data(outcome), outcome.result.wall_seconds if outcome.result else 0

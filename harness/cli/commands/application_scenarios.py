@@ -9,7 +9,7 @@ from fencepost.checkers.core.gaps import GapKind
 from fencepost.harness.application.deployment.scenarios import Schedule
 from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.application.running.plan import Plan
-from fencepost.harness.application.running.scenario_runs import Outcome, ScenarioSubject, require_applicable
+from fencepost.harness.application.running.scenario_runs import ScenarioSubject, ScheduleOutcome, require_applicable
 from fencepost.harness.application.running.series import Reference, run_without_faults
 from fencepost.harness.cli.commands import application_campaign, application_output
 from fencepost.harness.cli.commands.campaigns import run_cases
@@ -35,7 +35,7 @@ def run_and_print(plan: Plan, schedules: Sequence[Schedule], options: dict[str, 
         watched = run_without_faults(plan, options["seed"], showing, is_quiet)
         subject = replace(subject, reference=watched.reference)
         if not _can_build_on(watched.result, subject):
-            return application_output.conclude(plan, [Outcome.of_reference(watched)], options, is_table)
+            return application_output.conclude(plan, [ScheduleOutcome.of_reference(watched)], options, is_table)
         jobs = application_campaign.possible_jobs(plan, options, files) if len(subject.planned) > 1 else 1
         subject = replace(subject, showing=None) if jobs > 1 else subject
         done = _run(subject, options | {"jobs": jobs})

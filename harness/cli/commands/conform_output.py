@@ -5,7 +5,7 @@ from pathlib import Path
 from typing import Any
 
 from fencepost.checkers.core.findings import INVALID, VALID
-from fencepost.harness.real.conform.comparison import ERRORS, RECOVERIES, ROLES, Comparison
+from fencepost.harness.real.conform.comparison import ERRORS, RECOVERIES, ROLES, ModelComparison
 from fencepost.harness.real.conform.real_run import RealRun
 from fencepost.harness.runtime.text.printer import Printer
 from fencepost.harness.runtime.text.words import shape_words
@@ -14,7 +14,7 @@ from fencepost.histories.plurals import count
 _HEADS = {ERRORS: "responses", ROLES: "leader sequences", RECOVERIES: "recovery times"}
 
 
-def comparison_data(run_directory: Path, real: RealRun, comparison: Comparison) -> dict[str, Any]:
+def comparison_data(run_directory: Path, real: RealRun, comparison: ModelComparison) -> dict[str, Any]:
     """Return the comparison as plain data, for --json."""
     return {
         "verdict": comparison.verdict,
@@ -30,7 +30,7 @@ def comparison_data(run_directory: Path, real: RealRun, comparison: Comparison) 
     }
 
 
-def print_comparison(run_directory: Path, real: RealRun, comparison: Comparison) -> None:
+def print_comparison(run_directory: Path, real: RealRun, comparison: ModelComparison) -> None:
     page = Printer()
     if comparison.verdict == VALID:
         page.line(("CONFORMS", "bold green"), "  the model could have done this")

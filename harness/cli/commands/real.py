@@ -30,7 +30,7 @@ from fencepost.histories.plurals import count
 
 if TYPE_CHECKING:
     from fencepost.harness.real.run.cluster import RealCluster
-    from fencepost.harness.real.run.course import Request, Target
+    from fencepost.harness.real.run.course import RunRequest, Target
     from fencepost.harness.real.run.spec import RealRunSpec
     from fencepost.harness.results.terminal.screen import Screen
 
@@ -118,7 +118,7 @@ def require_packages(*packages: str) -> None:
             raise InputError(f"this command needs {package}, which is not installed; pip install 'fencepost[real]'")
 
 
-def request_of(options: dict[str, Any]) -> "Request":
+def request_of(options: dict[str, Any]) -> "RunRequest":
     """Return what the options of `REAL_RUN` ask of a run. Raises InputError."""
     from fencepost.harness.real.run.course import requested
     from fencepost.harness.results.runs.store import check_store

@@ -1,8 +1,8 @@
 """`fencepost real kafka --runs`: the campaign, the repetition of its failures, and the output.
 
-The target says which servers and clients a run has, and the *request* has its seed, duration and faults. A `Job` joins
-the two for a child process, and the subject gives the campaign the job of each seed. Afterwards the first failure of
-each rule is repeated, and *shrunk* to fewer faults.
+The target says which servers and clients a run has, and the *request* has its seed, duration and faults. A `RealJob`
+joins the two for a child process, and the subject gives the campaign the job of each seed. Afterwards the first failure
+of each rule is repeated, and *shrunk* to fewer faults.
 """
 
 from collections import Counter
@@ -15,10 +15,10 @@ from fencepost.harness.cli.commands import campaign_output
 from fencepost.harness.cli.commands.application_output import add_reduced
 from fencepost.harness.cli.commands.campaigns import campaign_config, run_with_progress
 from fencepost.harness.cli.commands.ending import Results, conclude
-from fencepost.harness.real.campaign.one_run import Job
+from fencepost.harness.real.campaign.one_run import RealJob
 from fencepost.harness.real.campaign.shrinking import Shrinking
 from fencepost.harness.real.campaign.subject import RealSubject
-from fencepost.harness.real.run.course import Request, Target
+from fencepost.harness.real.run.course import RunRequest, Target
 from fencepost.harness.real.system.signals import interruptible
 from fencepost.harness.results.terminal.layout import Rank
 from fencepost.harness.results.terminal.progress import Progress
@@ -28,12 +28,12 @@ from fencepost.histories.durations import clock
 from fencepost.histories.errors import FencepostError
 
 
-def run_and_print(make_target: "partial[Any]", request: Request, options: dict[str, Any]) -> int:
+def run_and_print(make_target: "partial[Any]", request: RunRequest, options: dict[str, Any]) -> int:
     """Run the campaign, print its verdict, write --junit, and return the exit code. Raises InputError."""
     target = make_target()
     starts_servers = options["bootstrap_server"] is None
     # As one of many, a run need not inject every kind of fault that --faults names. The campaign as a whole must.
-    job = Job(make_target, starts_servers, request._replace(is_one_of_many=True), options["store"])
+    job = RealJob(make_target, starts_servers, request._replace(is_one_of_many=True), options["store"])
     class_paths = [path for name in ("class_path", "upgrade") if (path := make_target.keywords.get(name))]
     subject = RealSubject(job, repr(make_target.keywords), target.kinds_mode, class_paths)
     shared = {**options, "first": request.seed, "dask": None}

@@ -50,16 +50,16 @@ class Interleaving:
         printer.text(repr(self))
 
 
-class _Pause:
+class _YieldOnce:
     """An awaitable that yields once."""
 
     def __await__(self) -> Generator[None, None, None]:
         yield
 
 
-def pause() -> _Pause:
+def pause() -> _YieldOnce:
     """In an `async` system, `await pause()` wherever other clients may run."""
-    return _Pause()
+    return _YieldOnce()
 
 
 @dataclass(slots=True)

@@ -3,8 +3,8 @@
 A campaign runs many seeds, and each run puts its servers into new Linux namespaces, which a process can enter only
 once. So `perform` starts a fresh Python for each, and `serve` is that child's main function.
 
-The `Target` is the system under test, and the `Request` has the seed, the duration and the faults. The `SeedOutcome` is
-the summary that the campaign keeps. A shrunk run is a repetition of a failure with fewer faults.
+The `Target` is the system under test, and the `RunRequest` has the seed, the duration and the faults. The `SeedOutcome`
+is the summary that the campaign keeps. A shrunk run is a repetition of a failure with fewer faults.
 
 The parent keeps the run's deadline, because a stuck client library can freeze every thread of the child. They share a
 file of notes. It names the folder with the servers' logs, and after a null byte has the child's stacks.
@@ -27,7 +27,7 @@ from typing import IO, NamedTuple
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.kafka.run.requested_faults import injected_faults
 from fencepost.harness.real.run.cluster import RealCluster
-from fencepost.harness.real.run.course import Request, Target, real_run
+from fencepost.harness.real.run.course import RunRequest, Target, real_run
 from fencepost.harness.real.run.execution import RealRunResult
 from fencepost.harness.real.run.redaction import redacted
 from fencepost.harness.real.system import linux, namespaces
@@ -43,7 +43,7 @@ _BEYOND_FAULTS_S = 1_800
 _STACKS_S, _CLEANUP_S = 1, 240
 
 
-class Job(NamedTuple):
+class RealJob(NamedTuple):
     """One run.
 
     make_target: it must pickle.
@@ -54,7 +54,7 @@ class Job(NamedTuple):
 
     make_target: Callable[[], Target]
     has_own_servers: bool
-    request: Request
+    request: RunRequest
     store: Path
     stored_verdicts: tuple[str, ...] = ()
     shrunk_rule: str | None = None
@@ -72,7 +72,7 @@ class Job(NamedTuple):
         return result.spec.name if result.verdict in self.stored_verdicts else None
 
 
-def perform(job: Job) -> SeedOutcome:
+def perform(job: RealJob) -> SeedOutcome:
     """Perform the run. If the caller is interrupted, the run ends first. Raises FencepostError if it cannot start."""
     began_s = time.monotonic()
     with tempfile.TemporaryFile() as notes, _start(notes.fileno()) as child:
@@ -100,7 +100,7 @@ def _start(notes: int) -> "subprocess.Popen[bytes]":
     )
 
 
-def _end(job: Job, child: "subprocess.Popen[bytes]") -> None:
+def _end(job: RealJob, child: "subprocess.Popen[bytes]") -> None:
     # Without namespaces, the kernel would not end the servers with their parent.
     if not job.has_own_servers or namespaces.why_not():
         child.terminate()
@@ -111,7 +111,7 @@ def _end(job: Job, child: "subprocess.Popen[bytes]") -> None:
     namespaces.sweep()  # removes what the dead run has left behind
 
 
-def _evidence(job: Job, pid: int, notes: IO[bytes]) -> dict[str, str]:
+def _evidence(job: RealJob, pid: int, notes: IO[bytes]) -> dict[str, str]:
     """Return the stacks of a run that hangs, and the logs of its servers, by the names of their files."""
     root, files = "", {}
     if job.has_own_servers:
@@ -158,7 +158,7 @@ class _RunError(FencepostError):
         return list(self.args)
 
 
-def _outcome(job: Job, notes: int) -> SeedOutcome:
+def _outcome(job: RealJob, notes: int) -> SeedOutcome:
     def note_folder(cluster: RealCluster, _: object) -> None:
         if job.has_own_servers:
             os.write(notes, bytes(cluster.sandbox.work) + b"\0")

@@ -10,7 +10,7 @@ import time
 from collections.abc import Callable, Iterable
 from typing import Any
 
-from fencepost.harness.real.campaign.one_run import Job, perform
+from fencepost.harness.real.campaign.one_run import RealJob, perform
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.shrinking.minimise import minimise
@@ -34,11 +34,11 @@ class Shrinking:
 
     def __init__(
         self,
-        job: Job,
+        job: RealJob,
         failure: SeedOutcome,
         budget_s: float,
         watch: ProgressListener,
-        perform: Callable[[Job], SeedOutcome] = perform,
+        perform: Callable[[RealJob], SeedOutcome] = perform,
     ) -> None:
         faults = json.loads(failure.faults or "[]")
         self.result = Reduced(str(failure.first_rule), failure.seed, len(faults), faults, failure.run_directory)
@@ -81,7 +81,7 @@ class Shrinking:
                     return position
         return None
 
-    def _failing_run(self, job: Job) -> SeedOutcome | None:
+    def _failing_run(self, job: RealJob) -> SeedOutcome | None:
         outcome, result = self._perform(job), self.result
         result.runs += 1
         result.elapsed_s = time.monotonic() - self._began_s

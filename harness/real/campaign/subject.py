@@ -10,7 +10,7 @@ from functools import partial
 from hashlib import sha256
 
 from fencepost.checkers.core.decision import INVALID, UNKNOWN, VALID
-from fencepost.harness.real.campaign.one_run import Job, perform
+from fencepost.harness.real.campaign.one_run import RealJob, perform
 from fencepost.harness.results.runs.program_files import digest_of
 from fencepost.harness.runtime.pool import ending_cleanly
 from fencepost.harness.search.outcome import SeedOutcome
@@ -27,7 +27,7 @@ class RealSubject(Subject):
     class_paths: those of the servers that Fencepost starts.
     """
 
-    job: Job
+    job: RealJob
     setup: str
     mode: str
     class_paths: Sequence[str]
@@ -49,7 +49,7 @@ class RealSubject(Subject):
         """Say what to do about these kinds of fault, which were asked for and never happened."""
         return "try more --runs or a longer --duration (--verbose says why faults were skipped)"
 
-    def job_of(self, seed: int) -> Job:
+    def job_of(self, seed: int) -> RealJob:
         """Return the run of a seed, which is not stored."""
         return self.job._replace(request=self.job.request._replace(seed=seed))
 
@@ -57,7 +57,7 @@ class RealSubject(Subject):
         return Case(None, partial(_run, self.job_of(seed)))
 
 
-def _run(job: Job, keeping: Keeping) -> SeedOutcome:
+def _run(job: RealJob, keeping: Keeping) -> SeedOutcome:
     stored = (INVALID, UNKNOWN, VALID) if keeping.keeps_all else (INVALID, UNKNOWN)
     with ending_cleanly():
         return perform(job._replace(stored_verdicts=stored))

@@ -50,7 +50,7 @@ class Difference:
 
 
 @dataclass(slots=True)
-class Comparison:
+class ModelComparison:
     """The result.
 
     agreed: by kind, how many comparisons fell within the model's range.
@@ -72,9 +72,9 @@ class Comparison:
         return VALID if self.agreed[ERRORS] and self.seeds >= MIN_SEEDS else UNKNOWN
 
 
-def compare(real: RealRun, found: Facts, simulated: Sequence[Facts]) -> Comparison:
+def compare(real: RealRun, found: Facts, simulated: Sequence[Facts]) -> ModelComparison:
     """Compare the real run's facts (`found`) with the model's, one `Facts` for each seed."""
-    comparison = Comparison(len(simulated), POLLING_DELAY_US + _slowest_answer_us(real))
+    comparison = ModelComparison(len(simulated), POLLING_DELAY_US + _slowest_answer_us(real))
     if len(simulated) < MIN_SEEDS:
         comparison.not_compared.append(f"{MIN_SEEDS} seeds are needed, but only {len(simulated)} completed")
         return comparison
@@ -89,7 +89,7 @@ def compare(real: RealRun, found: Facts, simulated: Sequence[Facts]) -> Comparis
 
 
 def _compare_answers(
-    comparison: Comparison, real: RealRun, found: Facts, simulated: Sequence[Facts], operation: str
+    comparison: ModelComparison, real: RealRun, found: Facts, simulated: Sequence[Facts], operation: str
 ) -> None:
     here: Counter[str] = found.answers.get(operation, Counter())
     there = [one.answers.get(operation, Counter()) for one in simulated]
@@ -109,7 +109,7 @@ def _compare_answers(
 
 
 def _compare_after(
-    comparison: Comparison, real: RealRun, fault: Event, after: After, simulated: Sequence[After]
+    comparison: ModelComparison, real: RealRun, fault: Event, after: After, simulated: Sequence[After]
 ) -> None:
     """Compare the successions and the recovery times after one fault.
 

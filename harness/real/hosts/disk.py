@@ -14,7 +14,7 @@ _SIZE = "size=80%"
 _WRITTEN_BACK_S = 3.0
 
 
-class Disk:
+class MountedDisk:
     """A disk mounted at `folder`. Without namespaces it is an ordinary folder, which cannot be filled."""
 
     def __init__(self, folder: Path, mounts: bool) -> None:

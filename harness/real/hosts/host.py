@@ -12,10 +12,10 @@ from contextlib import AbstractContextManager
 from pathlib import Path
 from typing import Any
 
-from fencepost.harness.real.hosts.disk import Disk
+from fencepost.harness.real.hosts.disk import MountedDisk
 from fencepost.harness.real.hosts.preload import PreloadFaults
 from fencepost.harness.real.network.loopback import LoopbackEndpoint
-from fencepost.harness.real.network.switch import Endpoint
+from fencepost.harness.real.network.switch import SwitchPort
 from fencepost.histories.errors import FencepostError
 
 _LAST_LINES = 20
@@ -42,10 +42,10 @@ class Host:
     log: the server's output, across all restarts.
     """
 
-    def __init__(self, endpoint: Endpoint | LoopbackEndpoint, work: Path) -> None:
+    def __init__(self, endpoint: SwitchPort | LoopbackEndpoint, work: Path) -> None:
         self.node_id = endpoint.node_id
         self.address = endpoint.address
-        self.disk = Disk(work / str(self.node_id), isinstance(endpoint, Endpoint))
+        self.disk = MountedDisk(work / str(self.node_id), isinstance(endpoint, SwitchPort))
         self.folder = self.disk.folder
         self.preload = PreloadFaults(work / f"{self.node_id}.preload")
         self.log = work / f"{self.node_id}.log"

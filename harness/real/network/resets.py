@@ -4,10 +4,10 @@ import shutil
 import socket
 import subprocess
 
-from fencepost.harness.real.network.switch import Endpoint
+from fencepost.harness.real.network.switch import SwitchPort
 
 
-def reset(one: Endpoint, other: Endpoint) -> None:
+def reset(one: SwitchPort, other: SwitchPort) -> None:
     """Reset every connection from one host to the other. Both ends get an error."""
     with one.entered():
         _kill(other.address)

@@ -52,7 +52,7 @@ def _hardware_address(node_id: int) -> bytes:
     return b"\x02\x01" + (_NETWORK + node_id).to_bytes(4, "big")
 
 
-class Endpoint:
+class SwitchPort:
     """The connection of node `node_id` to the switch. Other hosts reach it at `address`."""
 
     def __init__(self, node_id: int, namespace: int, device: str) -> None:
@@ -98,10 +98,10 @@ class Network:
             "link set switch up",
             f"addr add {address_of(OBSERVER)}/8 dev switch",
         )
-        self._observer = Endpoint(OBSERVER, own, "switch")
-        self.endpoints: dict[int, Endpoint] = {}
+        self._observer = SwitchPort(OBSERVER, own, "switch")
+        self.endpoints: dict[int, SwitchPort] = {}
 
-    def add(self, node_id: int) -> Endpoint:
+    def add(self, node_id: int) -> SwitchPort:
         """Add an endpoint that is connected to all others."""
         made: list[int] = []
         maker = threading.Thread(target=lambda: made.append(_new_namespace()))
@@ -115,7 +115,7 @@ class Network:
         )
         with _inside(namespace):
             ip("link set lo up", "link set eth0 up", f"addr add {address_of(node_id)}/8 dev eth0")
-        host = Endpoint(node_id, namespace, "eth0")
+        host = SwitchPort(node_id, namespace, "eth0")
         for other in (self._observer, *self.endpoints.values()):
             other.send_to(node_id, True)
             host.send_to(other.node_id, True)

@@ -1,6 +1,6 @@
 """The course of one run on real servers: from the start of the servers to the stored verdict.
 
-A `Target` supplies what is special to the system under test, and a `Request` what the user asked for. `real_run`
+A `Target` supplies what is special to the system under test, and a `RunRequest` what the user asked for. `real_run`
 makes the sandbox (the hosts and their network), generates the faults unless a schedule gives them, starts the servers,
 runs the clients, cleans up, checks the history and stores it.
 """
@@ -80,7 +80,7 @@ class Target(Protocol):
         """Return the lines to print with the verdict, by label."""
 
 
-class Request(NamedTuple):
+class RunRequest(NamedTuple):
     """What the user asks of a run.
 
     faults: those of a schedule, or None to generate the kinds of `selection`.
@@ -95,11 +95,11 @@ class Request(NamedTuple):
     is_one_of_many: bool = False
 
 
-def requested(schedule: GivenSchedule | None, seed: int | None, duration_us: int | None) -> Request:
+def requested(schedule: GivenSchedule | None, seed: int | None, duration_us: int | None) -> RunRequest:
     """Complete the seed and the duration from the schedule. Raises InputError if real servers cannot follow it."""
     check_duration(duration_us, "--duration")
     if schedule is None:
-        return Request(1 if seed is None else seed, duration_us or DEFAULT_DURATION_US, None)
+        return RunRequest(1 if seed is None else seed, duration_us or DEFAULT_DURATION_US, None)
     schedule.refuse_own(("workload",), "real clients run a generated workload")
     for index, fault in enumerate(check_faults(schedule.faults, schedule.source)):
         for name, trigger in fault.triggers.items():
@@ -116,13 +116,13 @@ def requested(schedule: GivenSchedule | None, seed: int | None, duration_us: int
     )
     ends_us = [fault.get("at_us", 0) + fault.get("duration_us", 0) + 1_000_000 for fault in schedule.faults]
     duration_us = duration_us or own_us or max(ends_us, default=DEFAULT_DURATION_US)
-    return Request(stored.get("seed", 1) if seed is None else seed, duration_us, schedule.faults)
+    return RunRequest(stored.get("seed", 1) if seed is None else seed, duration_us, schedule.faults)
 
 
 @contextmanager
 def real_run(
     target: Target,
-    request: Request,
+    request: RunRequest,
     store: Path,
     announce: Callable[[RealCluster, RealRunSpec], None] = lambda *_: None,
     stored_name: Callable[[RealRunResult], str | None] = lambda result: result.spec.name,

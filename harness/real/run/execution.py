@@ -75,7 +75,7 @@ class Clients(Protocol):
 
 
 @runtime_checkable
-class Script(Protocol):
+class ScriptedClients(Protocol):
     """Clients that inject their own faults, and end the fault period before its duration is over."""
 
     def direct(self, injector: Injector, heal: Callable[[], None]) -> None:
@@ -160,14 +160,14 @@ class _Phases:
         """Put the faults and the heal on the clock, which has not begun yet."""
         self._cluster.fired_faults = self._injector.fired
         _skip_missing_nodes(self._cluster, self._faults, self._injector)
-        if isinstance(self._clients, Script):
+        if isinstance(self._clients, ScriptedClients):
             self._clients.direct(self._injector, self._heal)
         self._clock.schedule(0, self._injector.start)
         self._clock.schedule(self._duration_us, self._heal_when_due)
 
     def wait_for_heal(self) -> None:
         """Wait for the end of the fault period. Return without a heal if the clients end, or if it is too late."""
-        if isinstance(self._clients, Script):
+        if isinstance(self._clients, ScriptedClients):
             self._watch.begin("reproducing the flaw")
         else:
             self._watch.begin("injecting faults", "seconds", self._duration_us / 1_000_000)
@@ -212,7 +212,7 @@ class _Phases:
             if clock.failure is not None:
                 raise clock.failure
             is_injecting = clock.now_us < self._duration_us and not self.is_healed
-            if is_injecting and not isinstance(self._clients, Script):
+            if is_injecting and not isinstance(self._clients, ScriptedClients):
                 self._watch.at(clock.now_us / 1_000_000, f"{len(self._cluster.recorder.events):,} events")
             time.sleep(_POLL_INTERVAL_S)
 

@@ -18,7 +18,7 @@ from fencepost.histories.plurals import count
 
 
 @dataclass(slots=True)
-class Phase:
+class PhaseCounts:
     """The writes, transactions, polls and commits that ended in one phase. An entry of `phases` in `--json`.
 
     faults: how many began in it.
@@ -46,13 +46,13 @@ class Phase:
         return f"{self.name}, {length_s:.0f} s, {count(self.faults, 'fault')}: {', '.join(seen)}"
 
 
-def phases_in(events: Sequence[Event]) -> list[Phase]:
+def phases_in(events: Sequence[Event]) -> list[PhaseCounts]:
     """Return the phases of the run's upgrade; none if it had no upgrade."""
-    phases: list[Phase] = []
+    phases: list[PhaseCounts] = []
     invoked_us: dict[int | None, int] = {}
     for event in events:
         if isinstance(event, ev.UpgradePhase):
-            phases.append(Phase(event.phase, event.time_us, event.time_us))
+            phases.append(PhaseCounts(event.phase, event.time_us, event.time_us))
         elif event.type == INVOKE:
             invoked_us[event.process] = event.time_us
         elif phases:
@@ -60,7 +60,7 @@ def phases_in(events: Sequence[Event]) -> list[Phase]:
     return phases
 
 
-def _count(phase: Phase, event: Event, took_us: int) -> None:
+def _count(phase: PhaseCounts, event: Event, took_us: int) -> None:
     phase.end_us = event.time_us
     if isinstance(event, ev.Injected) and event.error is None:
         phase.faults += 1

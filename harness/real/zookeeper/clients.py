@@ -14,7 +14,7 @@ from kazoo.exceptions import KazooException
 from fencepost.harness.real.hosts.host import Host, ServerError
 from fencepost.harness.real.system.deadlines import stop_clients
 from fencepost.harness.real.zookeeper.ensemble import Ensemble
-from fencepost.harness.real.zookeeper.session import QUIET, Process, Session
+from fencepost.harness.real.zookeeper.session import QUIET, ProcessId, ZooKeeperSession
 from fencepost.histories.vocabulary import Heal
 from fencepost.model.kernel.randomness import Stream
 
@@ -38,7 +38,7 @@ class ZooKeeperClients:
         self._ensemble = ensemble
         self._periods = duration_us // _PERIOD_US + 1
         self._clients = [
-            _Client(index, ensemble.host(node), ensemble, Stream(seed, f"client {index}"), self._periods)
+            _ZooKeeperClient(index, ensemble.host(node), ensemble, Stream(seed, f"client {index}"), self._periods)
             for index, node in enumerate(ensemble.client_ids)
         ]
         self._threads: list[threading.Thread] = []
@@ -87,7 +87,7 @@ def _registers(period: int) -> list[str]:
     return [f"{_ROOT}/{period}-{register}" for register in range(_REGISTERS)]
 
 
-class _Client:
+class _ZooKeeperClient:
     """One client.
 
     ended: set when it has done its final reads, or must stop.
@@ -103,7 +103,7 @@ class _Client:
         self._ensemble = ensemble
         self._rng = rng
         self._periods = periods
-        self._process = Process(index, len(ensemble.client_ids))
+        self._process = ProcessId(index, len(ensemble.client_ids))
         self._versions: dict[str, int] = {}
         self._written = 0
         self._locks: dict[str, None] = {}
@@ -133,9 +133,9 @@ class _Client:
             while not self.ended.is_set() and not self._in_session(self._ensemble.address(server), self._read_all):
                 pass
 
-    def _in_session(self, servers: str, work: Callable[[Session], bool]) -> bool:
+    def _in_session(self, servers: str, work: Callable[[ZooKeeperSession], bool]) -> bool:
         """Run `work` in a new session. Return its result, or False if no session could be opened."""
-        with Session(servers, self._process, self._ensemble.recorder) as session:
+        with ZooKeeperSession(servers, self._process, self._ensemble.recorder) as session:
             is_done = False
             if credentials := session.connect(self.ended.is_set):
                 self._ensemble.sessions[self._host.node_id] = credentials
@@ -144,13 +144,13 @@ class _Client:
                 self._expired[session.id] = None
             return is_done
 
-    def _work(self, session: Session) -> bool:
+    def _work(self, session: ZooKeeperSession) -> bool:
         while not (session.lost.is_set() or self.ended.is_set() or self._healed.is_set()):
             self._do(session, self._rng.weighted(_WORK))
             time.sleep(_REST_S)
         return True
 
-    def _do(self, session: Session, work: str) -> None:
+    def _do(self, session: ZooKeeperSession, work: str) -> None:
         period = min(self._ensemble.now_us // _PERIOD_US, self._periods - 1)
         path = self._rng.choice(_registers(period))
         if work == "lock":
@@ -163,7 +163,7 @@ class _Client:
             expected = self._versions.get(path, 0) if work == "compare-and-set" else None
             self._learn(path, self._write(session, path, expected))
 
-    def _write(self, session: Session, path: str, expected: int | None = None) -> int | None:
+    def _write(self, session: ZooKeeperSession, path: str, expected: int | None = None) -> int | None:
         """Write a unique value."""
         self._written += 1
         value = self._written * 1_000 + self._process.client
@@ -175,7 +175,7 @@ class _Client:
         if version is not None:
             self._versions[path] = version
 
-    def _take_lock(self, session: Session, path: str) -> None:
+    def _take_lock(self, session: ZooKeeperSession, path: str) -> None:
         """Take the lock if it is free, renew it a few times, and release it."""
         version = session.acquire(path)
         self._locks[path] = None
@@ -187,14 +187,14 @@ class _Client:
         if version is not None:
             session.release(path)
 
-    def _read_all(self, session: Session) -> bool:
+    def _read_all(self, session: ZooKeeperSession) -> bool:
         """Write once, then read all registers. The write ensures that the reads are not stale."""
         if self._write(session, _registers(self._periods - 1)[0]) is None:
             return False
         paths = [path for period in range(self._periods) for path in _registers(period)]
         return all(session.read(path) is not None for path in paths) and self._sees_free_locks(session)
 
-    def _sees_free_locks(self, session: Session) -> bool:
+    def _sees_free_locks(self, session: ZooKeeperSession) -> bool:
         """Wait until no lock belongs to an expired session. ZooKeeper may release it late (see `client_locks`)."""
         for path in self._locks:
             while (owner := session.owner(path)) is None or owner in self._expired:

@@ -57,7 +57,7 @@ class _Answer(NamedTuple):
     stat: ZnodeStat | None
 
 
-class Process:
+class ProcessId:
     """A client's process id in the history. It changes after each indeterminate operation."""
 
     def __init__(self, client: int, clients: int) -> None:
@@ -69,14 +69,14 @@ class Process:
         self.number += self._clients
 
 
-class Session:
+class ZooKeeperSession:
     """One session. Use it as a context manager.
 
     id: ZooKeeper's session id, once connected.
     lost: set when the client learns that the session has expired.
     """
 
-    def __init__(self, servers: str, process: Process, recorder: Recorder) -> None:
+    def __init__(self, servers: str, process: ProcessId, recorder: Recorder) -> None:
         self.lost = threading.Event()
         self._process = process
         self._recorder = recorder
@@ -91,7 +91,7 @@ class Session:
         )
         self._kazoo.add_listener(self._on_state)
 
-    def __enter__(self) -> "Session":
+    def __enter__(self) -> "ZooKeeperSession":
         return self
 
     def __exit__(self, *_: object) -> None:

@@ -31,7 +31,7 @@ def committed_changes(data_folders: Sequence[Path]) -> list[ZnodeChange]:
     for folder in data_folders:
         holders.update({logged for file in folder.glob("version-2/log.*") for logged in _transactions(file)})
     committed = sorted(logged for logged, servers in holders.items() if 2 * servers > len(data_folders))
-    return [change for zxid, kind, body in committed for change in _changes(zxid, kind, _Reader(body))]
+    return [change for zxid, kind, body in committed for change in _changes(zxid, kind, _JuteReader(body))]
 
 
 def _transactions(file: Path) -> Iterator[tuple[int, int, bytes]]:
@@ -49,7 +49,7 @@ def _transactions(file: Path) -> Iterator[tuple[int, int, bytes]]:
         yield zxid, kind, content[begin + _TXN_HEADER : begin + size]
 
 
-def _changes(zxid: int, kind: int, reader: "_Reader") -> Iterator[ZnodeChange]:
+def _changes(zxid: int, kind: int, reader: "_JuteReader") -> Iterator[ZnodeChange]:
     if kind in (_CREATE, _CREATE2):
         yield ZnodeChange(reader.text(), reader.buffer(), 0, zxid)
     elif kind == _SET_DATA:
@@ -63,10 +63,10 @@ def _changes(zxid: int, kind: int, reader: "_Reader") -> Iterator[ZnodeChange]:
     elif kind == _MULTI:
         for _ in range(reader.number()):
             part = reader.number()
-            yield from _changes(zxid, part, _Reader(reader.buffer()))
+            yield from _changes(zxid, part, _JuteReader(reader.buffer()))
 
 
-class _Reader:
+class _JuteReader:
     """Reads jute's binary encoding."""
 
     def __init__(self, data: bytes) -> None:

@@ -24,7 +24,7 @@ _ROLES = {"leads": "leads", "follows": "follows", "elects": "is a candidate"}
 def write_perfetto(run: CheckedRun, file: IO[str]) -> None:
     """Write a run as a trace. Raises HistoryError if an event lacks required fields."""
     picture = run_picture(run)
-    threads = _Threads()
+    threads = _ThreadNumbers()
     trace: list[dict[str, Any]] = [
         {"ph": "M", "name": "process_name", "pid": group, "args": {"name": name}} for group, name in _GROUPS.items()
     ]
@@ -37,7 +37,7 @@ def write_perfetto(run: CheckedRun, file: IO[str]) -> None:
     file.write("\n]}\n")
 
 
-class _Threads:
+class _ThreadNumbers:
     """Numbers threads uniquely across all groups, because Perfetto identifies a thread by its number alone."""
 
     def __init__(self) -> None:
@@ -61,7 +61,7 @@ def _overlapping(thread: dict[str, int], name: str, from_us: int, to_us: int, id
     return [{**common, "ph": "b", "ts": from_us}, {**common, "ph": "e", "ts": to_us}]
 
 
-def _nodes(picture: dict[str, Any], threads: _Threads) -> list[dict[str, Any]]:
+def _nodes(picture: dict[str, Any], threads: _ThreadNumbers) -> list[dict[str, Any]]:
     trace: list[dict[str, Any]] = []
     for lane in picture["nodes"]:
         node = lane["node"]
@@ -90,7 +90,7 @@ def _nodes(picture: dict[str, Any], threads: _Threads) -> list[dict[str, Any]]:
     return trace
 
 
-def _partitions(picture: dict[str, Any], threads: _Threads) -> list[dict[str, Any]]:
+def _partitions(picture: dict[str, Any], threads: _ThreadNumbers) -> list[dict[str, Any]]:
     trace = []
     for lane in picture["partitions"]:
         for node in lane["replicas"]:
@@ -106,7 +106,7 @@ def _partitions(picture: dict[str, Any], threads: _Threads) -> list[dict[str, An
     return trace
 
 
-def _clients(picture: dict[str, Any], threads: _Threads) -> list[dict[str, Any]]:
+def _clients(picture: dict[str, Any], threads: _ThreadNumbers) -> list[dict[str, Any]]:
     events, end_us = picture["events"], picture["end_us"]
     trace = [threads.named(_CLIENTS, client, name) for client, name in picture["clients"]]
     for client, begin, end in picture["operations"]:

@@ -13,7 +13,7 @@ import fastavro
 from fastavro.read import LOGICAL_READERS
 
 from fencepost.harness.wire.payloads.json_text import WrittenNumber, from_json
-from fencepost.harness.wire.payloads.schemas import PayloadError, Schema
+from fencepost.harness.wire.payloads.schemas import PayloadError, PayloadSchema
 
 #: Stands for `logicalType` where a library must not act on that.
 MEANING = "fencepost.logicalType"
@@ -55,7 +55,7 @@ class Parsed(NamedTuple):
 
 
 @lru_cache(maxsize=256)
-def parsed(schema: Schema) -> Parsed:
+def parsed(schema: PayloadSchema) -> Parsed:
     """Parse a schema. Times and strings stay as they are: fastavro would end at the year 9999, and respell a UUID."""
     named: dict[str, Any] = {}
 
@@ -75,7 +75,7 @@ def parsed(schema: Schema) -> Parsed:
         raise PayloadError(f"the schema is not valid Avro: {type(error).__name__}: {error!s:.100}") from None
 
 
-def decode(schema: Schema, data: bytes, is_framed: bool) -> object:
+def decode(schema: PayloadSchema, data: bytes, is_framed: bool) -> object:
     """Return the datum that fills `data`. After Confluent's framing, plain bytes have no length."""
     stream, writer = io.BytesIO(data), parsed(schema)
     if is_framed and writer.is_plain("bytes"):
@@ -87,7 +87,7 @@ def decode(schema: Schema, data: bytes, is_framed: bool) -> object:
     raise PayloadError("it does not fit its Avro schema")
 
 
-def encode(schema: Schema, text: str, is_framed: bool) -> bytes:
+def encode(schema: PayloadSchema, text: str, is_framed: bool) -> bytes:
     """Encode JSON, or other text as a string. A value of a union may have its type around it, as in Avro's JSON."""
     stream, writer = io.BytesIO(), parsed(schema)
     is_text = writer.is_plain("string") or writer.is_plain("bytes")

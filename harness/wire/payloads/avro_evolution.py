@@ -12,10 +12,10 @@ from avro.name import Name, Names
 from avro.schema import make_avsc_object
 
 from fencepost.harness.wire.payloads.avro import MEANING
-from fencepost.harness.wire.payloads.schemas import PayloadError, Schema
+from fencepost.harness.wire.payloads.schemas import PayloadError, PayloadSchema
 
 
-def why_unreadable(reader: Schema, writer: Schema) -> str | None:
+def why_unreadable(reader: PayloadSchema, writer: PayloadSchema) -> str | None:
     """Return why data of one schema cannot be read with another, or None (Avro specification, Schema Resolution)."""
     checker = ReaderWriterCompatibilityChecker()  # type: ignore[no-untyped-call]
     try:
@@ -28,13 +28,13 @@ def why_unreadable(reader: Schema, writer: Schema) -> str | None:
     return f"{', '.join(kinds)}: {', '.join(sorted(result.messages)):.150}"
 
 
-def canonical(schema: Schema) -> str:
+def canonical(schema: PayloadSchema) -> str:
     """Return a text that is the same for all spellings of a schema, such as `"int"` and `{"type": "int"}`."""
     return json.dumps(_parsed(schema).to_json(), sort_keys=True)
 
 
 @lru_cache(maxsize=256)
-def _parsed(schema: Schema) -> Any:
+def _parsed(schema: PayloadSchema) -> Any:
     def plain(part: dict[str, Any]) -> dict[str, Any]:
         """Logical types do not count for compatibility, and the library warns of those that it lacks."""
         return {MEANING if name == "logicalType" else name: value for name, value in part.items()}

@@ -12,7 +12,7 @@ from dataclasses import dataclass, replace
 
 from fencepost.harness.wire.payloads import framing
 from fencepost.harness.wire.payloads.json_text import from_json
-from fencepost.harness.wire.payloads.schemas import Format, KnownSchemas, PayloadError, Schema
+from fencepost.harness.wire.payloads.schemas import Format, KnownSchemas, PayloadError, PayloadSchema
 
 
 def decode(data: bytes, expected: Format, subject: str, schemas: KnownSchemas) -> object:
@@ -39,7 +39,7 @@ def decode(data: bytes, expected: Format, subject: str, schemas: KnownSchemas) -
     return protobuf.decode(schema, indexes, body)
 
 
-def normalized(schema: Schema) -> Schema:
+def normalized(schema: PayloadSchema) -> PayloadSchema:
     """Check a schema, and return it in a form that does not depend on its layout, and needs no compiler.
 
     All references are direct in that form, so each is stored once.
@@ -63,7 +63,7 @@ class Encoder:
     schema_id: the registry's; None for no framing.
     """
 
-    schema: Schema
+    schema: PayloadSchema
     schema_id: int | None
 
     def encode(self, text: str) -> bytes:

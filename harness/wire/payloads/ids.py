@@ -20,7 +20,7 @@ from fencepost.histories.errors import InputError
 PLACES = "key, value, header:NAME, json:FIELD, avro:FIELD or protobuf:FIELD"
 
 
-class Record(Protocol):
+class RecordParts(Protocol):
     """The parts of a record that can have its id."""
 
     @property
@@ -46,7 +46,7 @@ class IdPlace:
     format: Format | None = None
     name: str = ""
 
-    def id_of(self, record: Record, topic: str, schemas: KnownSchemas) -> bytes | None:
+    def id_of(self, record: RecordParts, topic: str, schemas: KnownSchemas) -> bytes | None:
         """Return the id as a command would print it, or None if its part is missing. Raises PayloadError."""
         if self.part == "header":
             return dict(record.headers).get(self.name.encode())

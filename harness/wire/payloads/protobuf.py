@@ -1,8 +1,8 @@
 """Reads and writes Protobuf with Google's library. Its import and its functions raise PayloadError.
 
-A `Schema` is one file, as a schema registry stores it. Its text is either `.proto` source or a compiled descriptor in
-base64, and its references are the files that it imports. Source is compiled with `protoc`. The class of a message is
-then built from the descriptors, so no generated code is needed.
+A `PayloadSchema` is one file, as a schema registry stores it. Its text is either `.proto` source or a compiled
+descriptor in base64, and its references are the files that it imports. Source is compiled with `protoc`. The class of a
+message is then built from the descriptors, so no generated code is needed.
 
 A file can define several messages. Confluent's framing names one by its *indexes*, or path: (1, 0) is the first message
 that is nested in the file's second message.
@@ -22,7 +22,7 @@ from functools import lru_cache
 from pathlib import Path
 from typing import Any
 
-from fencepost.harness.wire.payloads.schemas import Format, PayloadError, Schema, Wrapper
+from fencepost.harness.wire.payloads.schemas import Format, PayloadError, PayloadSchema, Wrapper
 
 _INSTALL = "install Fencepost with the extra `protobuf`"
 try:
@@ -54,7 +54,7 @@ def imports_in(source: str) -> list[str]:
 
 
 @lru_cache(maxsize=256)
-def compiled(schema: Schema) -> Schema:
+def compiled(schema: PayloadSchema) -> PayloadSchema:
     """Return the schema as descriptors. Its text is the same for a source, and for what a serializer sends."""
     files = _files(schema)
     imported = [(name, _of_descriptor(files[name].SerializeToString())) for name in schema.all_references()]
@@ -68,12 +68,12 @@ def compiled(schema: Schema) -> Schema:
     return replace(main, references=tuple(imported), message=schema.message)
 
 
-def _of_descriptor(descriptor: bytes) -> Schema:
-    return Schema(Format.PROTOBUF, base64.b64encode(descriptor).decode())
+def _of_descriptor(descriptor: bytes) -> PayloadSchema:
+    return PayloadSchema(Format.PROTOBUF, base64.b64encode(descriptor).decode())
 
 
 @lru_cache(maxsize=256)
-def indexes_of(schema: Schema) -> tuple[int, ...]:
+def indexes_of(schema: PayloadSchema) -> tuple[int, ...]:
     """Return the path to the schema's `message`."""
     names = _names(schema)
     for indexes, name in names.items():
@@ -84,7 +84,7 @@ def indexes_of(schema: Schema) -> tuple[int, ...]:
     )
 
 
-def decode(schema: Schema, indexes: tuple[int, ...], data: bytes) -> object:
+def decode(schema: PayloadSchema, indexes: tuple[int, ...], data: bytes) -> object:
     """Return a message as JSON data, with the names that its fields have in the schema."""
     try:
         return _fields(_class(schema, indexes).FromString(data))
@@ -92,7 +92,7 @@ def decode(schema: Schema, indexes: tuple[int, ...], data: bytes) -> object:
         raise PayloadError("it does not fit its Protobuf schema") from None
 
 
-def encode(schema: Schema, datum: object) -> bytes:
+def encode(schema: PayloadSchema, datum: object) -> bytes:
     """Encode data in Protobuf's mapping to JSON."""
     message = _class(schema, indexes_of(schema))()
     try:
@@ -154,7 +154,7 @@ def _fields(message: Any) -> dict[str, object]:
 
 
 @lru_cache(maxsize=256)
-def _class(schema: Schema, indexes: tuple[int, ...]) -> Any:
+def _class(schema: PayloadSchema, indexes: tuple[int, ...]) -> Any:
     pool, names = descriptor_pool.DescriptorPool(), _names(schema)
     if indexes not in names:
         raise PayloadError("its framing names a message that its schema lacks")
@@ -166,7 +166,7 @@ def _class(schema: Schema, indexes: tuple[int, ...]) -> Any:
         raise PayloadError(f"the schema is not valid Protobuf: {error!s:.150}") from None
 
 
-def _names(schema: Schema) -> dict[tuple[int, ...], str]:
+def _names(schema: PayloadSchema) -> dict[tuple[int, ...], str]:
     file = _files(schema)[_MAIN]
     return {indexes: name for indexes, name, _ in _messages(file.message_type, file.package)}
 
@@ -182,7 +182,7 @@ def _messages(
 
 
 @lru_cache(maxsize=256)
-def _files(schema: Schema) -> dict[str, Any]:
+def _files(schema: PayloadSchema) -> dict[str, Any]:
     """Return the descriptors of a file and of all that it imports, by their names. Each follows its imports."""
     known = schema.all_references() | {_MAIN: schema}
     files: dict[str, Any] = {}
@@ -205,7 +205,7 @@ def _files(schema: Schema) -> dict[str, Any]:
     return files
 
 
-def _descriptor(schema: Schema, name: str) -> Any:
+def _descriptor(schema: PayloadSchema, name: str) -> Any:
     """Return the descriptor of one file, or None if it has yet to be compiled."""
     try:
         data = _COMPILED.get(schema.digest) or base64.b64decode(schema.text, validate=True)
@@ -220,7 +220,7 @@ def _all_imports(source: str) -> list[str]:
     return list(filter(None, _IMPORT.findall(source)))
 
 
-def _built_in(name: str) -> Schema:
+def _built_in(name: str) -> PayloadSchema:
     if not _BUILT_IN.fullmatch(name):
         raise PayloadError(f"the schema imports {name!r:.80}, which is not among its references")
     module = f"{name.removesuffix('.proto').replace('/', '.')}_pb2"

@@ -24,7 +24,7 @@ class Format(StrEnum):
 
 
 @dataclass(frozen=True, slots=True)
-class Schema:
+class PayloadSchema:
     """A schema with all that it refers to.
 
     text: for Protobuf, the source or a FileDescriptorProto in base64.
@@ -35,7 +35,7 @@ class Schema:
 
     format: Format
     text: str = field(compare=False)
-    references: tuple[tuple[str, "Schema"], ...] = field(default=(), compare=False, repr=False)
+    references: tuple[tuple[str, "PayloadSchema"], ...] = field(default=(), compare=False, repr=False)
     message: str = ""
     digest: str = field(init=False)
 
@@ -43,9 +43,9 @@ class Schema:
         content = ascii([self.text.strip(), [(name, one.digest) for name, one in self.references]])
         object.__setattr__(self, "digest", hashlib.sha256(content.encode()).hexdigest())
 
-    def all_references(self) -> dict[str, "Schema"]:
+    def all_references(self) -> dict[str, "PayloadSchema"]:
         """Return the direct and indirect references by their names, each once and after its own."""
-        found: dict[str, Schema] = {}
+        found: dict[str, PayloadSchema] = {}
         pending = [(name, one, False) for name, one in reversed(self.references)]
         while pending:
             name, one, is_ready = pending.pop()
@@ -74,11 +74,11 @@ class KnownSchemas:
     fetch: asks the registry for an id or a GUID, and raises PayloadError. None if there is no registry.
     """
 
-    def __init__(self, known: Mapping[str, Schema | str] | None = None) -> None:
+    def __init__(self, known: Mapping[str, PayloadSchema | str] | None = None) -> None:
         self.known = dict(known or {})
-        self.fetch: Callable[[str], Schema] | None = None
+        self.fetch: Callable[[str], PayloadSchema] | None = None
 
-    def get(self, key: str) -> Schema:
+    def get(self, key: str) -> PayloadSchema:
         """Return a schema. Raises PayloadError."""
         if key not in self.known and self.fetch is not None:
             try:

@@ -11,7 +11,7 @@ from fencepost.harness.wire.broker.api import api
 from fencepost.harness.wire.broker.call import Call
 from fencepost.harness.wire.broker.login import ILLEGAL_SASL_STATE, begin_session, refuse
 from fencepost.harness.wire.broker.shared import Login, Step
-from fencepost.harness.wire.security.mechanisms import MECHANISMS, Outcome
+from fencepost.harness.wire.security.mechanisms import MECHANISMS, LoginOutcome
 from fencepost.harness.wire.security.vault import AUTHENTICATE, HANDSHAKE, read_outcome
 
 _FAILED = "SASL_AUTHENTICATION_FAILED"
@@ -72,7 +72,7 @@ def handle_authenticate(call: Call) -> None:
         call.respond(auth_bytes=answer, session_lifetime=lifetime_us // 1000, _is_bare=is_bare)
 
 
-def _why(outcome: Outcome, mechanism: str) -> str:
+def _why(outcome: LoginOutcome, mechanism: str) -> str:
     if outcome.user is None:
         return f"a login with {mechanism} named no user of the cluster; check the client's user name and --user"
     if outcome.repeats_nonce:

@@ -24,7 +24,7 @@ _CLIENT_FINAL = re.compile(rb"(c=[A-Za-z0-9+/=]*,r=(%s)%s),p=([A-Za-z0-9+/=]*)" 
 _OTHER_IDENTITY = "Authentication failed: Client requested an authorization id that is different from username"
 
 
-class Outcome(NamedTuple):
+class LoginOutcome(NamedTuple):
     """What one message of a client has shown. It holds no secret.
 
     user: the name, if the cluster has such a user. An unknown one could be a password in the wrong field.
@@ -55,18 +55,22 @@ class ScramCredential(NamedTuple):
         return cls(salt, MIN_ITERATIONS, hashlib.pbkdf2_hmac(SCRAM[mechanism], password.encode(), salt, MIN_ITERATIONS))
 
 
-def plain_outcome(token: bytes, passwords: Mapping[str, str]) -> Outcome:
+def plain_outcome(token: bytes, passwords: Mapping[str, str]) -> LoginOutcome:
     """Check the only message of PLAIN."""
     parts = token.decode(errors="replace").split("\0", 3)
     if len(parts) != 3:
-        return Outcome(None, True, f"Invalid SASL/PLAIN response: expected 3 tokens, got {len(parts)}")
+        return LoginOutcome(None, True, f"Invalid SASL/PLAIN response: expected 3 tokens, got {len(parts)}")
     identity, name, password = parts
     user = name if name in passwords else None
     if not name or not password:
-        return Outcome(user, True, f"Authentication failed: {'password' if name else 'username'} not specified")
+        return LoginOutcome(user, True, f"Authentication failed: {'password' if name else 'username'} not specified")
     if user is None or not hmac.compare_digest(password.encode(), passwords[user].encode()):
-        return Outcome(user, True, "Authentication failed: Invalid username or password")
-    return Outcome(user, True, _OTHER_IDENTITY) if identity not in ("", user) else Outcome(user, is_complete=True)
+        return LoginOutcome(user, True, "Authentication failed: Invalid username or password")
+    return (
+        LoginOutcome(user, True, _OTHER_IDENTITY)
+        if identity not in ("", user)
+        else LoginOutcome(user, is_complete=True)
+    )
 
 
 class ScramLogin:
@@ -81,28 +85,28 @@ class ScramLogin:
         self._user = ""
         self._nonce = self._transcript = b""
 
-    def step(self, token: bytes) -> tuple[Outcome, bytes]:
+    def step(self, token: bytes) -> tuple[LoginOutcome, bytes]:
         """Take the client's next message. Return the outcome and the server's answer."""
         return self._first(token) if self._credential is None else self._final(token, self._credential)
 
-    def _first(self, token: bytes) -> tuple[Outcome, bytes]:
+    def _first(self, token: bytes) -> tuple[LoginOutcome, bytes]:
         if (found := _CLIENT_FIRST.fullmatch(token)) is None or not token.isascii():
-            return Outcome(has_failed=True), b""
+            return LoginOutcome(has_failed=True), b""
         identity, bare, name, nonce = found.groups()
         self._user = name.decode().replace("=2C", ",").replace("=3D", "=")
         if (credential := self._credential_of(self._user, self._mechanism)) is None:
-            return Outcome(has_failed=True), b""
+            return LoginOutcome(has_failed=True), b""
         if identity not in (None, name):
-            return Outcome(self._user, True, _OTHER_IDENTITY), b""
+            return LoginOutcome(self._user, True, _OTHER_IDENTITY), b""
         self._credential, self._nonce = credential, nonce + secrets.token_hex(13).encode()
         answer = b"r=%s,s=%s,i=%d" % (self._nonce, base64.b64encode(credential.salt), credential.iterations)
         self._transcript = b"%s,%s," % (bare, answer)
-        return Outcome(self._user), answer
+        return LoginOutcome(self._user), answer
 
-    def _final(self, token: bytes, credential: ScramCredential) -> tuple[Outcome, bytes]:
+    def _final(self, token: bytes, credential: ScramCredential) -> tuple[LoginOutcome, bytes]:
         found, digest = _CLIENT_FINAL.fullmatch(token), SCRAM[self._mechanism]
         if found is None or not found[2].endswith(self._nonce):
-            return Outcome(self._user, True), b""
+            return LoginOutcome(self._user, True), b""
         without_proof, nonce, client_proof = found.groups()
         transcript = self._transcript + without_proof  # the RFC's AuthMessage
         client_key, server_key = (
@@ -111,6 +115,6 @@ class ScramLogin:
         signature = hmac.digest(hashlib.new(digest, client_key).digest(), transcript, digest)
         proof = bytes(left ^ right for left, right in zip(client_key, signature, strict=True))
         if not hmac.compare_digest(base64.b64encode(proof), client_proof):
-            return Outcome(self._user, True), b""
+            return LoginOutcome(self._user, True), b""
         answer = b"v=" + base64.b64encode(hmac.digest(server_key, transcript, digest))
-        return Outcome(self._user, is_complete=True, repeats_nonce=nonce != self._nonce), answer
+        return LoginOutcome(self._user, is_complete=True, repeats_nonce=nonce != self._nonce), answer

@@ -1,9 +1,9 @@
 """Keeps passwords, credentials and the exchanges of logins out of the inputs of a run.
 
 All bytes of clients pass through here before they are recorded. A SaslAuthenticate request is checked at once, and goes
-on with its `Outcome` in place of the client's token. The simulated broker decides everything else in virtual time, so a
-replay needs no password. An AlterUserScramCredentials request goes on with a number in place of each credential. Of a
-frame that no broker would take, only the start goes on, because it could be a token that was sent out of turn.
+on with its `LoginOutcome` in place of the client's token. The simulated broker decides everything else in virtual time,
+so a replay needs no password. An AlterUserScramCredentials request goes on with a number in place of each credential.
+Of a frame that no broker would take, only the start goes on, because it could be a token that was sent out of turn.
 """
 
 import json
@@ -17,7 +17,7 @@ from fencepost.harness.wire.codec.writer import request_frame
 from fencepost.harness.wire.security.mechanisms import (
     MECHANISMS,
     PLAIN,
-    Outcome,
+    LoginOutcome,
     ScramCredential,
     ScramLogin,
     plain_outcome,
@@ -49,10 +49,10 @@ class Stored(NamedTuple):
     serial: int
 
 
-def read_outcome(token: bytes) -> tuple[Outcome, bool]:
+def read_outcome(token: bytes) -> tuple[LoginOutcome, bool]:
     """Return the outcome that stands for a token, and whether the client sent that without a request around it."""
     *values, is_bare = json.loads(token)
-    return Outcome(*values), is_bare
+    return LoginOutcome(*values), is_bare
 
 
 @dataclass(slots=True)
@@ -180,7 +180,7 @@ class Vault:
         stream.is_bare = version == 0 and bool(self._passwords) and not stream.is_logged_in
 
     def _outcome(self, stream: _Stream, token: bytes) -> bytes:
-        outcome, stream.answer = Outcome(has_failed=True), b""
+        outcome, stream.answer = LoginOutcome(has_failed=True), b""
         if stream.scram is not None:
             outcome, stream.answer = stream.scram.step(token)
         elif stream.mechanism == PLAIN:

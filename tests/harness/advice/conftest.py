@@ -11,7 +11,7 @@ from fencepost.harness.advice.assessing import assessment, improvements
 from fencepost.harness.advice.assessing.changes import possible_changes
 from fencepost.harness.advice.cluster.layout import Layout
 from fencepost.harness.advice.failures import simulator
-from fencepost.harness.advice.failures.scenarios import Scenario, scenarios
+from fencepost.harness.advice.failures.scenarios import FailureScenario, scenarios
 from fencepost.harness.advice.results.outcome import FailureOutcome
 
 
@@ -26,7 +26,7 @@ def advise_files(command: Command, monkeypatch: pytest.MonkeyPatch, tmp_path: Pa
     """The command with the key scenarios of some rows. Random runs are stubs."""
 
     def call(rows: str, *options: object, changes: bool = False) -> tuple[int, str, str]:
-        def some(layout: Layout, only_key: bool = False) -> dict[str, list[Scenario]]:
+        def some(layout: Layout, only_key: bool = False) -> dict[str, list[FailureScenario]]:
             return {name: listed for name, listed in scenarios(layout, True).items() if name in rows.split(",")}
 
         for module in (assessment, improvements):

@@ -16,7 +16,7 @@ from fencepost.harness.application.dependencies.own_server import is_listening
 from fencepost.harness.application.deployment.addresses import read_address
 from fencepost.harness.application.deployment.building import describe
 from fencepost.harness.application.deployment.dependencies import read_dependencies
-from fencepost.harness.application.deployment.scenarios import SCENARIOS, Aim, Schedule
+from fencepost.harness.application.deployment.scenarios import SCENARIOS, ScenarioAim, Schedule
 from fencepost.harness.application.results.profile import Profile, profile_of
 from fencepost.harness.application.running.aims import aimed
 from fencepost.harness.application.running.generated_faults import application_kinds, generate_faults
@@ -216,7 +216,7 @@ def test_a_scenario_runs_for_each_dependency_that_is_called() -> None:
     profile = Profile({}, steps={("application:working", 0): 9, ("application:calling:db", 0): 9})
     found = aimed(Schedule("lost-answer", []), deployment, profile)
     assert [(one.aim.label, why) for one, why in found] == [("db", None), ("cache", "it does not call cache")]
-    assert aimed(Schedule("lost-answer", [], aim=Aim("db")), deployment, profile) == found[:1]
+    assert aimed(Schedule("lost-answer", [], aim=ScenarioAim("db")), deployment, profile) == found[:1]
 
 
 def test_a_service_outside_kafka_is_hit_at_its_calls() -> None:

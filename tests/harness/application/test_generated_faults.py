@@ -8,7 +8,7 @@ import pytest
 
 from fencepost.harness.application.deployment.description import Deployment
 from fencepost.harness.application.deployment.feeds import read_feed
-from fencepost.harness.application.deployment.scenarios import SCENARIOS, Layout, Occurrence, Schedule
+from fencepost.harness.application.deployment.scenarios import SCENARIOS, Occurrence, RunLayout, Schedule
 from fencepost.harness.application.results.profile import Profile
 from fencepost.harness.application.running import real_time
 from fencepost.harness.application.running.generated_faults import application_kinds, generate_faults, without
@@ -125,13 +125,13 @@ def test_consecutive_seeds_spread_a_scenario_over_the_occurrences() -> None:
 
 @pytest.mark.parametrize("name", SCENARIOS)
 def test_every_scenario_can_wait_for_a_later_occurrence(name: str) -> None:
-    first = Occurrence(name, 9).faults(Layout([1, 2, 3], [1001, 1002]))[0]
+    first = Occurrence(name, 9).faults(RunLayout([1, 2, 3], [1001, 1002]))[0]
     trigger = first.get("at_point") or first["until"]
     assert (trigger["count"], trigger["point"] in {*PIPELINE.points, "application:sending:Produce"}) == (9, True)
 
 
 def test_an_outage_outlasts_the_longest_timeout() -> None:
-    faults = Occurrence("outage", 1, 7_000_000).faults(Layout([1, 2], [1001]))
+    faults = Occurrence("outage", 1, 7_000_000).faults(RunLayout([1, 2], [1001]))
     assert [(one["target"], one["duration"]) for one in faults] == [(f"node {n}", "12000000us") for n in (1, 2)]
 
 

@@ -25,7 +25,7 @@ from google.longrunning.operations_proto_pb2 import GetOperationRequest
 from fencepost.harness.application.cluster.live_cluster import LiveCluster
 from fencepost.harness.application.cluster.topic_access import new_record
 from fencepost.harness.application.deployment.building import describe
-from fencepost.harness.application.deployment.http_requests import Request, read_url, response_to
+from fencepost.harness.application.deployment.http_requests import HttpRequest, read_url, response_to
 from fencepost.harness.application.deployment.topic_schemas import read_schemas
 from fencepost.harness.application.registry.client import Registry
 from fencepost.harness.cli.options import typed_command
@@ -141,7 +141,7 @@ def test_ids_do_not_depend_on_who_registers_first(url: str) -> None:
     ],
 )
 def test_a_wrong_request_gets_an_error(url: str, body: bytes, headers: dict[str, str], status: int) -> None:
-    with response_to(read_url(url), Request("POST", "/subjects/a/versions", headers, body), 60) as response:
+    with response_to(read_url(url), HttpRequest("POST", "/subjects/a/versions", headers, body), 60) as response:
         assert (response.status, set(json.load(response))) == (status, {"error_code", "message"})
 
 
@@ -249,9 +249,9 @@ def test_the_requests_of_an_administrator(registry: Registry, url: str) -> None:
 
 def test_a_body_in_chunks_and_a_bare_schema(url: str) -> None:
     chunks = iter([b'{"schema": ', json.dumps(ORDER).encode(), b"}"])
-    with response_to(read_url(url), Request("POST", "/subjects/a/versions", {}, chunks), 60) as response:
+    with response_to(read_url(url), HttpRequest("POST", "/subjects/a/versions", {}, chunks), 60) as response:
         path = f"/schemas/ids/{json.load(response)['id']}/schema"
-    with response_to(read_url(url), Request("GET", path, {}, None), 60) as response:
+    with response_to(read_url(url), HttpRequest("GET", path, {}, None), 60) as response:
         assert response.read().decode() == ORDER
 
 

@@ -31,13 +31,13 @@ from fencepost.harness.advice.cluster_files.described.description import (
 )
 from fencepost.harness.advice.cluster_files.described.facts import FactName, unread
 from fencepost.harness.advice.cluster_files.described.images import release_in
-from fencepost.harness.advice.cluster_files.described.slots import Limits, NodeGroup, Slot, Syntax, lines_slot
-from fencepost.harness.advice.cluster_files.described.topics import Topic
+from fencepost.harness.advice.cluster_files.described.slots import HostedLimits, NodeGroup, Slot, Syntax, lines_slot
+from fencepost.harness.advice.cluster_files.described.topics import DescribedTopic
 from fencepost.harness.advice.cluster_files.described.volumes import GIB, BrokerVolumes
 from fencepost.harness.advice.cluster_files.syntax.hcl import Block, Expression, NotKnown, as_text
 from fencepost.harness.advice.cluster_files.syntax.positions import file_of
 from fencepost.harness.advice.cluster_files.syntax.relevance import may_change_cluster
-from fencepost.harness.advice.cluster_files.syntax.yaml_tree import Text, count_at
+from fencepost.harness.advice.cluster_files.syntax.yaml_tree import YamlText, count_at
 from fencepost.model.configuration.checked import NoEffect
 from fencepost.model.configuration.cluster.precedence import (
     ELR,
@@ -147,7 +147,7 @@ def _count(module: Module, block: Block, name: str, high: int = 1000) -> int | N
     if text is None:
         return None
     expression = block.attributes[name]
-    return count_at({name: Text(text, expression.source, expression.tree.meta.line)}, name, low=1, high=high)
+    return count_at({name: YamlText(text, expression.source, expression.tree.meta.line)}, name, low=1, high=high)
 
 
 def _read_cluster(module: Module, cluster: Block, names: _Names, description: Description) -> None:
@@ -168,7 +168,7 @@ def _read_cluster(module: Module, cluster: Block, names: _Names, description: De
     settings = _defaults(zones, brokers, has_unclean_elections=not (is_tiered or is_express)) + own
     size = None if names.per_zone else Property(names.brokers, str(brokers), cluster.attributes[names.brokers].origin)
     description.groups.append(NodeGroup(cluster.origin, settings, slot, size=size))
-    description.limits = Limits(zones, _FIXED_FOR_EXPRESS if is_express else _FIXED)
+    description.limits = HostedLimits(zones, _FIXED_FOR_EXPRESS if is_express else _FIXED)
     if is_tiered:
         description.unmodelled.append(Property(TIERED_BROKERS, "true", cluster.origin))
     if is_express:
@@ -271,7 +271,7 @@ def _configuration(
     """
 
     def properties(text: Any) -> list[Property]:
-        if isinstance(text, Text):
+        if isinstance(text, YamlText):
             return parse_properties(text.in_place, text.source)
         return parse_properties(as_text(text), f"the server_properties of {cluster.origin},")
 
@@ -341,14 +341,14 @@ def _mapping(module: Module, block: Block, name: str) -> list[Property]:
     return module.get(block, name, properties) or []
 
 
-def _topics(module: Module, block: Block) -> list[Topic]:
+def _topics(module: Module, block: Block) -> list[DescribedTopic]:
     partitions, settings = _TOPICS[block.labels[1]]
     try:
         instances = list(module.instances(block))
     except (NotKnown, TypeError, ValueError) as error:
         raise not_known(block, "the number of these topics", error) from None
     return [
-        Topic(
+        DescribedTopic(
             str(module.get(own, "name", as_text) or block.labels[-1]),
             _count(module, own, partitions, MOST_PARTITIONS),
             _count(module, own, "replication_factor"),

@@ -11,13 +11,13 @@ from enum import Enum, auto
 from pathlib import Path
 from typing import Any
 
-from fencepost.harness.advice.cluster_files.described.facts import Fact, FactName, Source, merged_facts
+from fencepost.harness.advice.cluster_files.described.facts import Fact, FactName, FactSource, merged_facts
 from fencepost.harness.advice.cluster_files.described.machines import Site
-from fencepost.harness.advice.cluster_files.described.slots import Limits, NodeGroup
+from fencepost.harness.advice.cluster_files.described.slots import HostedLimits, NodeGroup
 from fencepost.harness.advice.cluster_files.described.stores import Store
-from fencepost.harness.advice.cluster_files.described.topics import Topic
+from fencepost.harness.advice.cluster_files.described.topics import DescribedTopic
 from fencepost.harness.advice.cluster_files.described.volumes import BrokerVolumes
-from fencepost.harness.advice.cluster_files.syntax.yaml_tree import Text, as_flag
+from fencepost.harness.advice.cluster_files.syntax.yaml_tree import YamlText, as_flag
 from fencepost.model.configuration.checked import read_topic_properties
 from fencepost.model.configuration.cluster.unmodelled import OF_TOPICS, is_unmodelled
 from fencepost.model.configuration.known import TOPIC_PROPERTIES, kinds
@@ -110,7 +110,7 @@ class Description:
     is_whole: bool = False
     has_node_files: bool = False
     has_assumed_racks: bool = False
-    topics: list[Topic] = field(default_factory=list)
+    topics: list[DescribedTopic] = field(default_factory=list)
     zookeepers: int | None = None
     zookeeper_properties: list[Property] = field(default_factory=list)
     release: str | None = None
@@ -123,7 +123,7 @@ class Description:
     zookeeper_files: list[list[Property]] = field(default_factory=list)
     unread_zookeeper_file: str | None = None
     groups: list[NodeGroup] = field(default_factory=list)
-    limits: Limits = field(default_factory=Limits)
+    limits: HostedLimits = field(default_factory=HostedLimits)
     volumes: list[BrokerVolumes] = field(default_factory=list)
     stores: list[Store] = field(default_factory=list)
     resources: list[Any] = field(default_factory=list, repr=False)
@@ -143,14 +143,14 @@ class Description:
 
     def note_managed(self, manager: str, *names: FactName) -> None:
         """Record facts that a chart, an operator or a service takes care of."""
-        self.facts += [Fact(name, Source.DEFAULT, f"{manager} takes care of it") for name in names]
+        self.facts += [Fact(name, FactSource.DEFAULT, f"{manager} takes care of it") for name in names]
 
     @property
-    def store_topics(self) -> list[Topic]:
+    def store_topics(self) -> list[DescribedTopic]:
         """The topics that other programs will create with few replicas, besides those that are described."""
         described = {topic.name for topic in self.topics}
         return [
-            Topic(store.topic, replicas=int(factor.value), origin=store.origin, stated_replicas=factor)
+            DescribedTopic(store.topic, replicas=int(factor.value), origin=store.origin, stated_replicas=factor)
             for store in self.stores
             if (factor := store.few_replicas) and store.topic not in described
         ]
@@ -241,7 +241,7 @@ def spread_over_zones(description: Description, zones: int, origin: str) -> None
     description.has_assumed_racks = True
 
 
-def yaml_properties(mapping: Mapping[Text, Any]) -> list[Property]:
+def yaml_properties(mapping: Mapping[YamlText, Any]) -> list[Property]:
     """The properties of a mapping, as Kubernetes and Helm would hand them to Kafka.
 
     Raises PropertyError for a nested mapping, which is no value of a property.
@@ -268,7 +268,7 @@ def kafka_value(name: str, text: str) -> str:
 
 
 def topic_settings(properties: Iterable[Property]) -> tuple[tuple[str, str], ...]:
-    """`Topic.settings` from all of a topic's properties. Raises PropertyError for a value that Kafka refuses."""
+    """`DescribedTopic.settings` from all its properties. Raises PropertyError for a value that Kafka refuses."""
     listed = list(properties)
     modelled = read_topic_properties(item for item in listed if item.name in TOPIC_PROPERTIES).modelled
     return tuple(

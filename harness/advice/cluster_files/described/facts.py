@@ -33,7 +33,7 @@ class NotApplied(str):
     """A note that repeats an open fact ALL_READ, for the commands that have no facts."""
 
 
-class Source(StrEnum):
+class FactSource(StrEnum):
     """How a fact is known. A default is that of Kafka, a chart or a service, or one that our manual states."""
 
     FILE = "file"
@@ -48,7 +48,7 @@ class Fact:
     """What the input shows of one fact, for some nodes or for all."""
 
     name: FactName
-    source: Source
+    source: FactSource
     #: What was found, as a clause.
     finding: str
     #: Where it was found or is missing, such as "compose.yaml line 3".
@@ -74,22 +74,22 @@ class Fact:
 
 def shown(name: FactName, finding: str, origin: str) -> Fact:
     """A fact that a file states."""
-    return Fact(name, Source.FILE, finding, origin)
+    return Fact(name, FactSource.FILE, finding, origin)
 
 
 def assumed(name: FactName, finding: str, origin: str = "") -> Fact:
     """A fact that the manual takes for granted with this kind of input."""
-    return Fact(name, Source.DEFAULT, finding, origin, is_assumed=True)
+    return Fact(name, FactSource.DEFAULT, finding, origin, is_assumed=True)
 
 
 def refuted(name: FactName, finding: str, origin: str, remedy: str) -> Fact:
     """A fact that a file contradicts."""
-    return Fact(name, Source.FILE, finding, origin, holds=False, remedy=remedy)
+    return Fact(name, FactSource.FILE, finding, origin, holds=False, remedy=remedy)
 
 
 def without_source(name: FactName, finding: str, origin: str, remedy: str) -> Fact:
     """A fact that the input neither shows nor contradicts."""
-    return Fact(name, Source.NONE, finding, origin, holds=None, remedy=remedy)
+    return Fact(name, FactSource.NONE, finding, origin, holds=None, remedy=remedy)
 
 
 def unread(finding: str, origin: str, remedy: str) -> Fact:

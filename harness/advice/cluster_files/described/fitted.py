@@ -20,7 +20,7 @@ from fencepost.harness.advice.cluster_files.described.description import (
     roles_of,
     values_of,
 )
-from fencepost.harness.advice.cluster_files.described.facts import FactName, NotApplied, Source, merged_facts
+from fencepost.harness.advice.cluster_files.described.facts import FactName, FactSource, NotApplied, merged_facts
 from fencepost.harness.simulation.spec_checks import MAX_BROKERS, MAX_CONTROLLERS
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.model.configuration.checked import AboutEnsemble, AboutRacks, EphemeralStorage, NoEffect, WouldNotStart
@@ -61,7 +61,7 @@ def given_cluster(description: Description, mode: str, has_broker_count: bool) -
     description.notes += [
         EphemeralStorage(f"{fact.words}; that is ephemeral storage, but the simulation keeps a disk over a restart")
         for fact in description.ephemeral
-        if fact.source is Source.FILE
+        if fact.source is FactSource.FILE
     ]
     description.notes += [
         NotApplied(f"{fact.origin and f'{fact.origin}: '}{fact.words}; {fact.remedy}")

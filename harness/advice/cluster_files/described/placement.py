@@ -15,7 +15,7 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
-from fencepost.harness.advice.cluster_files.described.topics import MIN_ISR, Partition, Topic
+from fencepost.harness.advice.cluster_files.described.topics import MIN_ISR, DescribedTopic, Partition
 
 #: The kinds of weakness, worst first.
 KINDS = ("offline", "below-min-isr", "one-rack", "fewer-replicas", "rack-below-min-isr", "shrunk-isr")
@@ -36,7 +36,9 @@ class WeakPartitions:
     problem: str
 
 
-def weak_partitions(topics: Iterable[Topic], racks: Mapping[int, str], min_isr: int) -> tuple[WeakPartitions, ...]:
+def weak_partitions(
+    topics: Iterable[DescribedTopic], racks: Mapping[int, str], min_isr: int
+) -> tuple[WeakPartitions, ...]:
     """The weaknesses of all topics whose placement is known, worst first.
 
     racks: broker id -> rack, where known. A partition with a replica in an unknown rack is not checked against racks.
@@ -71,7 +73,7 @@ def weak_lines(found: Sequence[WeakPartitions]) -> list[str]:
     ]
 
 
-def _of_replicas(partition: Partition, topic: Topic, minimum: int) -> Iterator[tuple[str, str]]:
+def _of_replicas(partition: Partition, topic: DescribedTopic, minimum: int) -> Iterator[tuple[str, str]]:
     replicas, in_sync = len(partition.replicas), len(partition.isr)
     if partition.leader is None:
         yield "offline", "offline, there is no leader"

@@ -20,7 +20,7 @@ from typing import Any
 
 from fencepost.harness.advice.cluster_files.described.description import ASSUMED_ZONES
 from fencepost.harness.advice.cluster_files.described.machines import HOSTNAME, Rule, Site
-from fencepost.harness.advice.cluster_files.syntax.yaml_tree import Text, as_flag, at, list_at, mapping_at, text_at
+from fencepost.harness.advice.cluster_files.syntax.yaml_tree import YamlText, as_flag, at, list_at, mapping_at, text_at
 
 _REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution"
 #: Labels that every machine has. A rule for a label that machines lack has no effect.
@@ -101,7 +101,7 @@ def _rules(site: Site, pod: Any, namespace: str | None) -> Iterator[Rule]:
             yield Rule(key.origin, partial(_selects, term), needs_machines=True)
 
 
-def _topology(term: Any) -> Text | None:
+def _topology(term: Any) -> YamlText | None:
     key = text_at(term, "topologyKey")
     return key if key is not None and _TOPOLOGY.fullmatch(key) else None
 

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from enum import Enum, auto
 from typing import Any
 
-from fencepost.harness.advice.cluster_files.syntax.yaml_tree import Text, mapping_at
+from fencepost.harness.advice.cluster_files.syntax.yaml_tree import YamlText, mapping_at
 from fencepost.model.configuration.properties_file import Property
 
 
@@ -74,7 +74,7 @@ class NodeGroup:
 
 
 @dataclass(frozen=True, slots=True)
-class Limits:
+class HostedLimits:
     """What a hosted service prescribes."""
 
     #: Each zone has equally many brokers. 0 if brokers can be added anywhere.
@@ -92,7 +92,7 @@ def yaml_slot(mapping: Any, path: tuple[str, ...], syntax: Syntax, prefix: str =
     """The slot under these keys of a mapping. If files override each other, it is in the one that counts."""
     if len(path) > 1 and mapping_at(mapping, path[0]):
         return yaml_slot(mapping[path[0]], path[1:], syntax, prefix)
-    keys = [key for key in mapping_at(mapping) if isinstance(key, Text)]
+    keys = [key for key in mapping_at(mapping) if isinstance(key, YamlText)]
     if not keys:
         return None
     key = next((key for key in keys if key in path[:1]), keys[-1])
@@ -102,4 +102,4 @@ def yaml_slot(mapping: Any, path: tuple[str, ...], syntax: Syntax, prefix: str =
 def stated(mapping: Any, key: str) -> Property | None:
     """A scalar of a mapping with its position."""
     value = mapping_at(mapping) and mapping.get(key)
-    return Property(key, str(value).strip(), value.origin) if isinstance(value, Text) else None
+    return Property(key, str(value).strip(), value.origin) if isinstance(value, YamlText) else None

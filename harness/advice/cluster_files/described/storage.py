@@ -25,7 +25,7 @@ from fencepost.harness.advice.cluster_files.described.facts import (
     NODES,
     Fact,
     FactName,
-    Source,
+    FactSource,
     assumed,
     refuted,
     shown,
@@ -96,7 +96,7 @@ def chart_storage(name: FactName, values: Any) -> Fact:
     """The fact for the part of a chart's values that has `persistence`. If that is off, charts mount an emptyDir."""
     enabled = text_at(values, "persistence", "enabled")
     if enabled is None:
-        return Fact(name, Source.DEFAULT, f"the chart claims volumes for {NODES}")
+        return Fact(name, FactSource.DEFAULT, f"the chart claims volumes for {NODES}")
     place = None if flag_at(values, "persistence", "enabled") else "on emptyDir"
     return storage_fact(name, place, enabled.origin, "set persistence.enabled: true")
 
@@ -161,7 +161,7 @@ def _without_folder(source: str, properties: Sequence[Property], description: De
     """Return the fact for a node without log.dirs. Only its own complete file proves that Kafka's default applies."""
     if description.has_node_files:
         fact = host_storage(FactName.STORAGE, Property("log.dirs", KAFKAS_DIRECTORY, source))
-        return replace(fact, source=Source.DEFAULT)
+        return replace(fact, source=FactSource.DEFAULT)
     if "broker" not in roles_of(properties):
         return assumed(FactName.STORAGE, f"the folders of {NODES} are on a lasting disk")
     return storage_fact(FactName.STORAGE, _NOT_SHOWN, source, "give the brokers' files")

@@ -1,7 +1,7 @@
 """A user's topics: their own settings, the placement of their replicas, and the spec that simulates one of them.
 
-The readers of cluster files produce `Topic`s. A `RunSpec` is the input of one simulation, in which all topics have
-the same settings: `properties` are the brokers', `sources` says where each came from, and `topic_config` has the
+The readers of cluster files produce `DescribedTopic`s. A `RunSpec` is the input of one simulation, in which all topics
+have the same settings: `properties` are the brokers', `sources` says where each came from, and `topic_config` has the
 overrides of `--topic-config`. So the caller picks one topic, such as the `weakest`, and applies it `with_topic`.
 """
 
@@ -49,7 +49,7 @@ class Partition:
 
 
 @dataclass(frozen=True, slots=True)
-class Topic:
+class DescribedTopic:
     """One topic of the user's cluster.
 
     partitions, replicas: None where the brokers' default applies. If partitions differ, `replicas` is what most have.
@@ -100,7 +100,7 @@ def usual_replicas(placement: Iterable[Partition]) -> int | None:
     return max(counts, key=lambda replicas: (counts[replicas], replicas), default=None)
 
 
-def with_topic(spec: "RunSpec", topic: Topic) -> "RunSpec":
+def with_topic(spec: "RunSpec", topic: DescribedTopic) -> "RunSpec":
     """The spec whose topics all have the replicas and settings of this one. The spec's own `topic_config` wins.
 
     A minimum above the number of replicas is lowered to it, as Kafka does since 3.7 (KIP-966).
@@ -119,7 +119,7 @@ def with_topic(spec: "RunSpec", topic: Topic) -> "RunSpec":
     return replace(spec, topic_config=settings)
 
 
-def weakest(spec: "RunSpec", topics: Sequence[Topic]) -> Topic:
+def weakest(spec: "RunSpec", topics: Sequence[DescribedTopic]) -> DescribedTopic:
     """The topic that loses data most easily on the spec's cluster, the first of equals.
 
     One replica is weakest. Then the lower minimum counts, then unclean elections, then fewer replicas, then no flushes.
@@ -128,7 +128,7 @@ def weakest(spec: "RunSpec", topics: Sequence[Topic]) -> Topic:
 
     kafka = config_of(spec).kafka
 
-    def strength(topic: Topic) -> tuple[bool, int, bool, int, bool]:
+    def strength(topic: DescribedTopic) -> tuple[bool, int, bool, int, bool]:
         settings = {**dict(topic.settings), **spec.topic_config}
         replicas = topic.replicas or kafka.default_replication_factor
         is_unclean = (

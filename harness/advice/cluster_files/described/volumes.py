@@ -9,7 +9,7 @@ import re
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from fencepost.harness.advice.cluster_files.syntax.yaml_tree import Text
+from fencepost.harness.advice.cluster_files.syntax.yaml_tree import YamlText
 
 GIB = 2**30
 _QUANTITY = re.compile(r"(\d{1,19}(?:\.\d{1,9})?(?:e\+?\d{1,2})?) ?(?:([kmgtp])(i?))?b?", re.IGNORECASE | re.ASCII)
@@ -36,7 +36,7 @@ def quantity_bytes(text: str) -> int | None:
     return int(float(match[1]) * (1024 if match[3] else 1000) ** " kmgtp".index((match[2] or " ").lower())) or None
 
 
-def stated_volumes(sizes: Sequence[Text | None], brokers: int) -> list[BrokerVolumes]:
+def stated_volumes(sizes: Sequence[YamlText | None], brokers: int) -> list[BrokerVolumes]:
     """One entry for brokers with volumes of these sizes, or none if a size is not stated."""
     stated = [size for size in sizes if size is not None]
     if not stated or len(stated) < len(sizes):
@@ -45,7 +45,7 @@ def stated_volumes(sizes: Sequence[Text | None], brokers: int) -> list[BrokerVol
     return [BrokerVolumes(read if len(read) == len(stated) else (), stated[0].origin, brokers)]
 
 
-def chart_volumes(size: Text | None, default_gib: int, brokers: int, disks: int = 1) -> list[BrokerVolumes]:
+def chart_volumes(size: YamlText | None, default_gib: int, brokers: int, disks: int = 1) -> list[BrokerVolumes]:
     """The volumes for a chart's `persistence.size`."""
     default = BrokerVolumes((default_gib * GIB,) * disks, "the chart's persistence.size", brokers)
     return stated_volumes([size] * disks, brokers) or [default]

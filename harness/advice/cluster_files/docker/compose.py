@@ -23,7 +23,7 @@ from fencepost.harness.advice.cluster_files.described.facts import Fact, unread
 from fencepost.harness.advice.cluster_files.described.storage import COMMENT
 from fencepost.harness.advice.cluster_files.docker.compose_services import read_services
 from fencepost.harness.advice.cluster_files.docker.containers import (
-    Service,
+    ComposeService,
     hosts_of,
     is_node,
     is_zookeeper,
@@ -50,18 +50,18 @@ _CONFIG_FOLDERS = ("/mnt/shared/config", "/bitnami/kafka/config")
 _MOST_NAMED = 8
 
 
-class _Member(NamedTuple):
+class _KafkaService(NamedTuple):
     """A service that runs Kafka, with the properties of its node."""
 
-    service: Service
+    service: ComposeService
     properties: list[Property]
 
 
-class _Cluster(NamedTuple):
+class _ServiceGroup(NamedTuple):
     """Services that belong together, with the controllers or ZooKeeper servers that they use."""
 
     quorum: set[str]
-    members: list[_Member]
+    members: list[_KafkaService]
 
 
 def read_compose(files: Sequence[tuple[Path, Any]], given: Sequence[Property]) -> Description:
@@ -76,7 +76,7 @@ def read_compose(files: Sequence[tuple[Path, Any]], given: Sequence[Property]) -
     candidates = [service for service in services if is_node(service)]
     started = _started(candidates, source, notes)
     ensemble = [service for service in services if is_zookeeper(service)]
-    members = [_Member(service, _properties(service, bool(ensemble), notes)) for service in started]
+    members = [_KafkaService(service, _properties(service, bool(ensemble), notes)) for service in started]
     members = _largest_cluster(members, source, notes)
     if not _broker_count(members):
         names = ", ".join(service.name for service in services[:_MOST_NAMED]) or "none"
@@ -113,7 +113,7 @@ def unapplied_tags(text: str, source: str) -> Iterator[Fact]:
             yield unread(f"the tag {match[2]} is not applied", f"{source} line {number}", remedy)
 
 
-def with_scripts(service: Service, description: Description) -> Service:
+def with_scripts(service: ComposeService, description: Description) -> ComposeService:
     """Return the service with the text of the mounted scripts that its command names."""
     texts = []
     for name in dict.fromkeys(word for word in re.findall(r"[\w./-]+", service.command) if word.endswith(".sh")):
@@ -136,7 +136,7 @@ def with_scripts(service: Service, description: Description) -> Service:
     return replace(service, command="\n".join((service.command, *texts)))
 
 
-def _started(services: list[Service], source: str, notes: list[str]) -> list[Service]:
+def _started(services: list[ComposeService], source: str, notes: list[str]) -> list[ComposeService]:
     """Return those that start without a profile, or all if each has one."""
     always = [service for service in services if not service.has_profile]
     optional = [service.name for service in services if service.has_profile]
@@ -145,7 +145,7 @@ def _started(services: list[Service], source: str, notes: list[str]) -> list[Ser
     return always or services
 
 
-def _add_nodes(service: Service, properties: list[Property], source: str, description: Description) -> None:
+def _add_nodes(service: ComposeService, properties: list[Property], source: str, description: Description) -> None:
     """Add a node for each replica of a service, with its storage and its placement."""
     if service.replicas > 1 and values_of(properties).get("process.roles"):
         raise PropertyError(
@@ -165,7 +165,7 @@ def _add_nodes(service: Service, properties: list[Property], source: str, descri
     ]
 
 
-def _properties(service: Service, has_zookeeper: bool, notes: list[str]) -> list[Property]:
+def _properties(service: ComposeService, has_zookeeper: bool, notes: list[str]) -> list[Property]:
     """The properties with which the service's node starts."""
     if service.missing_files:
         origin, path = service.missing_files[0]
@@ -181,7 +181,7 @@ def _properties(service: Service, has_zookeeper: bool, notes: list[str]) -> list
     return node_properties(service, _mounted_file(service), overrides, has_zookeeper, notes)
 
 
-def _mounted_file(service: Service) -> list[Property]:
+def _mounted_file(service: ComposeService) -> list[Property]:
     """The properties of a server.properties that is mounted into the container; none without one."""
     for target, path in service.mounts.items():
         is_file = target.endswith("server.properties") or (
@@ -194,7 +194,7 @@ def _mounted_file(service: Service) -> list[Property]:
     return []
 
 
-def _zookeeper(service: Service) -> ZooKeeper:
+def _zookeeper(service: ComposeService) -> ZooKeeper:
     paths = [path for target, path in service.mounts.items() if CONFIGURATION_FILE.fullmatch(target)]
     paths += [path / "zoo.cfg" for target, path in service.mounts.items() if target.endswith("/conf")]
     if paths and paths[0].is_file():
@@ -202,12 +202,12 @@ def _zookeeper(service: Service) -> ZooKeeper:
     return ZooKeeper(service, has_hidden_settings=bool(paths or service.missing_files))
 
 
-def _largest_cluster(members: list[_Member], source: str, notes: list[str]) -> list[_Member]:
+def _largest_cluster(members: list[_KafkaService], source: str, notes: list[str]) -> list[_KafkaService]:
     """Nodes form one cluster if they share a controller, or a ZooKeeper server and the chroot. Return the largest."""
-    clusters: list[_Cluster] = []
+    clusters: list[_ServiceGroup] = []
     for member in members:
         quorum = _quorum_of(member)
-        merged = _Cluster(set(quorum), [])
+        merged = _ServiceGroup(set(quorum), [])
         for cluster in list(clusters):
             if cluster.quorum & quorum:
                 clusters.remove(cluster)
@@ -225,7 +225,7 @@ def _largest_cluster(members: list[_Member], source: str, notes: list[str]) -> l
     return largest
 
 
-def _quorum_of(member: _Member) -> set[str]:
+def _quorum_of(member: _KafkaService) -> set[str]:
     """Return the hosts of a node's controllers, or those of its ZooKeeper servers with the chroot."""
     values = values_of(member.properties)
     if not values.get("process.roles"):
@@ -236,5 +236,5 @@ def _quorum_of(member: _Member) -> set[str]:
     return {member.service.name if host in ("localhost", "127.0.0.1") else host for host in hosts_of(voters)}
 
 
-def _broker_count(members: list[_Member]) -> int:
+def _broker_count(members: list[_KafkaService]) -> int:
     return sum(service.replicas for service, properties in members if "broker" in roles_of(properties))

@@ -19,10 +19,10 @@ from fencepost.harness.advice.cluster_files.described.machines import Disk, Site
 from fencepost.harness.advice.cluster_files.described.scheduling import in_swarm
 from fencepost.harness.advice.cluster_files.described.slots import Syntax, yaml_slot
 from fencepost.harness.advice.cluster_files.described.storage import TMPFS, place_on_host
-from fencepost.harness.advice.cluster_files.docker.containers import Service
+from fencepost.harness.advice.cluster_files.docker.containers import ComposeService
 from fencepost.harness.advice.cluster_files.syntax.interpolation import UNSET, interpolated
 from fencepost.harness.advice.cluster_files.syntax.yaml_tree import (
-    Text,
+    YamlText,
     at,
     count_at,
     flag_at,
@@ -46,7 +46,7 @@ class Definition(NamedTuple):
     values: those of the variables in its texts.
     """
 
-    service: Service
+    service: ComposeService
     keys: Mapping[str, Any]
     values: Mapping[str, str]
 
@@ -55,7 +55,7 @@ class Definition(NamedTuple):
         return [interpolated(one, self.values) for one in list_at(self.keys, *path) if isinstance(one, str)]
 
 
-def read_services(files: Sequence[tuple[Path, Any]], given: Sequence[Property]) -> list[Service]:
+def read_services(files: Sequence[tuple[Path, Any]], given: Sequence[Property]) -> list[ComposeService]:
     """Like `read_definitions`, with only what matters for a cluster."""
     return [one.service for one in read_definitions(files, given)]
 
@@ -71,7 +71,7 @@ def read_definitions(files: Sequence[tuple[Path, Any]], given: Sequence[Property
     defaults = _dotenv(default) if default.is_file() else []
     for item in [*defaults, *given]:
         values[item.name] = interpolated(item.value, values)
-    merged: dict[Text, Any] = {}
+    merged: dict[YamlText, Any] = {}
     for path, document in files:
         for name, service in _services(path, document, values, 0).items():
             merged[name] = _merged(merged.get(name, {}), service)
@@ -105,34 +105,34 @@ def _dotenv(path: Path) -> list[Property]:
     return read_environment(path, as_compose=True)
 
 
-def _own_services(document: Any) -> dict[Text, Any]:
+def _own_services(document: Any) -> dict[YamlText, Any]:
     services = mapping_at(document, "services") if "services" in document else document
     return {
         name: service for name, service in services.items() if isinstance(service, dict) and not name.startswith("x-")
     }
 
 
-def _services(path: Path, document: Any, values: Mapping[str, str], depth: int) -> dict[Text, Any]:
+def _services(path: Path, document: Any, values: Mapping[str, str], depth: int) -> dict[YamlText, Any]:
     """Return a file's services by name, with `include` and `extends` resolved.
 
-    A `Text` is a YAML string that knows its file (`source`) and line. `values` has the variables for ${NAME}.
+    A `YamlText` is a YAML string that knows its file (`source`) and line. `values` has the variables for ${NAME}.
     """
-    services: dict[Text, Any] = {}
+    services: dict[YamlText, Any] = {}
     for entry in list_at(document, "include"):
         for name in list_at(entry, "path") if isinstance(entry, dict) else [entry]:
-            if isinstance(name, Text):
+            if isinstance(name, YamlText):
                 services |= _services(*_other_file(name, values, depth), values, depth + 1)
     return services | {
         name: _extended(path, document, service, values, depth) for name, service in _own_services(document).items()
     }
 
 
-def _path(name: Text, values: Mapping[str, str]) -> Path:
+def _path(name: YamlText, values: Mapping[str, str]) -> Path:
     """A path is relative to the file that names it."""
     return Path(name.source).parent / UNSET.sub(r"${\1}", interpolated(name, values))
 
 
-def _other_file(name: Text, values: Mapping[str, str], depth: int) -> tuple[Path, Any]:
+def _other_file(name: YamlText, values: Mapping[str, str], depth: int) -> tuple[Path, Any]:
     path = _path(name, values)
     if depth >= _MOST_NESTED:
         raise PropertyError(f"{name.origin}: include and extends form a cycle, or nest more than {_MOST_NESTED} deep")
@@ -158,9 +158,9 @@ def _merged(base: Any, service: Any) -> Any:
     """Variables are merged by name, and files and volumes are added."""
     environment = at(service, "environment")
     if isinstance(environment, list):
-        pairs = [(entry, *entry.partition("=")) for entry in environment if isinstance(entry, Text)]
+        pairs = [(entry, *entry.partition("=")) for entry in environment if isinstance(entry, YamlText)]
         listed = {
-            Text(name.strip(), entry.source, entry.line): value if equals else None
+            YamlText(name.strip(), entry.source, entry.line): value if equals else None
             for entry, name, equals, value in pairs
         }
         environment = {
@@ -171,7 +171,7 @@ def _merged(base: Any, service: Any) -> Any:
     return overlaid(base, {**service, **added, "environment": environment if isinstance(environment, dict) else {}})
 
 
-def _service(name: Text, service: Any, values: Mapping[str, str], volumes: dict[str, str | None]) -> Service:
+def _service(name: YamlText, service: Any, values: Mapping[str, str], volumes: dict[str, str | None]) -> ComposeService:
     variables: list[Property] = []
     missing = []
     for entry in service["env_file"]:
@@ -193,10 +193,10 @@ def _service(name: Text, service: Any, values: Mapping[str, str], volumes: dict[
     replicas = (
         None
         if scale is None
-        else count_at({"replicas": Text(interpolated(scale, values), scale.source, scale.line)}, "replicas")
+        else count_at({"replicas": YamlText(interpolated(scale, values), scale.source, scale.line)}, "replicas")
     )
     replicas = 1 if replicas is None else replicas
-    return Service(
+    return ComposeService(
         name=str(name),
         origin=name.origin,
         image=image_of(UNSET.sub("", interpolated(text_at(service, "image") or "", values))),
@@ -219,15 +219,15 @@ def _mounts(service: Any, values: Mapping[str, str]) -> dict[str, Path]:
     mounts = {}
     for volume in service["volumes"]:
         host, target = text_at(volume, "source"), text_at(volume, "target")
-        if isinstance(volume, Text) and (match := re.fullmatch(r"(.+?):(/[^:]*)(?::[\w,]+)?", volume)):
-            host, target = (Text(part, volume.source, volume.line) for part in match.groups())
+        if isinstance(volume, YamlText) and (match := re.fullmatch(r"(.+?):(/[^:]*)(?::[\w,]+)?", volume)):
+            host, target = (YamlText(part, volume.source, volume.line) for part in match.groups())
         if host is not None and target is not None and host.startswith((".", "/", "$", "~")):
             mounts[target.rstrip("/")] = _path(host, values)
     return mounts
 
 
 def _volumes(
-    service: Any, services: Mapping[Text, Any], declared: Mapping[Text, Any], values: Mapping[str, str]
+    service: Any, services: Mapping[YamlText, Any], declared: Mapping[YamlText, Any], values: Mapping[str, str]
 ) -> dict[str, str | None]:
     """Map each mount path to None if its data outlives the container, or else to a reason such as "on tmpfs".
 
@@ -236,7 +236,7 @@ def _volumes(
     declared: the top-level `volumes`.
     """
     others = [
-        at(services, name.partition(":")[0]) for name in list_at(service, "volumes_from") if isinstance(name, Text)
+        at(services, name.partition(":")[0]) for name in list_at(service, "volumes_from") if isinstance(name, YamlText)
     ]
     volumes: dict[str, str | None] = {}
     for volume in (one for owner in (*others, service) for one in list_at(owner, "volumes")):
@@ -251,21 +251,23 @@ def _volumes(
             )
             volumes[target] = TMPFS if "tmpfs" in kinds else place
     return volumes | {
-        interpolated(entry, values).partition(":")[0]: TMPFS for entry in service["tmpfs"] if isinstance(entry, Text)
+        interpolated(entry, values).partition(":")[0]: TMPFS
+        for entry in service["tmpfs"]
+        if isinstance(entry, YamlText)
     }
 
 
 def _source_and_target(volume: Any, values: Mapping[str, str]) -> tuple[str, str]:
     """The name of a volume or its path on the host, and its path in the container. Each may be empty."""
     values = {"PWD": ".", "HOME": "~", **values}
-    if isinstance(volume, Text):
+    if isinstance(volume, YamlText):
         match = re.fullmatch(r"(?:(.+?):)?(/[^:]*)(?::[\w,]+)?", interpolated(volume, values).strip())
         return (match[1] or "", match[2]) if match else ("", "")
     host, target = (interpolated(text_at(volume, key) or "", values) for key in ("source", "target"))
     return host, target
 
 
-def _disk(service: Any, declared: Mapping[Text, Any], values: Mapping[str, str]) -> Disk:
+def _disk(service: Any, declared: Mapping[YamlText, Any], values: Mapping[str, str]) -> Disk:
     """Return where a service's data is: on a network share (SHARED), or on the host's default disk (MAIN).
 
     An absolute path, or a volume with options of its own, may be on any disk of the host (LOCAL).

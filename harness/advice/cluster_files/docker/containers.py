@@ -68,7 +68,7 @@ _OF_THE_QUORUM = {"controller.quorum.voters", "controller.quorum.bootstrap.serve
 
 
 @dataclass(frozen=True, slots=True)
-class Service:
+class ComposeService:
     """A container and its number of `replicas`.
 
     command: with its entry point.
@@ -112,7 +112,7 @@ class Service:
         return replace(self.site, is_broker="broker" in roles, is_voter="controller" in roles, rack=rack)
 
 
-def is_zookeeper(service: Service) -> bool:
+def is_zookeeper(service: ComposeService) -> bool:
     """Whether the container runs a ZooKeeper server."""
     return (
         service.image.is_zookeeper
@@ -124,7 +124,7 @@ def is_zookeeper(service: Service) -> bool:
     )
 
 
-def is_node(service: Service) -> bool:
+def is_node(service: ComposeService) -> bool:
     """Whether the container runs a broker or a controller."""
     image, command = service.image, service.command
     if "kafka-server-start" in command:
@@ -145,7 +145,7 @@ def is_node(service: Service) -> bool:
     return is_described or "process.roles" in values
 
 
-def oldest_release(services: Iterable[Service]) -> str | None:
+def oldest_release(services: Iterable[ComposeService]) -> str | None:
     """The oldest release of Kafka that the images' tags show."""
     return min(
         filter(None, (service.image.release for service in services)),
@@ -154,7 +154,9 @@ def oldest_release(services: Iterable[Service]) -> str | None:
     )
 
 
-def note_storage(service: Service, properties: Sequence[Property], has_file: bool, description: Description) -> None:
+def note_storage(
+    service: ComposeService, properties: Sequence[Property], has_file: bool, description: Description
+) -> None:
     """Record whether a node's logs outlive its container.
 
     has_file: a file replaces the image's settings.
@@ -169,7 +171,7 @@ def note_storage(service: Service, properties: Sequence[Property], has_file: boo
 
 
 def node_properties(
-    service: Service, file: list[Property], overrides: list[Property], has_zookeeper: bool, notes: list[str]
+    service: ComposeService, file: list[Property], overrides: list[Property], has_zookeeper: bool, notes: list[str]
 ) -> list[Property]:
     """The properties with which the container's node starts. Raises PropertyError if they are not visible.
 
@@ -201,14 +203,14 @@ def node_properties(
     return _with_default_mode(service, properties, has_zookeeper, notes)
 
 
-def _ignores_variables(service: Service, has_other_settings: bool) -> bool:
+def _ignores_variables(service: ComposeService, has_other_settings: bool) -> bool:
     """Whether the command starts Kafka itself, and the settings do not come from KAFKA_ variables."""
     is_bypassed = service.image.maker in (APACHE, CONFLUENT) and not _APPLIES_VARIABLES.search(service.command)
     has_variables = bool(kafka_properties(service.variables, maker_of(service)))
     return "kafka-server-start" in service.command and (has_other_settings or not has_variables or is_bypassed)
 
 
-def node_group(service: Service, properties: list[Property], file: list[Property]) -> NodeGroup:
+def node_group(service: ComposeService, properties: list[Property], file: list[Property]) -> NodeGroup:
     """Return where `advise --patch` can add a setting (the slot): in the mounted file, or else as a variable.
 
     A container without Kafka variables gets no slot, because the first one switches off the defaults of some images.
@@ -220,12 +222,12 @@ def node_group(service: Service, properties: list[Property], file: list[Property
     return NodeGroup(service.origin, properties, slot, "broker" in roles_of(properties))
 
 
-def _single_voter_quorum(properties: list[Property], service: Service) -> Property:
+def _single_voter_quorum(properties: list[Property], service: ComposeService) -> Property:
     node_id = node_id_of(properties)
     return Property("controller.quorum.voters", f"{1 if node_id is None else node_id}@localhost:9093", service.origin)
 
 
-def maker_of(service: Service) -> str:
+def maker_of(service: ComposeService) -> str:
     """Return the vendor whose conventions the service's image follows; for an unknown image, guess by its variables."""
     names = {item.name for item in service.variables}
     if service.image.maker is None and any(name.startswith("KAFKA_CFG_") for name in names):
@@ -234,7 +236,7 @@ def maker_of(service: Service) -> str:
     return service.image.maker or (WURSTMEISTER if is_wurstmeisters else APACHE)
 
 
-def _note_image(service: Service, notes: list[str]) -> None:
+def _note_image(service: ComposeService, notes: list[str]) -> None:
     source, maker = file_of(service.origin), maker_of(service)
     if service.image.maker is None:
         notes.append(
@@ -287,7 +289,7 @@ def _with_values(properties: list[Property]) -> Iterator[Property]:
 
 
 def _with_default_mode(
-    service: Service, properties: list[Property], has_zookeeper: bool, notes: list[str]
+    service: ComposeService, properties: list[Property], has_zookeeper: bool, notes: list[str]
 ) -> list[Property]:
     """Return the properties of a node that sets no mode, using its image's default."""
     image = service.image

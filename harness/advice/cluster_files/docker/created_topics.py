@@ -5,8 +5,8 @@ from collections.abc import Iterator
 
 from fencepost.harness.advice.cluster_files.described.description import topic_settings
 from fencepost.harness.advice.cluster_files.described.facts import Fact, unread
-from fencepost.harness.advice.cluster_files.described.topics import Topic
-from fencepost.harness.advice.cluster_files.docker.containers import Service, maker_of
+from fencepost.harness.advice.cluster_files.described.topics import DescribedTopic
+from fencepost.harness.advice.cluster_files.docker.containers import ComposeService, maker_of
 from fencepost.harness.advice.cluster_files.syntax.interpolation import UNSET
 from fencepost.model.configuration.cluster.unmodelled import COMPUTED_OPTIONS, PLACEMENT_OF_TOPIC
 from fencepost.model.configuration.environment import WURSTMEISTER
@@ -26,7 +26,7 @@ _CHANGE = re.compile(
 _COMPUTED = re.compile(r"[$`\0]")
 
 
-def created_topics(service: Service) -> Iterator[Topic]:
+def created_topics(service: ComposeService) -> Iterator[DescribedTopic]:
     """The topics of wurstmeister's KAFKA_CREATE_TOPICS, and of `kafka-topics --create`.
 
     A topic whose replicas or settings a script computes is marked, so that `advise` does not call it safe.
@@ -35,13 +35,13 @@ def created_topics(service: Service) -> Iterator[Topic]:
         if item.name == "KAFKA_CREATE_TOPICS" and maker_of(service) == WURSTMEISTER:
             for name, partitions, replicas, policy in _LISTED_TOPIC.findall(item.value):
                 settings = [Property("cleanup.policy", policy, item.origin)] if policy else []
-                yield Topic(name, int(partitions), int(replicas), origin=item.origin, other_settings=settings)
+                yield DescribedTopic(name, int(partitions), int(replicas), origin=item.origin, other_settings=settings)
     for arguments in _CREATION.findall(service.command):
         if "--create" in arguments and (topic := _topic_of_call(arguments, service.origin)) is not None:
             yield topic
 
 
-def unapplied_commands(service: Service) -> Iterator[Fact]:
+def unapplied_commands(service: ComposeService) -> Iterator[Fact]:
     """Yield an open fact if the container changes topics or settings in another way than `created_topics` reads."""
 
     def unless_read(call: re.Match[str]) -> str:
@@ -52,7 +52,7 @@ def unapplied_commands(service: Service) -> Iterator[Fact]:
         yield unread(finding, service.origin, "use --bootstrap-server")
 
 
-def _topic_of_call(arguments: str, origin: str) -> Topic | None:
+def _topic_of_call(arguments: str, origin: str) -> DescribedTopic | None:
     pairs = [(option, value.strip("\"'")) for option, value in _OPTION.findall(arguments)]
     options = dict(pairs)
     if "topic" not in options:
@@ -64,14 +64,14 @@ def _topic_of_call(arguments: str, origin: str) -> Topic | None:
         "replication-factor" in options or "--replica-assignment" in arguments
     )
     if has_computed_replicas or any(map(_COMPUTED.search, configs)):
-        return Topic(name, settings=((COMPUTED_OPTIONS, "true"),), origin=origin)
+        return DescribedTopic(name, settings=((COMPUTED_OPTIONS, "true"),), origin=origin)
     settings = []
     for config in configs:
         setting, _, value = config.partition("=")
         settings.append(Property(setting, value, origin))
     if "--replica-placement" in arguments:
         settings.append(Property(PLACEMENT_OF_TOPIC, "true", origin))
-    return Topic(
+    return DescribedTopic(
         name,
         _number(options.get("partitions")),
         replicas,

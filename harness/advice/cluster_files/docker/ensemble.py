@@ -20,7 +20,7 @@ from fencepost.harness.advice.cluster_files.described.storage import (
     host_storage,
     with_computed_parts,
 )
-from fencepost.harness.advice.cluster_files.docker.containers import Service, hosts_of
+from fencepost.harness.advice.cluster_files.docker.containers import ComposeService, hosts_of
 from fencepost.model.configuration.cluster.unmodelled import UNMODELLED
 from fencepost.model.configuration.known import zookeeper_fields
 from fencepost.model.configuration.properties_file import Property
@@ -55,7 +55,7 @@ _LIST_THEM = "list all servers on each, in ZOO_SERVERS, ZOOKEEPER_SERVERS or ser
 class ZooKeeper:
     """A container that runs ZooKeeper."""
 
-    service: Service
+    service: ComposeService
     #: The properties of its mounted configuration file.
     file: Sequence[Property] = ()
     #: Some of its settings are in a file or a ConfigMap that is not given.

@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Any
 
 from fencepost.harness.advice.cluster_files.described.description import kafka_value
-from fencepost.harness.advice.cluster_files.syntax.yaml_tree import Text, yaml_documents
+from fencepost.harness.advice.cluster_files.syntax.yaml_tree import YamlText, yaml_documents
 from fencepost.model.configuration.environment import unquoted
 from fencepost.model.configuration.known import client_fields
 from fencepost.model.configuration.properties_file import Property, PropertyError, parse_properties, read_text
@@ -261,5 +261,7 @@ def _flattened(value: Any, prefix: str) -> Iterator[Property]:
         if isinstance(inner, dict):
             yield from _flattened(inner, name)
         elif inner is not None:
-            texts = [one.strip() for one in (inner if isinstance(inner, list) else [inner]) if isinstance(one, Text)]
+            texts = [
+                one.strip() for one in (inner if isinstance(inner, list) else [inner]) if isinstance(one, YamlText)
+            ]
             yield Property(name, ",".join(texts), key.origin)

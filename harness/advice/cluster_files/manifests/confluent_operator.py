@@ -27,11 +27,11 @@ from fencepost.harness.advice.cluster_files.described.machines import Disk, Site
 from fencepost.harness.advice.cluster_files.described.scheduling import in_kubernetes, labels_at, one_per_machine
 from fencepost.harness.advice.cluster_files.described.slots import NodeGroup, Syntax, stated, yaml_slot
 from fencepost.harness.advice.cluster_files.described.storage import moved_folders
-from fencepost.harness.advice.cluster_files.described.topics import Topic
+from fencepost.harness.advice.cluster_files.described.topics import DescribedTopic
 from fencepost.harness.advice.cluster_files.described.volumes import stated_volumes
 from fencepost.harness.advice.cluster_files.manifests.kubernetes import distinct, kind_of, name_of, origin_of, resources
 from fencepost.harness.advice.cluster_files.syntax.yaml_tree import (
-    Text,
+    YamlText,
     at,
     count_at,
     flag_at,
@@ -175,7 +175,7 @@ def _add_pods(resource: Any, settings: Sequence[Property], description: Descript
 
 def _overrides(resource: Any, description: Description) -> list[Property]:
     entries = list_at(resource, "spec", "configOverrides", "server")
-    if not all(isinstance(entry, Text) for entry in entries):
+    if not all(isinstance(entry, YamlText) for entry in entries):
         raise PropertyError(
             f"{origin_of(resource)}: configOverrides.server must be a list of texts, such as - {MIN_ISR}=2"
         )
@@ -201,9 +201,9 @@ def _read_racks(kafka: Any, settings: Sequence[Property], description: Descripti
             )
 
 
-def _topic(resource: Any) -> Topic:
+def _topic(resource: Any) -> DescribedTopic:
     settings = yaml_properties(mapping_at(resource, "spec", "configs"))
-    return Topic(
+    return DescribedTopic(
         str(text_at(resource, "spec", "name") or name_of(resource)),
         count_at(resource, "spec", "partitionCount", low=1, high=MOST_PARTITIONS),
         count_at(resource, "spec", "replicas", low=1),

@@ -49,13 +49,13 @@ from fencepost.harness.advice.cluster_files.described.storage import (
     chart_storage,
     moved_folders,
 )
-from fencepost.harness.advice.cluster_files.described.topics import Topic
+from fencepost.harness.advice.cluster_files.described.topics import DescribedTopic
 from fencepost.harness.advice.cluster_files.described.volumes import chart_volumes
 from fencepost.harness.advice.cluster_files.manifests.kubernetes import origin_at
 from fencepost.harness.advice.cluster_files.manifests.pods import pod_volumes
 from fencepost.harness.advice.cluster_files.syntax.relevance import flat_text, may_change_cluster
 from fencepost.harness.advice.cluster_files.syntax.yaml_tree import (
-    Text,
+    YamlText,
     at,
     count_at,
     flag_at,
@@ -120,7 +120,7 @@ _ASSUMED_ZOOKEEPERS = 3
 _DEFAULT_VOLUME_GIB = 8
 
 
-class _Member(NamedTuple):
+class _ChartNode(NamedTuple):
     """One node that the chart starts.
 
     roles: as in process.roles; empty in ZooKeeper mode.
@@ -300,7 +300,7 @@ def _old_settings(values: Any) -> Iterator[Property]:
             yield Property(name, kafka_value(name, text.strip().lstrip("_")), text.origin)
 
 
-def _old_layout(values: Any, source: str, description: Description) -> list[_Member]:
+def _old_layout(values: Any, source: str, description: Description) -> list[_ChartNode]:
     notes = description.notes
     notes.append(f"{source}: read as values of Bitnami's chart 23 or older, with its defaults for the rest")
     # A custom config file replaces all variables.
@@ -322,10 +322,10 @@ def _old_layout(values: Any, source: str, description: Description) -> list[_Mem
         named = replace(top, names=tuple((name, key) for key, (name, _) in _OLD_VALUES.items()))
     size = None if is_kraft else stated(values, "replicaCount")
     description.groups.append(NodeGroup(site.origin, settings, slot, size=size, named_slot=named))
-    return [_Member(first + index, "broker,controller" if is_kraft else "", settings) for index in range(count)]
+    return [_ChartNode(first + index, "broker,controller" if is_kraft else "", settings) for index in range(count)]
 
 
-def _new_layout(values: Any, source: str, description: Description) -> list[_Member]:
+def _new_layout(values: Any, source: str, description: Description) -> list[_ChartNode]:
     notes = description.notes
     notes.append(f"{source}: read as values of Bitnami's chart 24 or newer, with its defaults for the rest")
     is_on_zookeeper = flag_at(values, "kraft", "enabled") is False or flag_at(
@@ -343,7 +343,7 @@ def _new_layout(values: Any, source: str, description: Description) -> list[_Mem
     return [broker._replace(roles="") for broker in brokers]
 
 
-def _add_group(values: Any, group: str, roles: str, source: str, description: Description) -> list[_Member]:
+def _add_group(values: Any, group: str, roles: str, source: str, description: Description) -> list[_ChartNode]:
     """Add the nodes under the key `controller` or `broker`, and return them."""
     own = mapping_at(values, group)
     settings = _group_settings(values, own, description.notes)
@@ -360,7 +360,7 @@ def _add_group(values: Any, group: str, roles: str, source: str, description: De
     slot = _slot(values, own, description.release)
     size = None if site.is_voter else stated(own, "replicaCount")
     description.groups.append(NodeGroup(site.origin, settings, slot, site.is_broker, size))
-    return [_Member(first_id + index, roles, settings) for index in range(count)]
+    return [_ChartNode(first_id + index, roles, settings) for index in range(count)]
 
 
 def _group_settings(values: Any, own: Any, notes: list[str]) -> list[Property]:
@@ -395,7 +395,7 @@ def _properties(value: Any) -> list[Property]:
     """Settings that are written as a mapping, or as the text of a properties file or of YAML."""
     if isinstance(value, list):
         return [item for entry in value for item in _properties(entry)]
-    if not isinstance(value, Text):
+    if not isinstance(value, YamlText):
         return yaml_properties(value or {})
     text = value.in_place
     if "=" not in value and "{{" not in value:
@@ -422,7 +422,7 @@ def _environment(values: Any) -> list[Property]:
     ]
 
 
-def _topic(topic: Any, values: Any, source: str) -> Topic:
+def _topic(topic: Any, values: Any, source: str) -> DescribedTopic:
     name = text_at(topic, "name")
     if name is None:
         raise PropertyError(f"{source}: each of provisioning.topics needs a name")
@@ -433,7 +433,7 @@ def _topic(topic: Any, values: Any, source: str) -> Topic:
         values, "provisioning", "replicationFactor", low=1
     )
     settings = yaml_properties(mapping_at(topic, "config"))
-    return Topic(
+    return DescribedTopic(
         str(name),
         partitions or 1,
         replicas or 1,

@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from typing import Any
 
-from fencepost.harness.advice.cluster_files.syntax.yaml_tree import Text, list_at, mapping_at, text_at
+from fencepost.harness.advice.cluster_files.syntax.yaml_tree import YamlText, list_at, mapping_at, text_at
 
 
 def resources(documents: Sequence[Any], kinds: Sequence[str] = (), group: str = "") -> list[Any]:
@@ -43,10 +43,10 @@ def name_of(resource: Any) -> str:
 
 def origin_of(resource: Any) -> str:
     """The file and line of its kind."""
-    kind: Text = resource["kind"]
+    kind: YamlText = resource["kind"]
     return kind.origin
 
 
 def origin_at(mapping: Any, otherwise: str) -> str:
     """The file and line of a mapping's first key."""
-    return next((key.origin for key in mapping_at(mapping) if isinstance(key, Text)), otherwise)
+    return next((key.origin for key in mapping_at(mapping) if isinstance(key, YamlText)), otherwise)

@@ -13,7 +13,7 @@ from fencepost.harness.advice.cluster_files.described.facts import Fact, unread
 from fencepost.harness.advice.cluster_files.manifests.kubernetes import kind_of, name_of, origin_of
 from fencepost.harness.advice.cluster_files.syntax.relevance import flat_text, may_change_cluster
 from fencepost.harness.advice.cluster_files.syntax.yaml_tree import (
-    Text,
+    YamlText,
     at,
     list_at,
     mapping_at,
@@ -44,7 +44,7 @@ def patch_files(documents: Sequence[Any]) -> set[Path]:
     return {path for entry in entries if (path := _patch_file(entry))}
 
 
-def _path(name: Text) -> Path:
+def _path(name: YamlText) -> Path:
     return (Path(name.source).parent / name).resolve()
 
 
@@ -83,8 +83,8 @@ def unapplied_directives(documents: Sequence[Any], used: Sequence[Any], given: C
             yield unread(f"no kustomization lists {name_of(resource)}", origin_of(resource), _REMEDY)
 
 
-def _names(kustomization: Any, key: str) -> list[Text]:
-    return [name for name in list_at(kustomization, key) if isinstance(name, Text)]
+def _names(kustomization: Any, key: str) -> list[YamlText]:
+    return [name for name in list_at(kustomization, key) if isinstance(name, YamlText)]
 
 
 def _may_apply(key: str, entry: Any, used: Sequence[Any]) -> bool:

@@ -1,11 +1,11 @@
 """The containers of a StatefulSet or Deployment: their variables, scripts, configuration files and volumes.
 
-Each container is converted to a `Service`, the record that is also used for a Docker Compose service, so that the
-same code can find Kafka's settings in both. Its `site` says on which machines and disks the pods may run, and its
+Each container is converted to a `ComposeService`, the record that is also used for a Docker Compose service, so that
+the same code can find Kafka's settings in both. Its `site` says on which machines and disks the pods may run, and its
 `slot` is where `advise --patch` can add a variable.
 
 Manifests are parsed YAML. `at` and its typed variants follow a path of keys, and return None or an empty value if a
-key is missing. A `Text` is a string that knows its `origin`, a file and line.
+key is missing. A `YamlText` is a string that knows its `origin`, a file and line.
 """
 
 import re
@@ -18,15 +18,15 @@ from fencepost.harness.advice.cluster_files.described.machines import HOSTNAME, 
 from fencepost.harness.advice.cluster_files.described.scheduling import in_kubernetes, labels_at
 from fencepost.harness.advice.cluster_files.described.slots import Syntax, stated, yaml_slot
 from fencepost.harness.advice.cluster_files.described.storage import Unsure, place_on_host
-from fencepost.harness.advice.cluster_files.docker.containers import Service
+from fencepost.harness.advice.cluster_files.docker.containers import ComposeService
 from fencepost.harness.advice.cluster_files.manifests.kubernetes import kind_of, name_of, origin_of
-from fencepost.harness.advice.cluster_files.syntax.yaml_tree import Text, at, count_at, list_at, mapping_at, text_at
+from fencepost.harness.advice.cluster_files.syntax.yaml_tree import YamlText, at, count_at, list_at, mapping_at, text_at
 from fencepost.model.configuration.properties_file import Property
 
 #: Stands for a value that the manifests do not show, such as one from a Secret or from a command.
 HIDDEN = "\0hidden\0"
 #: The name of a ConfigMap -> its data.
-ConfigMaps = Mapping[str, Mapping[Text, Any]]
+ConfigMaps = Mapping[str, Mapping[YamlText, Any]]
 _REFERENCE = re.compile(r"\$\(([A-Za-z_][\w.-]*)\)", re.ASCII)
 #: The kinds of volume that outlive a pod, and follow it to another machine.
 _LASTING = frozenset(
@@ -48,7 +48,7 @@ _POD_INDEX = "apps.kubernetes.io/pod-index"
 
 
 @dataclass(frozen=True, slots=True)
-class Container:
+class PodContainer:
     """One container of a workload.
 
     service: the container in its first pod.
@@ -56,7 +56,7 @@ class Container:
     pod: the pod's spec.
     """
 
-    service: Service
+    service: ComposeService
     workload: Any
     own: Any
     pod: Any
@@ -75,10 +75,10 @@ class Container:
                 if (name := text_at(mount, "name")) in volumes
             )
 
-    def volume_sizes(self, claims: Sequence[Any]) -> dict[str, Text | None]:
+    def volume_sizes(self, claims: Sequence[Any]) -> dict[str, YamlText | None]:
         """Map the mount path of each volume for data to its size. `claims` are the PersistentVolumeClaims."""
 
-        def requested(found: Sequence[Any]) -> dict[str | None, Text | None]:
+        def requested(found: Sequence[Any]) -> dict[str | None, YamlText | None]:
             return {name_of(one): text_at(one, "spec", "resources", "requests", "storage") for one in found}
 
         sizes = requested(list_at(self.workload, "spec", "volumeClaimTemplates"))
@@ -91,12 +91,12 @@ class Container:
             if (target := text_at(mount, "mountPath")) in self.service.volumes
         }
 
-    def commands(self) -> list[Text]:
+    def commands(self) -> list[YamlText]:
         """The words of the commands of the init containers, then of this container."""
         return [word for container in (*list_at(self.pod, "initContainers"), self.own) for word in _words(container)]
 
 
-def containers_of(workload: Any, maps: ConfigMaps) -> list[Container]:
+def containers_of(workload: Any, maps: ConfigMaps) -> list[PodContainer]:
     """The containers of a workload, without its init containers. Raises PropertyError for a wrong `replicas`."""
     pod, name = at(workload, "spec", "template", "spec"), name_of(workload)
     replicas = count_at(workload, "spec", "replicas")
@@ -110,8 +110,8 @@ def containers_of(workload: Any, maps: ConfigMaps) -> list[Container]:
     )
     site = in_kubernetes(site, pod, text_at(workload, "metadata", "namespace"))
     return [
-        Container(
-            Service(
+        PodContainer(
+            ComposeService(
                 name=name,
                 origin=site.origin,
                 image=image_of(text_at(own, "image") or ""),
@@ -131,8 +131,8 @@ def containers_of(workload: Any, maps: ConfigMaps) -> list[Container]:
     ]
 
 
-def _words(container: Any) -> list[Text]:
-    return [word for key in ("command", "args") for word in list_at(container, key) if isinstance(word, Text)]
+def _words(container: Any) -> list[YamlText]:
+    return [word for key in ("command", "args") for word in list_at(container, key) if isinstance(word, YamlText)]
 
 
 def _variables(container: Any, workload: str, ordinal: int, maps: ConfigMaps) -> list[Property]:

@@ -9,7 +9,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from fencepost.harness.advice.cluster_files.described.storage import COMMENT
 from fencepost.harness.advice.cluster_files.manifests.pods import HIDDEN, expanded
-from fencepost.harness.advice.cluster_files.syntax.yaml_tree import Text
+from fencepost.harness.advice.cluster_files.syntax.yaml_tree import YamlText
 from fencepost.model.configuration.cluster.precedence import RULES
 from fencepost.model.configuration.cluster.unmodelled import OF_BROKERS
 from fencepost.model.configuration.environment import unquoted
@@ -27,7 +27,9 @@ _DECIDING = re.compile("|".join(re.escape(name) for rule in RULES for name in ru
 _OF_A_TOOL = re.compile(r"kafka-(?:topics|configs|console)|--(?:add-)?config[ =]+[\"']?[a-z.]+=")
 
 
-def script_settings(scripts: Sequence[Text], variables: Sequence[Property]) -> tuple[list[Property], list[Property]]:
+def script_settings(
+    scripts: Sequence[YamlText], variables: Sequence[Property]
+) -> tuple[list[Property], list[Property]]:
     """Return the variables and the properties that the scripts set.
 
     A value is HIDDEN if it is computed, or if the scripts set it to different values, as in the branches of an `if`.
@@ -55,7 +57,7 @@ def script_settings(scripts: Sequence[Text], variables: Sequence[Property]) -> t
     return _agreed(exported), _agreed(settings)
 
 
-def _lines(scripts: Sequence[Text]) -> Iterator[tuple[str, str]]:
+def _lines(scripts: Sequence[YamlText]) -> Iterator[tuple[str, str]]:
     """Yield each line with its file and number, without comments and without calls of Kafka's tools."""
     for script in scripts:
         first_number = script.line + 1 if "\n" in script else script.line  # a YAML block begins below its key

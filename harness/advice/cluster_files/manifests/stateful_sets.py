@@ -37,7 +37,7 @@ from fencepost.harness.advice.cluster_files.described.storage import (
     mount_of,
     with_computed_parts,
 )
-from fencepost.harness.advice.cluster_files.described.topics import Topic
+from fencepost.harness.advice.cluster_files.described.topics import DescribedTopic
 from fencepost.harness.advice.cluster_files.described.volumes import BrokerVolumes, stated_volumes
 from fencepost.harness.advice.cluster_files.docker.containers import (
     is_node,
@@ -50,10 +50,16 @@ from fencepost.harness.advice.cluster_files.docker.containers import (
 from fencepost.harness.advice.cluster_files.docker.created_topics import created_topics, unapplied_commands
 from fencepost.harness.advice.cluster_files.docker.ensemble import CONFIGURATION_FILE, ZooKeeper, read_ensemble
 from fencepost.harness.advice.cluster_files.manifests.kubernetes import distinct, name_of, resources
-from fencepost.harness.advice.cluster_files.manifests.pods import HIDDEN, ConfigMaps, Container, containers_of, expanded
+from fencepost.harness.advice.cluster_files.manifests.pods import (
+    HIDDEN,
+    ConfigMaps,
+    PodContainer,
+    containers_of,
+    expanded,
+)
 from fencepost.harness.advice.cluster_files.manifests.start_scripts import script_settings
 from fencepost.harness.advice.cluster_files.syntax.relevance import flat_text
-from fencepost.harness.advice.cluster_files.syntax.yaml_tree import Text, at, flag_at, list_at, mapping_at, text_at
+from fencepost.harness.advice.cluster_files.syntax.yaml_tree import YamlText, at, flag_at, list_at, mapping_at, text_at
 from fencepost.model.configuration.cluster.unmodelled import OF_BROKERS
 from fencepost.model.configuration.environment import BITNAMI, filled_in, kafka_properties
 from fencepost.model.configuration.known import DYNAMIC_QUORUM, server_fields
@@ -66,7 +72,7 @@ _SERVER_FILE = re.compile(r"(?:.*[/_.-])?(?:server|kafka|broker|controller|kraft
 _OTHER_FILES = re.compile(r"jmx|log4j|logging|jaas|metric|prometheus|exporter|cert|tls|ssl|client|store", re.IGNORECASE)
 _VOTERS, _BOOTSTRAP = "controller.quorum.voters", "controller.quorum.bootstrap.servers"
 #: A container, and the properties of each of its pods.
-_Group = tuple[Container, list[list[Property]]]
+_Group = tuple[PodContainer, list[list[Property]]]
 
 
 def has_kafka(documents: Sequence[Any]) -> bool:
@@ -113,7 +119,7 @@ def read_stateful_sets(documents: Sequence[Any]) -> Description:
     return description
 
 
-def _note_sources(containers: Sequence[Container], documents: Sequence[Any], description: Description) -> None:
+def _note_sources(containers: Sequence[PodContainer], documents: Sequence[Any], description: Description) -> None:
     """Record the workloads and ConfigMaps that were read, and the Secrets that may hold settings."""
     description.resources += [one.workload for one in containers]
     words = {word for one in containers for word in flat_text(one.pod).split()}
@@ -126,7 +132,7 @@ def _note_sources(containers: Sequence[Container], documents: Sequence[Any], des
             description.facts.append(unread(f"the Secret {name} may hold settings", name.origin, "give it too"))
 
 
-def _volumes(container: Container, properties: Sequence[Property], claims: Sequence[Any]) -> list[BrokerVolumes]:
+def _volumes(container: PodContainer, properties: Sequence[Property], claims: Sequence[Any]) -> list[BrokerVolumes]:
     """Return the volumes of the log directories. If the files do not show those, an only volume is taken for theirs."""
     sizes, service = container.volume_sizes(claims), container.service
     of_logs = [item for item in properties if item.name != "metadata.log.dir"]
@@ -136,7 +142,7 @@ def _volumes(container: Container, properties: Sequence[Property], claims: Seque
     return stated_volumes([sizes.get(target) for target in sorted(targets)], service.replicas)
 
 
-def _zookeeper(container: Container, maps: ConfigMaps) -> ZooKeeper:
+def _zookeeper(container: PodContainer, maps: ConfigMaps) -> ZooKeeper:
     files = [text for name, text in _mounted(container, maps) if CONFIGURATION_FILE.fullmatch(name)]
     variables = {item.name: item for item in container.service.variables}
     return ZooKeeper(
@@ -146,7 +152,7 @@ def _zookeeper(container: Container, maps: ConfigMaps) -> ZooKeeper:
     )
 
 
-def _topics(documents: Sequence[Any], maps: ConfigMaps, description: Description) -> Iterator[Topic]:
+def _topics(documents: Sequence[Any], maps: ConfigMaps, description: Description) -> Iterator[DescribedTopic]:
     config_maps = distinct(resources(documents, ("configmap",)))
     for workload in distinct(resources(documents, (*_WORKLOADS, "job"))):
         for container in containers_of(workload, maps):
@@ -163,7 +169,7 @@ def _topics(documents: Sequence[Any], maps: ConfigMaps, description: Description
                 yield from topics
 
 
-def _scripts(container: Container, maps: ConfigMaps) -> list[Text]:
+def _scripts(container: PodContainer, maps: ConfigMaps) -> list[YamlText]:
     """The scripts from ConfigMaps that the commands name, then the words of the commands."""
     commands = container.commands()
     return [
@@ -180,7 +186,7 @@ def _config_maps(documents: Sequence[Any]) -> ConfigMaps:
     return {name_of(one): mapping_at(one, "data") for one in distinct(resources(documents, ("configmap",)))}
 
 
-def _containers(documents: Sequence[Any], maps: ConfigMaps) -> list[Container]:
+def _containers(documents: Sequence[Any], maps: ConfigMaps) -> list[PodContainer]:
     return [
         container
         for workload in distinct(resources(documents, _WORKLOADS))
@@ -189,28 +195,28 @@ def _containers(documents: Sequence[Any], maps: ConfigMaps) -> list[Container]:
     ]
 
 
-def _runs_kafka(container: Container, maps: ConfigMaps) -> bool:
+def _runs_kafka(container: PodContainer, maps: ConfigMaps) -> bool:
     """A pod often starts Kafka through a script in a ConfigMap, so that counts as its command."""
     service = container.service
     scripts = [text for key, text in _mounted(container, maps) if key in service.command and key.endswith(".sh")]
     return not is_zookeeper(service) and is_node(replace(service, command=" ".join((service.command, *scripts))))
 
 
-def _mounted(container: Container, maps: ConfigMaps) -> list[tuple[str, Text]]:
+def _mounted(container: PodContainer, maps: ConfigMaps) -> list[tuple[str, YamlText]]:
     """The (name, content) of the files that come from ConfigMaps."""
-    files: dict[str, Text] = {}
+    files: dict[str, YamlText] = {}
     for mount, volume in container.mounts():
         data, only = maps.get(text_at(volume, "configMap", "name") or "", {}), text_at(mount, "subPath")
         renamed = {text_at(item, "key"): text_at(item, "path") for item in list_at(volume, "configMap", "items")}
         for key, text in data.items():
             name = renamed.get(key) if renamed else key
-            if name and isinstance(text, Text) and only in (None, name):
+            if name and isinstance(text, YamlText) and only in (None, name):
                 files[(text_at(mount, "mountPath") or name).rpartition("/")[2] if only else name] = text
     return list(files.items())
 
 
 def _pod(
-    container: Container, ordinal: int, maps: ConfigMaps, has_zookeeper: bool, description: Description
+    container: PodContainer, ordinal: int, maps: ConfigMaps, has_zookeeper: bool, description: Description
 ) -> list[Property]:
     """The properties with which one pod starts.
 
@@ -246,7 +252,7 @@ def _pod(
     return properties
 
 
-def _missing_maps(container: Container, maps: ConfigMaps) -> list[Text]:
+def _missing_maps(container: PodContainer, maps: ConfigMaps) -> list[YamlText]:
     """The names of the ConfigMaps that may hold settings of the container, and are not given."""
     named = [source["configMapRef"] for source in list_at(container.own, "envFrom") if at(source, "configMapRef")]
     for mount, volume in container.mounts():
@@ -257,7 +263,7 @@ def _missing_maps(container: Container, maps: ConfigMaps) -> list[Text]:
     return [name for name in names if name is not None and name not in maps]
 
 
-def _check_complete(container: Container, maps: ConfigMaps) -> None:
+def _check_complete(container: PodContainer, maps: ConfigMaps) -> None:
     """Refuse a pod whose settings may be in a ConfigMap that is not given, or in a Secret."""
     for mount, volume in container.mounts():
         if at(volume, "secret") and (path := text_at(mount, "mountPath")) and _SERVER_FILE.fullmatch(path):
@@ -269,7 +275,7 @@ def _check_complete(container: Container, maps: ConfigMaps) -> None:
         )
 
 
-def _server_file(container: Container, files: Sequence[tuple[str, Text]], script: str) -> list[Property]:
+def _server_file(container: PodContainer, files: Sequence[tuple[str, YamlText]], script: str) -> list[Property]:
     found = [(name, text) for name, text in files if _SERVER_FILE.fullmatch(name) and not _OTHER_FILES.search(name)]
     if len(found) > 1:
         found = [(name, text) for name, text in found if name in script] or found

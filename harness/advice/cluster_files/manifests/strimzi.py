@@ -31,7 +31,7 @@ from fencepost.harness.advice.cluster_files.described.machines import Disk, Site
 from fencepost.harness.advice.cluster_files.described.scheduling import in_kubernetes, labels_at
 from fencepost.harness.advice.cluster_files.described.slots import NodeGroup, Syntax, stated, yaml_slot
 from fencepost.harness.advice.cluster_files.described.storage import Unsure, storage_fact
-from fencepost.harness.advice.cluster_files.described.topics import Topic
+from fencepost.harness.advice.cluster_files.described.topics import DescribedTopic
 from fencepost.harness.advice.cluster_files.described.volumes import stated_volumes
 from fencepost.harness.advice.cluster_files.manifests.kubernetes import (
     distinct,
@@ -41,7 +41,7 @@ from fencepost.harness.advice.cluster_files.manifests.kubernetes import (
     origin_of,
     resources,
 )
-from fencepost.harness.advice.cluster_files.syntax.yaml_tree import Text, at, count_at, list_at, mapping_at, text_at
+from fencepost.harness.advice.cluster_files.syntax.yaml_tree import YamlText, at, count_at, list_at, mapping_at, text_at
 from fencepost.model.configuration.cluster.unmodelled import TIERED_BROKERS, UNMODELLED
 from fencepost.model.configuration.known import zookeeper_fields
 from fencepost.model.configuration.properties_file import Property, PropertyError
@@ -313,7 +313,7 @@ def _volumes(spec: Any) -> list[Any]:
     return list_at(spec, "storage", "volumes") or [at(spec, "storage")]
 
 
-def _storage_types(spec: Any) -> list[Text | None]:
+def _storage_types(spec: Any) -> list[YamlText | None]:
     return [text_at(volume, "type") for volume in _volumes(spec)]
 
 
@@ -339,9 +339,9 @@ def _read_racks(kafka: Any, description: Description) -> None:
         )
 
 
-def _topic(resource: Any) -> Topic:
+def _topic(resource: Any) -> DescribedTopic:
     settings = yaml_properties(mapping_at(resource, "spec", "config"))
-    return Topic(
+    return DescribedTopic(
         str(text_at(resource, "spec", "topicName") or name_of(resource)),
         count_at(resource, "spec", "partitions", low=1, high=MOST_PARTITIONS),
         count_at(resource, "spec", "replicas", low=1),

@@ -24,7 +24,7 @@ from fencepost.harness.advice.cluster_files.described.facts import unread
 from fencepost.harness.advice.cluster_files.described.slots import NodeGroup, Slot, lines_slot
 from fencepost.harness.advice.cluster_files.described.storage import note_host_storage
 from fencepost.harness.advice.cluster_files.described.stores import named_stores
-from fencepost.harness.advice.cluster_files.described.topics import Topic
+from fencepost.harness.advice.cluster_files.described.topics import DescribedTopic
 from fencepost.harness.advice.cluster_files.docker.compose import read_compose, unapplied_tags
 from fencepost.harness.advice.cluster_files.manifests.confluent_helm import read_confluent_helm
 from fencepost.harness.advice.cluster_files.manifests.confluent_operator import read_confluent_operator
@@ -143,7 +143,7 @@ def _account_for_rest(taken: dict[Path, File], folders: Iterable[Folder], descri
             more = f" and {len(names) - _MOST_NAMED:,} more" if len(names) > _MOST_NAMED else ""
             description.notes.insert(0, f"{folder.path}: not read: {', '.join(names[:_MOST_NAMED])}{more}")
     description.facts += leftover_facts(list(taken.values()), rests, description)
-    topics: dict[str, Topic] = {}
+    topics: dict[str, DescribedTopic] = {}
     for topic in description.topics:
         first = topics.setdefault(topic.name, topic)
         if _declaration(first) != _declaration(topic):
@@ -151,7 +151,7 @@ def _account_for_rest(taken: dict[Path, File], folders: Iterable[Folder], descri
             description.facts.append(unread(finding, topic.origin, "give only one of them"))
 
 
-def _declaration(topic: Topic) -> tuple[object, ...]:
+def _declaration(topic: DescribedTopic) -> tuple[object, ...]:
     return topic.partitions, topic.replicas, values_of((*topic.stated_settings, *topic.other_settings))
 
 

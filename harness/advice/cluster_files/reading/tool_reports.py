@@ -21,9 +21,9 @@ from fencepost.harness.advice.cluster_files.described.description import (
     values_of,
     with_plain_listeners,
 )
-from fencepost.harness.advice.cluster_files.described.topics import Topic
+from fencepost.harness.advice.cluster_files.described.topics import DescribedTopic
 from fencepost.harness.advice.cluster_files.reading.forms import File
-from fencepost.harness.advice.cluster_files.reports.described_configs import Section, read_described_configs
+from fencepost.harness.advice.cluster_files.reports.described_configs import ConfigSection, read_described_configs
 from fencepost.harness.advice.cluster_files.reports.described_topics import read_described_topics, reassignment_facts
 from fencepost.harness.advice.cluster_files.reports.running import broker_properties, reported_topic_settings
 from fencepost.harness.advice.cluster_files.syntax.positions import file_of
@@ -37,7 +37,7 @@ def add_reports(files: Sequence[File], description: Description) -> None:
     """Add the topics and the settings that these outputs show. Raises PropertyError if they show nothing of use."""
     declared = {topic.name for topic in description.topics}
     topics = {topic.name: topic for topic in description.topics}
-    sections: list[Section] = []
+    sections: list[ConfigSection] = []
     for file in files:
         described, own_sections = _read(file, description)
         sections += own_sections
@@ -47,7 +47,7 @@ def add_reports(files: Sequence[File], description: Description) -> None:
             topics[topic.name] = replace(topics[topic.name], placement=topic.placement) if is_partial else topic
     for section in sections:
         if section.kind == "topic":
-            topic = topics.get(section.name, Topic(section.name, origin=section.origin))
+            topic = topics.get(section.name, DescribedTopic(section.name, origin=section.origin))
             topics[topic.name] = _with_settings(topic, section)
     description.topics = list(topics.values())
     _note_unknown_replicas(description, declared)
@@ -60,7 +60,7 @@ def add_reports(files: Sequence[File], description: Description) -> None:
         )
 
 
-def _read(file: File, description: Description) -> tuple[list[Topic], list[Section]]:
+def _read(file: File, description: Description) -> tuple[list[DescribedTopic], list[ConfigSection]]:
     """Return what each of the two tools has printed in a file. Its notes and facts go to the description."""
     source = str(file.path)
     topics = read_described_topics(file.text, source, description.notes)
@@ -74,7 +74,7 @@ def _read(file: File, description: Description) -> tuple[list[Topic], list[Secti
     return topics, sections
 
 
-def _with_settings(topic: Topic, section: Section) -> Topic:
+def _with_settings(topic: DescribedTopic, section: ConfigSection) -> DescribedTopic:
     settings = {} if section.is_complete else dict(topic.settings)
     settings.update(reported_topic_settings(section.settings))
     settings.update(dict.fromkeys(topic.unmodelled, "true"))
@@ -92,7 +92,7 @@ def _note_unknown_replicas(description: Description, declared: set[str]) -> None
             return
 
 
-def _says_enough(description: Description, of_brokers: Sequence[Section]) -> bool:
+def _says_enough(description: Description, of_brokers: Sequence[ConfigSection]) -> bool:
     """Whether an answer would rest on anything but Kafka's defaults, or these are known to apply."""
     if description.is_whole or description.has_node_files or any(section.is_complete for section in of_brokers):
         return True
@@ -101,7 +101,7 @@ def _says_enough(description: Description, of_brokers: Sequence[Section]) -> boo
     return any(item.name in server_fields() for _, properties in description.nodes for item in properties)
 
 
-def _apply_to_nodes(sections: Sequence[Section], description: Description) -> None:
+def _apply_to_nodes(sections: Sequence[ConfigSection], description: Description) -> None:
     description.is_reported = any(setting.item.name == MIN_ISR for section in sections for setting in section.settings)
     if description.nodes:
         description.nodes = [(name, _overridden(properties, sections)) for name, properties in description.nodes]
@@ -109,7 +109,7 @@ def _apply_to_nodes(sections: Sequence[Section], description: Description) -> No
         _add_reported_brokers(sections, description)
 
 
-def _overridden(properties: list[Property], sections: Sequence[Section]) -> list[Property]:
+def _overridden(properties: list[Property], sections: Sequence[ConfigSection]) -> list[Property]:
     """Override a node's properties with those reported for all brokers, then with its own (or another broker's)."""
     applying = [section for section in sections if not section.name]
     own = [section for section in sections if section.name == str(node_id_of(properties))]
@@ -123,7 +123,7 @@ def _overridden(properties: list[Property], sections: Sequence[Section]) -> list
     return properties
 
 
-def _borrowed(properties: list[Property], sections: Sequence[Section]) -> Section | None:
+def _borrowed(properties: list[Property], sections: Sequence[ConfigSection]) -> ConfigSection | None:
     """Return another broker's section for a node that has no complete one, because brokers are usually set up alike."""
     named = [section for section in sections if section.name]
     usable = [section for section in named if section.is_complete]
@@ -138,7 +138,7 @@ def _borrowed(properties: list[Property], sections: Sequence[Section]) -> Sectio
     return section
 
 
-def _add_reported_brokers(sections: Sequence[Section], description: Description) -> None:
+def _add_reported_brokers(sections: Sequence[ConfigSection], description: Description) -> None:
     """Add a node for each broker that kafka-configs described."""
     description.platform = Platform.HOSTS
     common = [setting for section in sections if not section.name for setting in section.settings]

@@ -28,7 +28,7 @@ _NAME = re.compile(r"[ \t]+([\w.]+)=")
 
 
 @dataclass(slots=True)
-class Section:
+class ConfigSection:
     """The settings of one entity.
 
     kind: "broker" or "topic".
@@ -50,13 +50,13 @@ def is_described(text: str) -> bool:
     )
 
 
-def read_described_configs(text: str, source: str) -> list[Section]:
+def read_described_configs(text: str, source: str) -> list[ConfigSection]:
     """The sections on brokers and topics, without sensitive values. Other lines are skipped.
 
     Entries before any heading, as `grep` leaves them, are those of all brokers.
     Raises PropertyError for an entry that is cut off, or is of an unnamed topic.
     """
-    sections = [Section(kind="broker", name="", is_complete=False, origin=source)]
+    sections = [ConfigSection(kind="broker", name="", is_complete=False, origin=source)]
     for number, line in enumerate(text.replace("\xa0", " ").split("\n"), 1):
         origin = f"{source} line {number}"
         has_heading = len(sections) > 1
@@ -79,11 +79,11 @@ def read_described_configs(text: str, source: str) -> list[Section]:
     ]
 
 
-def _section_of(header: re.Match[str], origin: str) -> Section:
+def _section_of(header: re.Match[str], origin: str) -> ConfigSection:
     name = (header["name"] or "").strip("'\"")
     scope = (header["scope"] or "").lower()
     is_default = name == "<default>" or scope == "default"
-    return Section(
+    return ConfigSection(
         kind=header["kind"].lower().removeprefix("default-"),
         name="" if is_default else name,
         is_complete=scope == "all",

@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 
 from fencepost.harness.advice.cluster_files.described.description import topic_settings
 from fencepost.harness.advice.cluster_files.described.facts import Fact, FactName, assumed, shown, without_source
-from fencepost.harness.advice.cluster_files.described.topics import Partition, Topic, usual_replicas
+from fencepost.harness.advice.cluster_files.described.topics import DescribedTopic, Partition, usual_replicas
 from fencepost.model.configuration.cluster.unmodelled import OBSERVERS
 from fencepost.model.configuration.properties_file import Property, PropertyError
 
@@ -45,7 +45,7 @@ def is_described(text: str) -> bool:
     return _START.search(text) is not None
 
 
-def read_described_topics(text: str, source: str, notes: list[str]) -> list[Topic]:
+def read_described_topics(text: str, source: str, notes: list[str]) -> list[DescribedTopic]:
     """The topics of the text. Other lines, such as the command and warnings, are skipped.
 
     notes: gets a line if the output is not complete. Raises PropertyError for a line that is cut off or wrong.
@@ -150,19 +150,19 @@ def _partition(fields: dict[str, str], origin: str) -> Partition:
     ).reassigning(adding, removing)
 
 
-def _topic(name: str, seen: _Seen) -> Topic:
+def _topic(name: str, seen: _Seen) -> DescribedTopic:
     """The tool takes ReplicationFactor from the first partition, so it counts only if partitions are not all shown."""
     placement = tuple(seen.partitions[number] for number in sorted(seen.partitions))
     observers = ((OBSERVERS, "true"),) if seen.has_observers else ()
     if not seen.fields:
-        return Topic(name, None, usual_replicas(placement), observers, placement, seen.origin)
+        return DescribedTopic(name, None, usual_replicas(placement), observers, placement, seen.origin)
     partitions = _number(seen.fields, "PartitionCount", seen.origin)
     stated = _number(seen.fields, "ReplicationFactor", seen.origin)
     replicas = usual_replicas(placement) if len(placement) == partitions else stated
     if not replicas:
         raise PropertyError(f"{seen.origin}: ReplicationFactor must be at least 1")
     listed = listed_settings(seen.fields.get("configs", ""), seen.origin)
-    return Topic(
+    return DescribedTopic(
         name, partitions, replicas, (*observers, *topic_settings(listed)), placement, seen.origin, other_settings=listed
     )
 

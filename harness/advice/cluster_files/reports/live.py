@@ -42,8 +42,8 @@ from fencepost.harness.advice.cluster_files.described.storage import DIRECTORY_S
 from fencepost.harness.advice.cluster_files.described.topics import (
     MIN_ISR,
     OF_RETENTION,
+    DescribedTopic,
     Partition,
-    Topic,
     usual_replicas,
 )
 from fencepost.harness.advice.cluster_files.described.volumes import BrokerVolumes
@@ -91,13 +91,13 @@ def read_running_cluster(
     watch.begin(f"connecting to {bootstrap[0]}")
     client = connect(Connector(bootstrap, security, clients, clients, {}))
     try:
-        return _Reader(client, bootstrap[0], watch, timeout_s).description()
+        return _ClusterReader(client, bootstrap[0], watch, timeout_s).description()
     finally:
         with contextlib.suppress(*FAILURES):
             within(timeout_s, client.close)
 
 
-class _Reader:
+class _ClusterReader:
     """Queries one cluster.
 
     source: the cluster's name in messages and origins.
@@ -239,7 +239,7 @@ class _Reader:
             "settings, so give what you know of them with --cluster-file instead"
         )
 
-    def _topics(self, listed: Sequence[Any]) -> Iterator[Topic]:
+    def _topics(self, listed: Sequence[Any]) -> Iterator[DescribedTopic]:
         for topic in listed:
             if topic.error_code not in (0, _UNKNOWN_TOPIC, _LEADER_NOT_AVAILABLE):
                 raise self._refusal(f"the topic {topic.name}", topic.error_code, "Describe on it")
@@ -290,7 +290,7 @@ class _Reader:
                         f"{self._source}: the topic {name} does not show {MIN_ISR}; give the cluster's "
                         "files with --cluster-file instead"
                     )
-                yield Topic(
+                yield DescribedTopic(
                     name,
                     len(placement),
                     usual_replicas(placement),

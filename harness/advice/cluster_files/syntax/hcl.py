@@ -16,7 +16,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from fencepost.harness.advice.cluster_files.syntax.yaml_tree import Text
+from fencepost.harness.advice.cluster_files.syntax.yaml_tree import YamlText
 from fencepost.model.configuration.properties_file import PropertyError, read_text
 
 MOST_CHARACTERS = 1_000_000
@@ -233,13 +233,13 @@ class Evaluator:
                 return re.sub(r"\\(.)", lambda match: _ESCAPES.get(match[1], match[1]), part.tree.children[0])
             return as_text(self.value(part.parts()[0]))
 
-        return Text("".join(map(piece, parts)), own.source, own.tree.meta.line)
+        return YamlText("".join(map(piece, parts)), own.source, own.tree.meta.line)
 
     _of_interpolation = _of_expr_term
 
     def _of_heredoc_template(self, own: Expression) -> Any:
         body = textwrap.dedent("".join(own.tree.children[0].splitlines(keepends=True)[1:-1]))
-        return Text(self._rendered(body, own), own.source, own.tree.meta.line)
+        return YamlText(self._rendered(body, own), own.source, own.tree.meta.line)
 
     _of_heredoc_template_trim = _of_heredoc_template
 
@@ -387,9 +387,9 @@ class Evaluator:
                 unknown.append(item)
         return _Set([*(known[key] for key in sorted(known)), *unknown])
 
-    def _file(self, name: str) -> Text:
+    def _file(self, name: str) -> YamlText:
         path = self._folder / name
         if not path.is_file():
             raise NotKnown(f"the file {path.name}")
         self.read_files.add(path.resolve())
-        return Text(read_text(path), str(path), 0)
+        return YamlText(read_text(path), str(path), 0)

@@ -4,17 +4,17 @@ import re
 from typing import NamedTuple
 
 
-class Position(NamedTuple):
+class FilePosition(NamedTuple):
     """A line of a file, counted from 1."""
 
     file: str
     line: int
 
 
-def position_of(origin: str) -> Position | None:
+def position_of(origin: str) -> FilePosition | None:
     """None for an origin without a line, such as a default or an option."""
     match = re.fullmatch(r"(.+) line (\d+)", origin)
-    return None if match is None else Position(match[1], int(match[2]))
+    return None if match is None else FilePosition(match[1], int(match[2]))
 
 
 def file_of(origin: str) -> str:

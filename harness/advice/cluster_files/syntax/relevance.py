@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from fencepost.harness.advice.cluster_files.syntax.yaml_tree import Text
+from fencepost.harness.advice.cluster_files.syntax.yaml_tree import YamlText
 
 #: A dot stands for any separator or none, so that variables and camelCase match too.
 _SETTINGS = (
@@ -65,5 +65,5 @@ def _pieces(value: Any) -> Iterator[str]:
     elif isinstance(value, list):
         for inner in value:
             yield from _pieces(inner)
-    elif isinstance(value, Text):
+    elif isinstance(value, YamlText):
         yield f"{value} "

@@ -19,7 +19,7 @@ _NULLS = ("", "~", "null", "Null", "NULL")
 LOADER = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 
 
-class Text(str):
+class YamlText(str):
     """A scalar with its position.
 
     source: its file.
@@ -97,7 +97,7 @@ class _Builder:
         self._deepest = depth
         self._count(1, depth, line)
         if isinstance(event, yaml.ScalarEvent):
-            value = None if not event.style and event.value in _NULLS else Text(event.value, self._source, line)
+            value = None if not event.style and event.value in _NULLS else YamlText(event.value, self._source, line)
         elif isinstance(event, yaml.SequenceStartEvent):
             value = list(self._children(depth))
         else:
@@ -111,17 +111,17 @@ class _Builder:
         while not isinstance(event := next(self._events), yaml.CollectionEndEvent):
             yield self.value(event, depth + 1)
 
-    def _mapping(self, children: list[Any], line: int) -> dict[Text, Any]:
+    def _mapping(self, children: list[Any], line: int) -> dict[YamlText, Any]:
         """Own keys win over merged ones, and an earlier merged mapping over a later one."""
-        own: dict[Text, Any] = {}
-        merged: dict[Text, Any] = {}
+        own: dict[YamlText, Any] = {}
+        merged: dict[YamlText, Any] = {}
         for key, value in zip(children[::2], children[1::2], strict=True):
             if key == "<<":
                 for other in value if isinstance(value, list) else [value]:
                     if not isinstance(other, dict):
                         raise NotYaml(f"{self._source} line {line}: not valid YAML: << needs a mapping")
                     merged = {**other, **merged}
-            elif isinstance(key, Text):
+            elif isinstance(key, YamlText):
                 own.pop(key, None)
                 own[key] = value
             elif key is not None:
@@ -147,13 +147,13 @@ def at(value: Any, *keys: str) -> Any:
     return value
 
 
-def text_at(value: Any, *keys: str) -> Text | None:
+def text_at(value: Any, *keys: str) -> YamlText | None:
     """The scalar under these keys; None for anything else and for an empty one."""
     found = at(value, *keys)
-    return found if isinstance(found, Text) and found.strip() else None
+    return found if isinstance(found, YamlText) and found.strip() else None
 
 
-def mapping_at(value: Any, *keys: str) -> dict[Text, Any]:
+def mapping_at(value: Any, *keys: str) -> dict[YamlText, Any]:
     """The mapping under these keys; empty for anything else."""
     found = at(value, *keys)
     return found if isinstance(found, dict) else {}

@@ -17,13 +17,13 @@ from fencepost.harness.advice.assessing.changes import (
     PLACEMENT,
     PRODUCER_SETTINGS,
     ZOOKEEPERS,
-    Change,
+    SettingChange,
 )
-from fencepost.harness.advice.cluster.subjects import Subject
+from fencepost.harness.advice.cluster.subjects import AdviceSubject
 from fencepost.harness.advice.cluster_files.described.description import Description, values_of
 from fencepost.harness.advice.cluster_files.described.machines import Site
 from fencepost.harness.advice.cluster_files.described.slots import Slot
-from fencepost.harness.advice.cluster_files.described.topics import TRANSACTIONS_TOPIC, Topic
+from fencepost.harness.advice.cluster_files.described.topics import TRANSACTIONS_TOPIC, DescribedTopic
 from fencepost.harness.advice.cluster_files.syntax.positions import position_of
 from fencepost.harness.advice.names import some
 from fencepost.harness.advice.retention.findings import Finding
@@ -69,7 +69,7 @@ class Wish:
     by_hand: str = ""
 
 
-def wishes(change: Change, subject: Subject, given: Given) -> list[Wish]:
+def wishes(change: SettingChange, subject: AdviceSubject, given: Given) -> list[Wish]:
     """What the change means for this input. Replicas of existing partitions are left to `reassignment`."""
     if change.name == PLACEMENT:
         return []
@@ -104,14 +104,14 @@ def retention_wishes(finding: Finding) -> Iterator[Wish]:
             elif value == "delete" and len(finding.settings) > 1:
                 yield Wish(name, value, topic.origin, by_hand=f"for {topic.name}, once its limits are lifted")
             else:
-                yield _placed(Change(name, value, ""), stated.get(name), topic.slot, topic.origin)
+                yield _placed(SettingChange(name, value, ""), stated.get(name), topic.slot, topic.origin)
 
 
-def _is_lowering(change: Change) -> bool:
+def _is_lowering(change: SettingChange) -> bool:
     return change.name in (MIN_ISR, TRANSACTIONS_MIN_ISR) and int(change.value) < int(change.before)
 
 
-def _falls_short(value: str, change: Change) -> bool:
+def _falls_short(value: str, change: SettingChange) -> bool:
     """A number that goes further than the change is left alone."""
     now, wanted = whole_number(value), whole_number(change.value)
     if now is None or wanted is None or change.name == FLUSH:
@@ -119,7 +119,7 @@ def _falls_short(value: str, change: Change) -> bool:
     return now > wanted if _is_lowering(change) else now < wanted
 
 
-def _placed(change: Change, present: Property | None, slot: Slot | None, origin: str) -> Wish:
+def _placed(change: SettingChange, present: Property | None, slot: Slot | None, origin: str) -> Wish:
     if present is not None and position_of(present.origin):
         return Wish(present.name, change.value, present.origin, present=present)
     if slot is not None:
@@ -127,7 +127,7 @@ def _placed(change: Change, present: Property | None, slot: Slot | None, origin:
     return Wish(change.name, change.value, origin, by_hand="add it where the other settings are")
 
 
-def _of_producer(change: Change, given: Given) -> Wish:
+def _of_producer(change: SettingChange, given: Given) -> Wish:
     present, in_flight = given.producer.get(change.name), given.producer.get("max.in.flight.requests.per.connection")
     # The other change is idempotence, with which a producer allows at most 5 requests in flight.
     if change.name != "acks" and in_flight and position_of(in_flight.origin) and int(in_flight.value) > _MOST_IN_FLIGHT:
@@ -135,7 +135,7 @@ def _of_producer(change: Change, given: Given) -> Wish:
     return _placed(change, present, given.producer_slot, "the producers")
 
 
-def _of_size(change: Change, description: Description) -> Wish:
+def _of_size(change: SettingChange, description: Description) -> Wish:
     """Add nodes. A patch can only add brokers, and only if a file has a count for them (`size`), such as `replicas`."""
     size = next((group.size for group in description.groups if group.size), None)
     if change.name == BROKERS and size is not None:
@@ -158,7 +158,7 @@ def _is_combined(sites: Sequence[Site]) -> bool:
     return all(site.is_broker and site.is_voter for site in sites)
 
 
-def _of_nodes(change: Change, subject: Subject, given: Given) -> Iterator[Wish]:
+def _of_nodes(change: SettingChange, subject: AdviceSubject, given: Given) -> Iterator[Wish]:
     """Yield the edits of the nodes' files, then what must be done by hand."""
     name = change.name
     default = field_text(server_fields()[name], server_fields()[name].default)
@@ -170,7 +170,7 @@ def _of_nodes(change: Change, subject: Subject, given: Given) -> Iterator[Wish]:
     yield from _outside_files(change, subject, given)
 
 
-def _outside_files(change: Change, subject: Subject, given: Given) -> Iterator[Wish]:
+def _outside_files(change: SettingChange, subject: AdviceSubject, given: Given) -> Iterator[Wish]:
     """Yield what no edit reaches: a value from an option or a running cluster, and nodes whose files are not given."""
     name, description = change.name, given.description
     of_files = {item.origin for group in description.groups for item in group.properties}
@@ -193,12 +193,12 @@ def _outside_files(change: Change, subject: Subject, given: Given) -> Iterator[W
         yield Wish(name, change.value, "", by_hand="set it on the controllers too, whose files are not given")
 
 
-def _lacks_controllers(description: Description, subject: Subject) -> bool:
+def _lacks_controllers(description: Description, subject: AdviceSubject) -> bool:
     roles = [values_of(properties).get("process.roles", "").strip() for _, properties in description.nodes]
     return subject.spec.mode == "kraft" and set(roles) == {"broker"}
 
 
-def _of_replicas(change: Change, topics: Sequence[Topic]) -> Iterator[Wish]:
+def _of_replicas(change: SettingChange, topics: Sequence[DescribedTopic]) -> Iterator[Wish]:
     for topic in topics:
         if topic.stated_replicas is not None:
             yield _placed(change, topic.stated_replicas, None, topic.origin)
@@ -207,7 +207,7 @@ def _of_replicas(change: Change, topics: Sequence[Topic]) -> Iterator[Wish]:
             yield Wish(topic.replicas_key, change.value, topic.origin, by_hand=how)
 
 
-def _of_topics(change: Change, topics: Sequence[Topic]) -> Iterator[Wish]:
+def _of_topics(change: SettingChange, topics: Sequence[DescribedTopic]) -> Iterator[Wish]:
     """A topic's own value overrides that of the brokers. __transaction_state always has its own minimum."""
     name, others = _DYNAMIC.get(change.name, ""), []
     how = _ALTER_TOPIC

@@ -21,7 +21,7 @@ _BROKER = re.compile(rf"{channel.BROKER_HOST.format(r'([0-9]+)')}|{re.escape(_NE
 _NUMERIC = re.compile(r"[0-9.]+|[0-9a-fA-F.]*:[0-9a-fA-F:.]*")
 
 #: All connections of the process, by number. None stands for one that has been closed.
-_connections: list["Connection | None"] = []
+_connections: list["GuestConnection | None"] = []
 
 
 def broker_at(host: object) -> int | None:
@@ -49,14 +49,16 @@ class Socket:
         """Options have no effect."""
 
 
-class Connection(asyncio.Transport):
+class GuestConnection(asyncio.Transport):
     """A connection to a broker. A write never has to wait.
 
     accepted: gets whether the broker has accepted it.
     on_input: is called when `deliver` has something to do.
     """
 
-    def __init__(self, loop: asyncio.AbstractEventLoop, broker: int, on_input: Callable[["Connection"], None]) -> None:
+    def __init__(
+        self, loop: asyncio.AbstractEventLoop, broker: int, on_input: Callable[["GuestConnection"], None]
+    ) -> None:
         self._number = len(_connections)
         own, peer = (_LOOPBACK, 32_768 + self._number % 32_768), (f"{_NETWORK}{broker}", channel.BROKER_PORT)
         super().__init__({"sockname": own, "peername": peer, "socket": Socket(own, peer)})

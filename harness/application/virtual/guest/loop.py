@@ -15,7 +15,7 @@ import signal
 from typing import Any
 
 from . import frames, unsupported
-from .connections import Connection, Server, broker_at, other_service
+from .connections import GuestConnection, Server, broker_at, other_service
 from .patching import rebind, set_attribute
 from .scheduler import Runner, scheduler
 
@@ -55,7 +55,7 @@ class VirtualLoop(asyncio.BaseEventLoop):
     def __init__(self) -> None:
         super().__init__()
         self._selector, self._clock_resolution = self, _RESOLUTION_S
-        self._readable: list[Connection] = []
+        self._readable: list[GuestConnection] = []
         self._waiting: Runner | None = None
         self._signals: set[int] = set()
         self._turns = self._busy_turns = self._refusals = 0
@@ -70,7 +70,7 @@ class VirtualLoop(asyncio.BaseEventLoop):
     def call_at(self, when: float, callback: Any, *args: Any, context: Any = None) -> Any:  # type: ignore[override]
         return super().call_at(when + scheduler.random.random() * _TIE_S, callback, *args, context=context)
 
-    def select(self, timeout_s: float | None) -> list[Connection]:
+    def select(self, timeout_s: float | None) -> list[GuestConnection]:
         """Wait for at most this time, and return the connections that have input."""
         self._turns += 1
         if self._turns % _COLLECTIONS[-1][1] == 0:
@@ -106,11 +106,11 @@ class VirtualLoop(asyncio.BaseEventLoop):
         elif scheduler.has_sent or scheduler.is_another_due():
             scheduler.block(scheduler.now_us + _TURN_US, is_idle=False)
 
-    def _process_events(self, readable: list[Connection]) -> None:
+    def _process_events(self, readable: list[GuestConnection]) -> None:
         for connection in readable:
             self.call_soon(connection.deliver)
 
-    def _on_input(self, connection: Connection) -> None:
+    def _on_input(self, connection: GuestConnection) -> None:
         if connection not in self._readable:
             self._readable.append(connection)
         if self._waiting is not None:
@@ -127,7 +127,7 @@ class VirtualLoop(asyncio.BaseEventLoop):
             scheduler.refuse(other_service(host or "a socket of its own", port))
         if options.get("ssl"):
             scheduler.refuse(unsupported.TLS)
-        connection = Connection(self, broker, self._on_input)
+        connection = GuestConnection(self, broker, self._on_input)
         try:
             is_accepted = await connection.accepted
             self._refusals = 0 if is_accepted else self._refusals + 1

@@ -32,7 +32,7 @@ class _Definition(ctypes.Structure):
     )
 
 
-class _Builtin(ctypes.Structure):
+class _CFunction(ctypes.Structure):
     """PyCFunctionObject, without its object header."""
 
     _fields_ = tuple((name, ctypes.c_void_p) for name in ("definition", "self", "module", "weakrefs", "vectorcall"))
@@ -54,8 +54,8 @@ def original(builtin: F) -> F:
     return cast("F", new(fields.definition, fields.self, fields.module))
 
 
-def _fields_of(builtin: Any) -> _Builtin:
-    fields = _Builtin.from_address(id(builtin) + object.__basicsize__)
+def _fields_of(builtin: Any) -> _CFunction:
+    fields = _CFunction.from_address(id(builtin) + object.__basicsize__)
     if not isinstance(builtin, BuiltinFunctionType) or fields.self != id(builtin.__self__):
         raise RuntimeError(f"{builtin!r} cannot be simulated: it is not the built-in function of CPython")
     return fields

@@ -23,7 +23,7 @@ from fencepost.harness.runtime.frameworks import of_mock
 from fencepost.harness.runtime.frameworks.of_mock import is_mock, mocks_of
 
 
-class Action(NamedTuple):
+class DeferredCall(NamedTuple):
     """A call for the test's process, with the virtual time at which the fork made it."""
 
     at_us: int
@@ -35,20 +35,20 @@ class Calls:
     """It records from its construction on."""
 
     def __init__(self, objects: Inventory) -> None:
-        self._objects, self._actions = objects, list[Action]()
+        self._objects, self._actions = objects, list[DeferredCall]()
         of_mock.record_calls(self._note)
         if objects.caplog is not None:
             self._record_logs(objects.caplog)
 
-    def actions(self) -> list[Action]:
+    def actions(self) -> list[DeferredCall]:
         """Return all so far."""
         return [*self._actions, *self._attributes_of_new_mocks()]
 
     def _note(self, function: Callable[..., None], target: Any, *arguments: Any) -> None:
         if transfer.route_to(target, self._objects):
-            self._actions.append(Action(scheduler.now_us, function, (target, *arguments)))
+            self._actions.append(DeferredCall(scheduler.now_us, function, (target, *arguments)))
 
-    def _attributes_of_new_mocks(self) -> Iterator[Action]:
+    def _attributes_of_new_mocks(self) -> Iterator[DeferredCall]:
         """Yield the assignments to child mocks that were first made in the fork, as in `client.session.user = "a"`."""
         known = self._objects.known
         parents, seen = [one.value for one in known.values() if is_mock(one.value)], set(known)
@@ -58,7 +58,7 @@ class Calls:
                     seen.add(id(child))
                     parents.append(child)
                     for name, value in parts.MOCK.read(child):
-                        yield Action(scheduler.now_us, parts.MOCK.write, (child, name, value))
+                        yield DeferredCall(scheduler.now_us, parts.MOCK.write, (child, name, value))
 
     def _record_logs(self, caplog: logging.Handler) -> None:
         """The handler has left the root logger, where it would keep `logging.basicConfig` from adding one."""

@@ -27,7 +27,7 @@ import pytest
 from fencepost.harness.application.virtual.objects import parts, transfer
 from fencepost.harness.application.virtual.objects.inventory import CACHE, Inventory, Known
 from fencepost.harness.application.virtual.objects.parts import ABSENT, Entries, Items
-from fencepost.harness.application.virtual.objects.recording import Appended, Assigned, Change, Replaced, Report
+from fencepost.harness.application.virtual.objects.recording import Appended, Assigned, Change, ForkReport, Replaced
 from fencepost.harness.application.virtual.objects.transfer import Unavailable
 from fencepost.harness.runtime.frameworks.of_coverage import add_covered
 
@@ -48,7 +48,7 @@ _Step = Callable[[], None]
 
 
 @dataclass(slots=True)
-class Outcome:
+class MergeResult:
     """What is left to do when the changes have been applied.
 
     problems: why the test would not see what has happened.
@@ -65,14 +65,14 @@ class Outcome:
     undo_after_test: list[_Step] = field(default_factory=list)
 
 
-def bring_back(objects: Inventory, pickles: Mapping[tuple[int, int], bytes]) -> Outcome:
+def bring_back(objects: Inventory, pickles: Mapping[tuple[int, int], bytes]) -> MergeResult:
     """Change the test's objects.
 
     pickles: the last report of each process, by instance and start.
     """
-    outcome, reports = Outcome(), list[Report]()
+    outcome, reports = MergeResult(), list[ForkReport]()
     for (instance, _), data in sorted(pickles.items()):
-        if isinstance(report := _read(data, objects), Report):
+        if isinstance(report := _read(data, objects), ForkReport):
             reports.append(report)
             add_covered(report.covered)
             outcome.unheard += report.unheard
@@ -97,7 +97,9 @@ def bring_back(objects: Inventory, pickles: Mapping[tuple[int, int], bytes]) -> 
     return outcome
 
 
-def _apply_all(objects: Inventory, reports: Sequence[Report], stale: dict[Known, str], outcome: Outcome) -> None:
+def _apply_all(
+    objects: Inventory, reports: Sequence[ForkReport], stale: dict[Known, str], outcome: MergeResult
+) -> None:
     """Apply the changes of all forks to the test's objects.
 
     stale: the objects that miss a change, with the reason. It gets those whose changes cannot be combined.
@@ -149,12 +151,12 @@ def _overlap(changes: Sequence[Assigned]) -> bool:
     return len(set(added)) < len(added)
 
 
-def _read(data: bytes, objects: Inventory) -> Report | str:
+def _read(data: bytes, objects: Inventory) -> ForkReport | str:
     """Return the report, or why there is none."""
     if not data:
         return "its process ended without warning"
     try:
-        report: Report | str = transfer.loads(data, objects)
+        report: ForkReport | str = transfer.loads(data, objects)
     except Exception as error:
         return f"{type(error).__name__}: {error}"
     return report
@@ -167,7 +169,7 @@ def _why_lost(known: Known) -> str:
     return _CACHED if kind is CACHE else _OPAQUE.format(kind.__name__)
 
 
-def _withdraw(objects: Inventory, stale: Mapping[Known, str], outcome: Outcome) -> None:
+def _withdraw(objects: Inventory, stale: Mapping[Known, str], outcome: MergeResult) -> None:
     """Make the objects that miss a change unavailable wherever they are held. If that is impossible, the run fails."""
     reasons: dict[int, str] = {}
     waiting = list(stale.items())
@@ -211,7 +213,7 @@ def _only_imported(module: str) -> str:
     return f"only the coroutine imported {module}, so its globals are lost; import it before the run"
 
 
-def _guard_imports(modules: set[str], outcome: Outcome) -> None:
+def _guard_imports(modules: set[str], outcome: MergeResult) -> None:
     """To unpickle an object may have imported its module already."""
     outcome.warnings += map(_only_imported, sorted(modules & sys.modules.keys()))
     if modules:

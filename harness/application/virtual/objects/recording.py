@@ -4,7 +4,7 @@ The inventory lists the objects that the test can reach. A part is one way to re
 sequence, `Entries` for keys or attributes. The recorder reads all parts at the start, and compares them at the end. An
 opaque object has state that no part covers, so its change can only be noticed.
 
-A test's coroutine runs in that fork, in virtual time. The test's own process gets the `Report` through
+A test's coroutine runs in that fork, in virtual time. The test's own process gets the `ForkReport` through
 `scheduler.tell`, and applies it to its objects, so that its assertions see what the coroutine did. A value that cannot
 be pickled becomes an `Unavailable` there.
 """
@@ -25,7 +25,7 @@ from fencepost.harness.application.virtual.guest import channel
 from fencepost.harness.application.virtual.guest.patching import original, redirect
 from fencepost.harness.application.virtual.guest.scheduler import scheduler
 from fencepost.harness.application.virtual.objects import opaque, parts, transfer
-from fencepost.harness.application.virtual.objects.calls import Action, Calls
+from fencepost.harness.application.virtual.objects.calls import Calls, DeferredCall
 from fencepost.harness.application.virtual.objects.inventory import Inventory
 from fencepost.harness.application.virtual.objects.ownership import own_modules
 from fencepost.harness.application.virtual.objects.parts import ABSENT, Entries, Items
@@ -60,7 +60,7 @@ Change = Appended | Replaced | Assigned
 
 
 @dataclass(slots=True)
-class Report:
+class ForkReport:
     """What one process has done.
 
     changes: by the object's id and the number of its part.
@@ -73,7 +73,7 @@ class Report:
     covered: what coverage.py has measured.
     """
 
-    actions: list[Action]
+    actions: list[DeferredCall]
     unheard: list[str]
     modules: list[str]
     covered: Covered
@@ -151,9 +151,9 @@ class _Recorder:
         scheduler.tell(channel.CHANGES, data)
         self._is_reporting = False
 
-    def _compare(self) -> Report:
+    def _compare(self) -> ForkReport:
         known = self.objects.known
-        report = Report(
+        report = ForkReport(
             actions=self._calls.actions() + self._runner.actions(),
             unheard=self._runner.problems(),
             modules=sorted({names["__name__"] for names in own_modules()} - self._modules),

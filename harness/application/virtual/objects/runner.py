@@ -14,7 +14,7 @@ import pytest
 from fencepost.harness.application.virtual.guest import frames
 from fencepost.harness.application.virtual.guest.patching import set_attribute
 from fencepost.harness.application.virtual.guest.scheduler import scheduler
-from fencepost.harness.application.virtual.objects.calls import Action
+from fencepost.harness.application.virtual.objects.calls import DeferredCall
 from fencepost.harness.runtime.frameworks import of_hypothesis, of_pytest
 
 _IN_THE_TEST = "do that in the test, before or after the run"
@@ -43,9 +43,13 @@ class RunnerWatch:
         if (subtests := getattr(pytest, "Subtests", None)) is not None:  # since pytest 9
             set_attribute(subtests, "test", lambda *_, **__: nullcontext())
 
-    def actions(self) -> list[Action]:
+    def actions(self) -> list[DeferredCall]:
         """Return what the test's process must repeat."""
-        return [Action(scheduler.now_us, of_hypothesis.repeat_remarks, tuple(self._remarks))] if self._remarks else []
+        return (
+            [DeferredCall(scheduler.now_us, of_hypothesis.repeat_remarks, tuple(self._remarks))]
+            if self._remarks
+            else []
+        )
 
     def problems(self) -> list[str]:
         """Return a sentence for each thing that cannot reach the test."""

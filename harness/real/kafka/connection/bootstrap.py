@@ -22,7 +22,7 @@ class LoginRefused(InputError):
     """A broker has refused the user, the password or the SASL mechanism."""
 
 
-class _Failure(NamedTuple):
+class _Unusable(NamedTuple):
     """Why an address cannot be used.
 
     is_final: retrying is pointless.
@@ -52,7 +52,7 @@ def connect(connector: Connector) -> KafkaAdminClient:
         if error is None:
             # This address works, so the others do not matter. Prepare the message in case the client still fails below.
             failures = [
-                _Failure(
+                _Unusable(
                     InputError(
                         f"{address}: the broker accepts the connection, but sends no metadata; it may want a login, "
                         f"or be starting; {_PROTOCOL}"
@@ -71,10 +71,10 @@ def connect(connector: Connector) -> KafkaAdminClient:
     raise max(failures, key=lambda failure: failure.is_final).error
 
 
-def _explained(address: str, error: BaseException) -> _Failure:
+def _explained(address: str, error: BaseException) -> _Unusable:
     text = str(error.args[0]) if error.args else ""
     if isinstance(error, library.SaslAuthenticationFailedError):
-        return _Failure(
+        return _Unusable(
             LoginRefused(
                 f"{address}: the login was refused (SASL_AUTHENTICATION_FAILED); check sasl.mechanism, "
                 "and the username and password in sasl.jaas.config"
@@ -82,7 +82,7 @@ def _explained(address: str, error: BaseException) -> _Failure:
             is_final=True,
         )
     if isinstance(error, library.UnsupportedSaslMechanismError):
-        return _Failure(
+        return _Unusable(
             LoginRefused(
                 f"{address}: the login was refused (UNSUPPORTED_SASL_MECHANISM); set sasl.mechanism to one that this "
                 "listener has"
@@ -95,11 +95,11 @@ def _explained(address: str, error: BaseException) -> _Failure:
         reason = text.removeprefix(_HANDSHAKE).partition(" (_ssl.c")[0]
         why = f"the TLS handshake failed ({reason}); check security.protocol and ssl.* in --command-config"
     elif isinstance(error, library.KafkaTimeoutError | library.RequestTimedOutError | TimeoutError):
-        return _Failure(
+        return _Unusable(
             InputError(f"{address}: no answer in time; is the address right, and {_PROTOCOL}"), is_final=False
         )
     elif isinstance(error, library.KafkaConnectionError | OSError) and "correlation id" not in text:
-        return _Failure(
+        return _Unusable(
             InputError(
                 f"{address}: no Kafka broker answers ({text or 'connection closed'}); is the address right, and "
                 f"{_PROTOCOL}"
@@ -111,4 +111,4 @@ def _explained(address: str, error: BaseException) -> _Failure:
             f"the client library, kafka-python, cannot decode the answer ({type(error).__name__}); is this a "
             f"Kafka broker, and {_PROTOCOL}"
         )
-    return _Failure(InputError(f"{address}: {why}"), is_final=True)
+    return _Unusable(InputError(f"{address}: {why}"), is_final=True)

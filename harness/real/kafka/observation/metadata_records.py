@@ -29,20 +29,20 @@ class MetadataSchemas:
 
     def kind_of(self, value: bytes) -> str | None:
         """Return the record's type, or None if this version does not have it."""
-        reader = _Reader(value)
+        reader = _CompactReader(value)
         _frame, key = reader.varint(), reader.varint()
         return self._by_key[key]["name"] if key in self._by_key else None
 
     def decode(self, value: bytes) -> tuple[str, dict[str, Any]]:
         """Return the record's type, such as "PartitionRecord", and its fields by Kafka's names."""
-        reader = _Reader(value)
+        reader = _CompactReader(value)
         frame, key, version = reader.varint(), reader.varint(), reader.varint()
         assert frame == 1, f"unknown frame version {frame}"
         schema = self._by_key[key]
         return schema["name"], reader.fields(schema["fields"], version, schema.get("commonStructs", []))
 
 
-class _Reader:
+class _CompactReader:
     """Reads the compact encoding of flexible versions (KIP-482)."""
 
     def __init__(self, data: bytes) -> None:

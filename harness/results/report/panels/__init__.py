@@ -9,7 +9,7 @@ Other panels show a group's members, a transaction, or who believed in which con
   `further` are only involved. The violation lies before the event number `end`.
 - A step is a dict with its `position` in the history and its `events`. Its kind is "contrary" if a node acted against
   the cluster's true state.
-- A `Moment` is a step's label with the event after which its state is shown.
+- A `PanelMoment` is a step's label with the event after which its state is shown.
 """
 
 from bisect import bisect_right
@@ -20,7 +20,7 @@ from fencepost.harness.results.analysis.causes.subject import Subject
 from fencepost.harness.results.analysis.facts.remarks import remarks_on
 from fencepost.harness.results.analysis.past import Past, RemarkKind
 from fencepost.harness.results.report.panels.logs import log_panel
-from fencepost.harness.results.report.panels.tables import Moment, controller_panel, group_panel, transaction_panel
+from fencepost.harness.results.report.panels.tables import PanelMoment, controller_panel, group_panel, transaction_panel
 from fencepost.histories import vocabulary as ev
 
 #: The maximum number of partitions whose logs are shown.
@@ -88,12 +88,12 @@ def _may_matter(past: Past, partition: str, end: int) -> bool:
     )
 
 
-def _moments(past: Past, subject: Subject, steps: Sequence[Mapping[str, Any]]) -> list[Moment]:
+def _moments(past: Past, subject: Subject, steps: Sequence[Mapping[str, Any]]) -> list[PanelMoment]:
     """Return the steps and the violation as moments. They never go back in the history.
 
     That of a fault includes the fault's immediate effects, and that of a metadata write its prompt commit.
     """
-    moments: list[Moment] = []
+    moments: list[PanelMoment] = []
     for number, step in enumerate(steps, 1):
         index = step["position"]
         if step["kind"] == "fault":
@@ -104,7 +104,7 @@ def _moments(past: Past, subject: Subject, steps: Sequence[Mapping[str, Any]]) -
             commit = next((one for one in later if one.end_offset == write.end_offset), None)
             if commit is not None and commit.index < next_position and commit.time_us - write.time_us <= _COMMIT_US:
                 index = max(index, commit.index)
-        moments.append(Moment(str(number), step["time_us"], max([index, *(one.index for one in moments)])))
+        moments.append(PanelMoment(str(number), step["time_us"], max([index, *(one.index for one in moments)])))
     # The violation itself has the label "!".
     shown = [event.index for event in subject.evidence if event.time_us == subject.time_us] or [subject.end - 1]
-    return [*moments, Moment("!", subject.time_us, max([*shown, *(moment.index for moment in moments)]))]
+    return [*moments, PanelMoment("!", subject.time_us, max([*shown, *(moment.index for moment in moments)]))]

@@ -17,7 +17,7 @@ from typing import Any, NamedTuple
 
 from fencepost.checkers.state.snapshots import Log, Logs
 from fencepost.harness.results.analysis.past import Past, producer_of
-from fencepost.harness.results.report.panels.tables import Cells, Moment, distinct, heading, table
+from fencepost.harness.results.report.panels.tables import Cells, PanelMoment, distinct, heading, table
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.plurals import count
 
@@ -45,7 +45,7 @@ _MAX_MOMENTS, _MAX_COLUMNS = 3, 6
 
 
 def log_panel(
-    past: Past, partition: str, moments: Sequence[Moment], steps: Sequence[Mapping[str, Any]]
+    past: Past, partition: str, moments: Sequence[PanelMoment], steps: Sequence[Mapping[str, Any]]
 ) -> dict[str, Any] | None:
     """Return {title, columns: [text], cards: [{`heading`, note, rows: [{name, role, cells, high_watermark}]}]}.
 
@@ -89,8 +89,8 @@ def _kinds(past: Past, partition: str) -> _Kinds:
 
 
 def _decisive(
-    past: Past, partition: str, moments: Sequence[Moment], steps: Sequence[Mapping[str, Any]]
-) -> list[list[Moment]]:
+    past: Past, partition: str, moments: Sequence[PanelMoment], steps: Sequence[Mapping[str, Any]]
+) -> list[list[PanelMoment]]:
     """Choose the violation, the last step against the cluster's state with the moment before it, then the latest."""
     logs = past.logs(partition)
     contrary = [place for place, step in enumerate(steps) if step["kind"] == "contrary"]
@@ -98,7 +98,7 @@ def _decisive(
     before = None
     if contrary:
         step, moment = steps[contrary[-1]], moments[contrary[-1]]
-        before = Moment(f"before {moment.mark}", moment.time_us, min([*step["events"], step["position"] + 1]) - 1)
+        before = PanelMoment(f"before {moment.mark}", moment.time_us, min([*step["events"], step["position"] + 1]) - 1)
         wanted += [moment, before]
         moments = sorted([*moments, before], key=lambda one: (one.index, one is not before))
 

@@ -28,7 +28,7 @@ _LAST_COMMIT = "last commit"
 T = TypeVar("T")
 
 
-class Moment(NamedTuple):
+class PanelMoment(NamedTuple):
     """A step or the violation.
 
     mark: its number, or "!".
@@ -40,17 +40,17 @@ class Moment(NamedTuple):
     index: int  # type: ignore[assignment]  # shadows tuple.index, as in `Event`
 
 
-def heading(group: Sequence[Moment]) -> dict[str, Any]:
+def heading(group: Sequence[PanelMoment]) -> dict[str, Any]:
     """Return {marks, time_us, until_us} of moments that share a state."""
     return {"marks": [one.mark for one in group], "time_us": group[0].time_us, "until_us": group[-1].time_us}
 
 
-def distinct(moments: Sequence[Moment], state: Callable[[int], T]) -> list[tuple[list[Moment], T]]:
+def distinct(moments: Sequence[PanelMoment], state: Callable[[int], T]) -> list[tuple[list[PanelMoment], T]]:
     """Return the state after each moment. Consecutive moments with the same state share it."""
     return [(list(group), shared) for shared, group in groupby(moments, lambda moment: state(moment.index))]
 
 
-def table(title: str, moments: Sequence[Moment], state: Callable[[int], Cells]) -> dict[str, Any] | None:
+def table(title: str, moments: Sequence[PanelMoment], state: Callable[[int], Cells]) -> dict[str, Any] | None:
     """Return {title, columns: [`heading`], rows: [[name, [[text, style], ...]]]}, or None if it is empty."""
     filled = [(group, cells) for group, cells in distinct(moments, state) if cells]
     columns = filled[-_MAX_COLUMNS:]
@@ -66,7 +66,7 @@ def _listed(partitions: Sequence[str]) -> str:
     return without_topic_ids(", ".join(partitions)) or "nothing"
 
 
-def group_panel(past: Past, group: str, moments: Sequence[Moment]) -> dict[str, Any] | None:
+def group_panel(past: Past, group: str, moments: Sequence[PanelMoment]) -> dict[str, Any] | None:
     """Return what the coordinator had assigned to each member, and what each consumer believed it owned."""
 
     def state(index: int) -> Cells:
@@ -138,7 +138,7 @@ def _offsets(past: Past, group: str, before: int) -> Cells:
     return {_LAST_COMMIT: (offsets + sender, "wrong" if is_stale else "")}
 
 
-def transaction_panel(past: Past, transactional_id: str, moments: Sequence[Moment]) -> dict[str, Any] | None:
+def transaction_panel(past: Past, transactional_id: str, moments: Sequence[PanelMoment]) -> dict[str, Any] | None:
     """Return the state that the coordinator had last written for a transactional id."""
 
     def state(index: int) -> Cells:
@@ -158,7 +158,7 @@ def transaction_panel(past: Past, transactional_id: str, moments: Sequence[Momen
     return table(f"The transactions of {transactional_id}", moments, state)
 
 
-def controller_panel(past: Past, subject: Subject, moments: Sequence[Moment]) -> dict[str, Any] | None:
+def controller_panel(past: Past, subject: Subject, moments: Sequence[PanelMoment]) -> dict[str, Any] | None:
     """Return each node's role and epoch in its own view."""
     ensemble, brokers = past.header.zookeepers, past.header.brokers
     is_about_ensemble = bool(subject.nodes) and subject.nodes <= set(ensemble) and not past.quorum

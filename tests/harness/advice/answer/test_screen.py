@@ -9,9 +9,9 @@ from advice_clusters import Advise, cluster
 from fencepost.checkers.core.decision import INVALID, Evidence
 from fencepost.harness.advice.answer.screen import MOST_LINES, WIDTH, Surroundings, screen
 from fencepost.harness.advice.answer.summary import Summary
-from fencepost.harness.advice.assessing.assessment import Advice, Assessment, Plan
+from fencepost.harness.advice.assessing.assessment import Advice, Assessment, AssessmentOptions
 from fencepost.harness.advice.cluster.releases import release_of
-from fencepost.harness.advice.cluster.subjects import Subject
+from fencepost.harness.advice.cluster.subjects import AdviceSubject
 from fencepost.harness.advice.results.outcome import PERMANENT_US, UNTIL_REPAIRED_US, DataLoss, FailureOutcome
 from fencepost.harness.advice.results.rows import ROWS
 from fencepost.harness.advice.results.table import RowResult
@@ -69,8 +69,8 @@ def test_any_answer_fits_one_screen(kinds: int) -> None:
         )
     ]
     table = {name: RowResult((one,)) for name, one in zip(ROWS, cycle(outcomes[:kinds]), strict=False)}
-    groups = [Assessment(Subject(cluster(), tuple(f"{'topic' * 40}{one}" for one in range(9))), table)] * 3
-    plan = Plan(range(1), 1, Path(), must_survive=tuple(ROWS), must_stay_writable=tuple(ROWS)[:-1])
+    groups = [Assessment(AdviceSubject(cluster(), tuple(f"{'topic' * 40}{one}" for one in range(9))), table)] * 3
+    plan = AssessmentOptions(range(1), 1, Path(), must_survive=tuple(ROWS), must_stay_writable=tuple(ROWS)[:-1])
     summary = Summary(
         "one-failure", INVALID, "Change needed.", ("a long change " * 40,) * 9, (), warnings=("a warning " * 30,) * 2
     )
@@ -113,7 +113,11 @@ def test_it_warns_of_eligible_replicas_that_are_removed(
 
 def test_a_full_screen_drops_reasons_before_changes() -> None:
     table = dict.fromkeys(ROWS, RowResult((FailureOutcome(Evidence({"records": 1})),)))
-    advice = Advice(Plan(range(1), 1, Path()), release_of("kraft", None, None), [Assessment(Subject(cluster()), table)])
+    advice = Advice(
+        AssessmentOptions(range(1), 1, Path()),
+        release_of("kraft", None, None),
+        [Assessment(AdviceSubject(cluster()), table)],
+    )
     summary = Summary("none", INVALID, "Change needed.", ("a long change " * 20,) * 9, (), in_brief=("short",) * 9)
     assert "  9. short." in [line.text for line in screen(advice, summary, Surroundings("a cluster", [], None, 10))]
 

@@ -24,14 +24,23 @@ from fencepost.harness.advice.assessing.changes import changed, needed, possible
 from fencepost.harness.advice.cluster.flaws import exposures
 from fencepost.harness.advice.cluster.layout import layout_of
 from fencepost.harness.advice.cluster.releases import release_of, with_release_defaults
-from fencepost.harness.advice.cluster.subjects import Subject, subjects
+from fencepost.harness.advice.cluster.subjects import AdviceSubject, subjects
 from fencepost.harness.advice.cluster_files.described.placement import weak_partitions
-from fencepost.harness.advice.cluster_files.described.topics import Partition, Topic
+from fencepost.harness.advice.cluster_files.described.topics import DescribedTopic, Partition
 from fencepost.harness.advice.cluster_files.manifests.helm import read_helm
 from fencepost.harness.advice.cluster_files.syntax.yaml_tree import yaml_documents
 from fencepost.harness.advice.failures import scenario_run, simulator
 from fencepost.harness.advice.failures.random_runs import check_run
-from fencepost.harness.advice.failures.scenarios import DISK, KINDS, LEADER, POWER, STOP, Hit, Scenario, scenarios
+from fencepost.harness.advice.failures.scenarios import (
+    DISK,
+    KINDS,
+    LEADER,
+    POWER,
+    STOP,
+    FailureScenario,
+    Hit,
+    scenarios,
+)
 from fencepost.harness.advice.results.outcome import PERMANENT_US, DataLoss, FailureOutcome
 from fencepost.harness.advice.results.rows import ROWS
 from fencepost.harness.advice.results.table import RowResult
@@ -47,15 +56,15 @@ SIX_IN_THREE_RACKS = Shape(brokers=6, racks=("a", "a", "b", "b", "c", "c"))
 
 
 def test_every_kind_hits_every_role_alone_in_pairs_and_during_maintenance() -> None:
-    layout = layout_of(Subject(cluster()))
+    layout = layout_of(AdviceSubject(cluster()))
     every = [scenario for listed in scenarios(layout).values() for scenario in listed]
     follower, (active, standby, _) = layout.replicas[1], layout.quorum
     for kind in KINDS:
         for position in (LEADER, follower, active, standby):
-            assert Scenario((Hit(kind, position),), active) in every
+            assert FailureScenario((Hit(kind, position),), active) in every
         for down in (1, 2):
             stops = tuple(Hit(STOP, position) for position in layout.followers[:down])
-            assert Scenario((Hit(kind, LEADER),), active, stops) in every
+            assert FailureScenario((Hit(kind, LEADER),), active, stops) in every
     for pair in ((LEADER, follower), (LEADER, active), (follower, active), (active, standby)):
         kinds = {
             tuple(hit.kind for hit in sorted(scenario.last, key=lambda hit: hit.position))
@@ -67,15 +76,15 @@ def test_every_kind_hits_every_role_alone_in_pairs_and_during_maintenance() -> N
 
 @pytest.mark.parametrize(("combined", "row"), [(True, "power"), (False, "controller")])
 def test_the_power_of_a_controller_that_is_a_broker_counts_as_a_brokers(combined: bool, row: str) -> None:
-    layout = layout_of(Subject(cluster(Shape(combined=combined))))
-    scenario = Scenario((Hit(POWER, layout.quorum[0]),), layout.quorum[0])
+    layout = layout_of(AdviceSubject(cluster(Shape(combined=combined))))
+    scenario = FailureScenario((Hit(POWER, layout.quorum[0]),), layout.quorum[0])
     assert [name for name, listed in scenarios(layout).items() if scenario in listed] == [row]
 
 
 def test_a_large_cluster_reduces_to_the_same_scenarios() -> None:
     large = Shape(brokers=99, racks=("a", "b", "c") * 33)
-    assert layout_of(Subject(cluster(large))) == layout_of(Subject(cluster(SIX_IN_THREE_RACKS)))
-    assert layout_of(Subject(cluster(large))).racks == ("a", "b", "c") * 2
+    assert layout_of(AdviceSubject(cluster(large))) == layout_of(AdviceSubject(cluster(SIX_IN_THREE_RACKS)))
+    assert layout_of(AdviceSubject(cluster(large))).racks == ("a", "b", "c") * 2
 
 
 def test_topics_are_grouped_by_their_effective_settings() -> None:
@@ -86,12 +95,12 @@ def test_topics_are_grouped_by_their_effective_settings() -> None:
         for number, brokers in enumerate(((1001, 1003, 1005), (1001, 1002, 1003)))
     )
     topics = [
-        *(Topic(f"t{number}", placement=(spread,)) for number in range(2000)),
-        Topic("own", replicas=3, settings=(("min.insync.replicas", "2"),)),
-        Topic("single", replicas=1),
-        Topic("mixed", placement=(spread, crowded)),
+        *(DescribedTopic(f"t{number}", placement=(spread,)) for number in range(2000)),
+        DescribedTopic("own", replicas=3, settings=(("min.insync.replicas", "2"),)),
+        DescribedTopic("single", replicas=1),
+        DescribedTopic("mixed", placement=(spread, crowded)),
     ]
-    weak = weak_partitions([*topics, Topic("__consumer_offsets", placement=(crowded,))], racks, 2)
+    weak = weak_partitions([*topics, DescribedTopic("__consumer_offsets", placement=(crowded,))], racks, 2)
     found = subjects(cluster(SIX_IN_THREE_RACKS), topics, weak)
     assert [(group.replicas, group.racks, len(group.topics)) for group in found] == [
         (1, (), 1),
@@ -102,7 +111,7 @@ def test_topics_are_grouped_by_their_effective_settings() -> None:
 
 
 def test_maintenance_also_stops_followers_that_only_the_offsets_topic_has() -> None:
-    layout = layout_of(Subject(cluster(SIX_IN_THREE_RACKS), racks=("a", "a")))
+    layout = layout_of(AdviceSubject(cluster(SIX_IN_THREE_RACKS), racks=("a", "a")))
     stopped = {scenario.earlier[0].position for scenario in scenarios(layout, True)["disk-during-maintenance"]}
     assert stopped & set(layout.replicas)
     assert stopped & set(layout.offsets)
@@ -116,10 +125,10 @@ def test_every_row_is_documented() -> None:
 # --- single outcomes ----------------------------------------------------------------------------------------------
 
 
-def outcome_of(subject: Subject, row: str) -> FailureOutcome:
+def outcome_of(subject: AdviceSubject, row: str) -> FailureOutcome:
     """The first key scenario of a row."""
     layout = layout_of(subject)
-    return scenario_run.simulate(scenario_run.Task(subject.spec, layout, scenarios(layout)[row][0]))
+    return scenario_run.simulate(scenario_run.ScenarioTask(subject.spec, layout, scenarios(layout)[row][0]))
 
 
 @pytest.mark.parametrize(
@@ -133,10 +142,10 @@ def outcome_of(subject: Subject, row: str) -> FailureOutcome:
 )
 def test_the_disk_of_the_only_member_of_the_quorum_holds_all_metadata(mode: str, members: int, loss: DataLoss) -> None:
     spec = cluster(Shape(controllers=members, zookeepers=members), mode)
-    layout = layout_of(Subject(spec))
-    scenario = Scenario((Hit(DISK, layout.quorum[0]),), layout.controllers[0])
+    layout = layout_of(AdviceSubject(spec))
+    scenario = FailureScenario((Hit(DISK, layout.quorum[0]),), layout.controllers[0])
     assert scenario in scenarios(layout, only_key=True)["controller-disk"]
-    outcome = scenario_run.simulate(scenario_run.Task(spec, layout, scenario))
+    outcome = scenario_run.simulate(scenario_run.ScenarioTask(spec, layout, scenario))
     assert (outcome.records, outcome.offsets, outcome.evidence.gaps) == (loss, loss, [])
 
 
@@ -150,7 +159,7 @@ def test_the_disk_of_the_only_member_of_the_quorum_holds_all_metadata(mode: str,
     ],
 )
 def test_only_retries_without_idempotence_duplicate(producer: dict[str, str], duplicates: bool) -> None:
-    assert outcome_of(Subject(replace(cluster(), producer_properties=producer)), "power").duplicates == duplicates
+    assert outcome_of(AdviceSubject(replace(cluster(), producer_properties=producer)), "power").duplicates == duplicates
 
 
 @pytest.mark.parametrize(
@@ -166,7 +175,7 @@ def test_a_failure_during_maintenance_follows_the_commit_of_a_new_offset(
         min_insync_replicas=minimum,
         offsets_topic_replication_factor=str(int(minimum) + 1),
     )
-    outcome = outcome_of(Subject(spec), row)
+    outcome = outcome_of(AdviceSubject(spec), row)
     assert (outcome.records, outcome.offsets, outcome.evidence.gaps) == (loss, loss, [])
 
 
@@ -178,23 +187,23 @@ def test_a_lucky_order_of_repairs_does_not_count_as_kept(row: str, loss: DataLos
     spec = cluster(
         mode="zk", default_replication_factor="2", min_insync_replicas="2", unclean_leader_election_enable="true"
     )
-    outcome = outcome_of(Subject(spec), row)
+    outcome = outcome_of(AdviceSubject(spec), row)
     assert (outcome.records, outcome.evidence.gaps) == (loss, [])
 
 
 def test_replicas_in_one_rack_do_not_survive_it() -> None:
     spec = cluster(Shape(brokers=6, racks=("a", "b") * 3))
-    assert outcome_of(Subject(spec, racks=("b", "b", "b")), "rack-disks").records == DataLoss.NO_COPY
-    assert outcome_of(Subject(spec, offsets_racks=("b", "b", "b")), "rack-disks").offsets == DataLoss.NO_COPY
-    assert outcome_of(Subject(spec), "rack-disks").loss == DataLoss.KEPT
+    assert outcome_of(AdviceSubject(spec, racks=("b", "b", "b")), "rack-disks").records == DataLoss.NO_COPY
+    assert outcome_of(AdviceSubject(spec, offsets_racks=("b", "b", "b")), "rack-disks").offsets == DataLoss.NO_COPY
+    assert outcome_of(AdviceSubject(spec), "rack-disks").loss == DataLoss.KEPT
 
 
 @pytest.mark.parametrize(("mode", "replicas", "loss"), [("kraft", "3", DataLoss.KEPT), ("zk", "1", DataLoss.NO_COPY)])
 def test_one_of_several_log_directories_fails(mode: str, replicas: str, loss: DataLoss) -> None:
     spec = cluster(mode=mode, default_replication_factor=replicas, min_insync_replicas="1")
-    assert "log-dir" not in scenarios(layout_of(Subject(spec)))
+    assert "log-dir" not in scenarios(layout_of(AdviceSubject(spec)))
     outcome = outcome_of(
-        Subject(replace(spec, properties={**spec.properties, "fencepost.log.directories": "2"})), "log-dir"
+        AdviceSubject(replace(spec, properties={**spec.properties, "fencepost.log.directories": "2"})), "log-dir"
     )
     assert (outcome.records, outcome.offsets, outcome.evidence.gaps) == (loss, DataLoss.KEPT, [])
 
@@ -203,7 +212,7 @@ def test_one_of_several_log_directories_fails(mode: str, replicas: str, loss: Da
     ("messages", "loss"), [("1", DataLoss.KEPT), ("2", DataLoss.NO_COPY), ("11", DataLoss.NO_COPY)]
 )
 def test_only_a_flush_of_every_record_survives_a_power_loss_everywhere(messages: str, loss: DataLoss) -> None:
-    outcome = outcome_of(Subject(cluster(log_flush_interval_messages=messages)), "power-everywhere")
+    outcome = outcome_of(AdviceSubject(cluster(log_flush_interval_messages=messages)), "power-everywhere")
     assert (outcome.records, outcome.offsets) == (loss, loss)
 
 
@@ -211,27 +220,27 @@ def test_only_a_flush_of_every_record_survives_a_power_loss_everywhere(messages:
 @pytest.mark.parametrize("row", ["rack-disks", "two-nodes-disk"])
 def test_a_majority_of_voters_that_returns_empty_loses_the_metadata(racks: str, row: str) -> None:
     spec = cluster(Shape(combined=True, racks=tuple(racks)))
-    layout = layout_of(Subject(spec))
+    layout = layout_of(AdviceSubject(spec))
     scenario = next(one for one in scenarios(layout, only_key=True)[row] if len(one.last) == 2)
-    outcome = scenario_run.simulate(scenario_run.Task(spec, layout, scenario))
+    outcome = scenario_run.simulate(scenario_run.ScenarioTask(spec, layout, scenario))
     assert (outcome.records, outcome.offsets, outcome.evidence.gaps) == (DataLoss.METADATA, DataLoss.METADATA, [])
 
 
 def test_lost_metadata_stops_the_service_permanently_even_without_a_copy() -> None:
     spec = replace(cluster(Shape(combined=True)), producer_properties={"acks": "1"})
-    outcome = outcome_of(Subject(spec), "two-nodes-disk")
+    outcome = outcome_of(AdviceSubject(spec), "two-nodes-disk")
     assert (outcome.records, outcome.writes_us, outcome.groups_us) == (DataLoss.NO_COPY, PERMANENT_US, PERMANENT_US)
 
 
 def test_a_dynamic_quorum_that_loses_two_of_three_disks_is_lost() -> None:
     spec = cluster(Shape(combined=True), fencepost_quorum_dynamic="true")
-    assert outcome_of(Subject(spec), "two-nodes-disk").records == DataLoss.METADATA
+    assert outcome_of(AdviceSubject(spec), "two-nodes-disk").records == DataLoss.METADATA
 
 
 @pytest.mark.parametrize(("release", "loss"), [("4.0", DataLoss.COPY_LEFT), ("4.1.0", DataLoss.KEPT)])
 def test_eligible_leader_replicas_follow_the_release(release: str, loss: DataLoss) -> None:
     spec = with_release_defaults(cluster(), release_of("kraft", release, None))
-    assert outcome_of(Subject(spec), "disk-several-down").records == loss
+    assert outcome_of(AdviceSubject(spec), "disk-several-down").records == loss
 
 
 # --- exit codes ---------------------------------------------------------------------------------------------------
@@ -492,8 +501,8 @@ def test_nothing_is_left_to_change_after_all_changes(shape: Shape) -> None:
         producer_properties={"acks": "0"},
     )
     release = release_of("kraft", None, None)
-    changes = [change for together in possible_changes(Subject(weak), release) for change in together]
-    assert possible_changes(changed(Subject(weak), changes), release) == []
+    changes = [change for together in possible_changes(AdviceSubject(weak), release) for change in together]
+    assert possible_changes(changed(AdviceSubject(weak), changes), release) == []
 
 
 # --- the rest of the answer ---------------------------------------------------------------------------------------
@@ -502,7 +511,7 @@ def test_nothing_is_left_to_change_after_all_changes(shape: Shape) -> None:
 def test_flaws_depend_on_the_release_and_the_configuration() -> None:
     def flaws(release: str, mode: str = "kraft", **properties: str) -> dict[str, bool]:
         known = release_of(mode, release, None)
-        found = exposures(known, [Subject(with_release_defaults(cluster(mode=mode, **properties), known))])
+        found = exposures(known, [AdviceSubject(with_release_defaults(cluster(mode=mode, **properties), known))])
         assert {flaw.id for flaw in found} <= set(all_bugs())
         return {flaw.id: flaw.confirmed for flaw in found}
 
@@ -528,8 +537,8 @@ def test_flaws_depend_on_the_clients(
 ) -> None:
     known = release_of("kraft", release, None)
     spec = with_release_defaults(cluster(), known)
-    usual = exposures(known, [Subject(spec)])
-    found = exposures(known, [Subject(replace(spec, producer_properties=producer, consumer_properties=consumer))])
+    usual = exposures(known, [AdviceSubject(spec)])
+    found = exposures(known, [AdviceSubject(replace(spec, producer_properties=producer, consumer_properties=consumer))])
     assert {flaw.id: flaw.confirmed for flaw in found if flaw not in usual} == expected
     assert set(expected) <= set(all_bugs())
 

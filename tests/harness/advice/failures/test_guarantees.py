@@ -17,7 +17,7 @@ from examples_budget import IS_SOAK, spread
 
 from fencepost.harness.advice.answer.data import rows_data
 from fencepost.harness.advice.cluster.layout import layout_of
-from fencepost.harness.advice.cluster.subjects import Subject
+from fencepost.harness.advice.cluster.subjects import AdviceSubject
 from fencepost.harness.advice.failures.scenarios import scenarios
 from fencepost.harness.advice.failures.simulator import Simulator, work
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS
@@ -158,7 +158,7 @@ def is_stricter(one: Cluster, other: Cluster) -> bool:
 def answer(cluster: Cluster, only_key: bool = True, combined: bool = False) -> dict[str, dict[str, Any]]:
     """The rows by name, as in `--json`. With racks only the rows of racks, because the others are the same."""
     racks = tuple(f"zone-{broker % cluster.racks}" for broker in range(BROKERS)) if cluster.racks else ()
-    subject = Subject(
+    subject = AdviceSubject(
         RunSpec(
             0,
             cluster.mode,

@@ -6,17 +6,20 @@ import pytest
 from advice_clusters import cluster
 
 from fencepost.checkers.kafka.run.requested_faults import injected_faults
-from fencepost.harness.advice.assessing.changes import Change
+from fencepost.harness.advice.assessing.changes import SettingChange
 from fencepost.harness.advice.cluster.releases import release_of, with_release_defaults
-from fencepost.harness.advice.cluster.subjects import Subject
+from fencepost.harness.advice.cluster.subjects import AdviceSubject
 from fencepost.harness.advice.fixes.order import safe_order
 from fencepost.harness.advice.fixes.proposals import Proposal
 from fencepost.harness.results.runs.run import run
 from fencepost.harness.simulation.schedules.bug_reproductions import FOLDER, reproduction_from_data
 
 MINIMUM = "min.insync.replicas"
-RAISE, LOWER = Change(MINIMUM, "2", "1"), Change(MINIMUM, "2", "3")
-REPLICAS, ENABLE = Change("default.replication.factor", "3", "1"), Change("eligible.leader.replicas.enable", "true", "")
+RAISE, LOWER = SettingChange(MINIMUM, "2", "1"), SettingChange(MINIMUM, "2", "3")
+REPLICAS, ENABLE = (
+    SettingChange("default.replication.factor", "3", "1"),
+    SettingChange("eligible.leader.replicas.enable", "true", ""),
+)
 
 
 @pytest.mark.parametrize(
@@ -32,7 +35,7 @@ REPLICAS, ENABLE = Change("default.replication.factor", "3", "1"), Change("eligi
 )
 def test_the_steps_follow_the_release_and_the_changes(mode, name, changes, flaws):
     release = release_of(mode, name, None)
-    proposal = Proposal(changes, Subject(with_release_defaults(cluster(mode=mode), release)), "")
+    proposal = Proposal(changes, AdviceSubject(with_release_defaults(cluster(mode=mode), release)), "")
     assert [step.flaw for step in safe_order([proposal], release)] == flaws.split()
 
 

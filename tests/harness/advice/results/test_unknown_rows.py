@@ -13,18 +13,18 @@ from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.kafka.guarantees.checker import ClientGuarantees
 from fencepost.harness.advice.cluster.layout import layout_of
-from fencepost.harness.advice.cluster.subjects import Subject
+from fencepost.harness.advice.cluster.subjects import AdviceSubject
 from fencepost.harness.advice.failures import random_runs
 from fencepost.harness.advice.failures.copies import Copies
 from fencepost.harness.advice.failures.random_runs import check_run, random_spec
-from fencepost.harness.advice.failures.scenario_run import Task, simulate
+from fencepost.harness.advice.failures.scenario_run import ScenarioTask, simulate
 from fencepost.harness.advice.failures.scenarios import scenarios
 from fencepost.harness.advice.failures.scripted_run import ScriptedRun
 from fencepost.harness.advice.results.outcome import NOTHING_ACKNOWLEDGED, FailureOutcome, worse_of
 from fencepost.harness.advice.results.table import RowResult, verdict_of
 from fencepost.harness.results.runs.run import RunResult, run
 
-SUBJECT = Subject(replace(cluster(), duration_us=3_000_000, draw_from="kill"))
+SUBJECT = AdviceSubject(replace(cluster(), duration_us=3_000_000, draw_from="kill"))
 SPEC = random_spec(SUBJECT, 1)
 
 
@@ -91,7 +91,7 @@ def test_a_random_run_without_an_acknowledged_record_is_unknown(clean: RunResult
 def test_a_scenario_without_an_acknowledged_record_is_unknown(monkeypatch: pytest.MonkeyPatch) -> None:
     """Its committed offset is still there, which must not be enough."""
     layout, read_back = layout_of(SUBJECT), ScriptedRun._read_back
-    task = Task(SUBJECT.spec, layout, scenarios(layout)["broker"][0])
+    task = ScenarioTask(SUBJECT.spec, layout, scenarios(layout)["broker"][0])
     assert verdicts(simulate(task)) == {"valid"}
 
     def without_records(scripted: ScriptedRun, has_empty_leader: bool, writes_us: int, groups_us: int) -> object:

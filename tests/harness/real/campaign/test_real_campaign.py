@@ -58,7 +58,7 @@ def test_a_run_that_misses_its_deadline_leaves_its_stacks_and_logs(
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("TMPDIR", str(tmp_path))
     monkeypatch.setattr(pool, "Pool", pool.ThisProcess)
-    monkeypatch.setattr(one_run.Job, "limit_s", 20)
+    monkeypatch.setattr(one_run.RealJob, "limit_s", 20)
     code, out, _ = in_process(monkeypatch, capfd)("real", "kafka", "--runs", "1", *ONE_NODE, "--duration", "5m")
     (folder,) = Path("store").glob("overdue-seed-1-*")
     assert (code, "had not ended after 20 s" in out) == (2, True)

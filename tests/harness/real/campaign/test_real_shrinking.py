@@ -3,9 +3,9 @@
 import json
 from pathlib import Path
 
-from fencepost.harness.real.campaign.one_run import Job
+from fencepost.harness.real.campaign.one_run import RealJob
 from fencepost.harness.real.campaign.shrinking import Shrinking
-from fencepost.harness.real.run.course import Request
+from fencepost.harness.real.run.course import RunRequest
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS
 from fencepost.harness.search.outcome import SeedOutcome
 
@@ -22,7 +22,7 @@ def _shrunk(rule_of, budget_s=600):
 
     failure = SeedOutcome(1, "invalid", violations=[{"rule": "Lost"}], faults=json.dumps(FAULTS))
     shrinking = Shrinking(
-        Job(object, True, Request(1, 9_000_000, FAULTS), Path()), failure, budget_s, NO_PROGRESS, perform
+        RealJob(object, True, RunRequest(1, 9_000_000, FAULTS), Path()), failure, budget_s, NO_PROGRESS, perform
     )
     shrinking.run(shrinks=True)
     return shrinking.result

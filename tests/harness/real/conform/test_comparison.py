@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from fencepost.harness.real.conform.comparison import ERRORS, MIN_SEEDS, RECOVERIES, ROLES, Comparison, compare
+from fencepost.harness.real.conform.comparison import ERRORS, MIN_SEEDS, RECOVERIES, ROLES, ModelComparison, compare
 from fencepost.harness.real.conform.facts import Facts, answer_of, facts
 from fencepost.harness.real.conform.real_run import STARTED_US, RealRun, downtimes, read_real_run
 from fencepost.harness.simulation.spec import RunSpec
@@ -84,13 +84,13 @@ def _facts(fake: FakeRun) -> Facts:
     return facts(run.events, run.faults)
 
 
-def _compared(real: FakeRun, *model: FakeRun) -> Comparison:
+def _compared(real: FakeRun, *model: FakeRun) -> ModelComparison:
     run = real.run()
     simulated = [_facts(one) for one in model]
     return compare(run, facts(run.events, run.faults), (simulated * MIN_SEEDS)[: max(MIN_SEEDS, len(simulated))])
 
 
-def _kinds(comparison: Comparison) -> list[str]:
+def _kinds(comparison: ModelComparison) -> list[str]:
     return [difference.kind for difference in comparison.differences]
 
 

@@ -11,7 +11,7 @@ from kazoo.client import KazooState
 from kazoo.exceptions import ConnectionLoss, SessionExpiredError
 
 from fencepost.harness.real.zookeeper import session as sessions
-from fencepost.harness.real.zookeeper.session import Process, Session, end_session
+from fencepost.harness.real.zookeeper.session import ProcessId, ZooKeeperSession, end_session
 from fencepost.histories.recorder import Recorder
 
 OWN, OTHER = (1, b"own"), (2, b"other")
@@ -56,7 +56,7 @@ def test_an_error_can_show_that_the_session_has_expired(
 ) -> None:
     give(monkeypatch, [OWN], error)
     recorder = Recorder()
-    with Session("", Process(0, 1), recorder) as session:
+    with ZooKeeperSession("", ProcessId(0, 1), recorder) as session:
         assert session.connect(lambda: False) == OWN
         assert session.write("/a", 1) is None
     assert any(event.f == "close" for event in recorder.events) == is_over

@@ -21,7 +21,7 @@ from google.protobuf.descriptor_pb2 import FileDescriptorProto
 
 from fencepost.harness.application.registry.client import Registry
 from fencepost.harness.wire.payloads.coding import Encoder, decode
-from fencepost.harness.wire.payloads.schemas import Format, KnownSchemas, Schema
+from fencepost.harness.wire.payloads.schemas import Format, KnownSchemas, PayloadSchema
 
 
 class Example(NamedTuple):
@@ -118,7 +118,7 @@ def served() -> Iterator[tuple[SchemaRegistryClient, KnownSchemas]]:
         assert registry.notes() == []
 
 
-def ours(schema: Schema, theirs: bytes, written: object) -> bytes:
+def ours(schema: PayloadSchema, theirs: bytes, written: object) -> bytes:
     return Encoder(schema, int.from_bytes(theirs[1:5])).encode(json.dumps(written))
 
 
@@ -126,7 +126,7 @@ def test_avro(served: tuple[SchemaRegistryClient, KnownSchemas]) -> None:
     client, schemas = served
     for seed in range(150):
         example, context = avro_example(Random(seed), seed % 4), SerializationContext(f"t{seed}", "value")
-        schema = Schema(Format.AVRO, json.dumps(example.kind))
+        schema = PayloadSchema(Format.AVRO, json.dumps(example.kind))
         theirs = AvroSerializer(client, schema.text)(example.native, context)
         assert ours(schema, theirs, example.written) == theirs, example
         assert decode(theirs, Format.AVRO, "", schemas) == example.decoded, example
@@ -142,7 +142,9 @@ def test_protobuf(served: tuple[SchemaRegistryClient, KnownSchemas]) -> None:
         (pool := descriptor_pool.DescriptorPool()).Add(file)
         kind = message_factory.GetMessageClass(pool.FindMessageTypeByName(example.kind))
         theirs = ProtobufSerializer(kind, client)(kind(**example.native), context)
-        schema = Schema(Format.PROTOBUF, base64.b64encode(file.SerializeToString()).decode(), message=example.kind)
+        schema = PayloadSchema(
+            Format.PROTOBUF, base64.b64encode(file.SerializeToString()).decode(), message=example.kind
+        )
         assert ours(schema, theirs, example.written) == theirs, example
         assert decode(theirs, Format.PROTOBUF, "", schemas) == example.decoded, example
 

@@ -7,17 +7,19 @@ import pytest
 from fencepost.harness.application.cluster.topic_access import new_record
 from fencepost.harness.wire.payloads.coding import Encoder
 from fencepost.harness.wire.payloads.ids import read_place
-from fencepost.harness.wire.payloads.schemas import Format, KnownSchemas, PayloadError, Schema
+from fencepost.harness.wire.payloads.schemas import Format, KnownSchemas, PayloadError, PayloadSchema
 
 FRAME, UUID = b"\0\0\0\0\1", "6f1c2b9e-5d0a-4c3b-8e7f-0123456789ab"
-PROTO = Schema(Format.PROTOBUF, 'syntax = "proto3"; message A { int64 n = 1; string s = 2; }')
+PROTO = PayloadSchema(Format.PROTOBUF, 'syntax = "proto3"; message A { int64 n = 1; string s = 2; }')
 
 
-def avro(kind: object) -> Schema:
-    return Schema(Format.AVRO, json.dumps({"type": "record", "name": "R", "fields": [{"name": "id", "type": kind}]}))
+def avro(kind: object) -> PayloadSchema:
+    return PayloadSchema(
+        Format.AVRO, json.dumps({"type": "record", "name": "R", "fields": [{"name": "id", "type": kind}]})
+    )
 
 
-def id_of(place: str, value: bytes | None, schema: Schema | None = None, known_as: str = "1") -> bytes | None:
+def id_of(place: str, value: bytes | None, schema: PayloadSchema | None = None, known_as: str = "1") -> bytes | None:
     schemas = KnownSchemas(schema and {known_as: schema})
     return read_place(place).id_of(new_record(FRAME + b'{"k": 5}', value), "orders", schemas)
 
@@ -85,7 +87,7 @@ def test_a_topic_with_its_own_schema_needs_no_framing() -> None:
         ("protobuf:s", FRAME + b"\0\x08\x07", PROTO, "it has no field s"),
     ],
 )
-def test_why_a_record_has_no_id(place: str, value: bytes, schema: Schema | None, words: str) -> None:
+def test_why_a_record_has_no_id(place: str, value: bytes, schema: PayloadSchema | None, words: str) -> None:
     with pytest.raises(PayloadError, match=words):
         id_of(place, value, schema)
 

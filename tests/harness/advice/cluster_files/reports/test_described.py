@@ -5,7 +5,7 @@ from cluster_forms import CONFIGS, STRIMZI, TOPICS, has_note, read, refusal, sum
 from command_line import spec_of
 
 from fencepost.harness.advice.cluster_files.described.placement import weak_lines, weak_partitions
-from fencepost.harness.advice.cluster_files.described.topics import Partition, Topic, weakest, with_topic
+from fencepost.harness.advice.cluster_files.described.topics import DescribedTopic, Partition, weakest, with_topic
 from fencepost.harness.simulation.spec import RunSpec
 
 MINIMUM, UNCLEAN = "min.insync.replicas", "unclean.leader.election.enable"
@@ -67,15 +67,15 @@ def test_a_run_has_the_weakest_topic_and_says_so(write):
 def test_the_order_of_weakness_and_what_wins():
     spec = RunSpec(1, profile="as-configured", properties={"default.replication.factor": "3", MINIMUM: "2"})
     ranked = [
-        Topic("one", replicas=1),
-        Topic("low", settings=((MINIMUM, "1"),)),
-        Topic("unclean", settings=((UNCLEAN, "true"),)),
-        Topic("two", replicas=2),
-        Topic("usual"),
+        DescribedTopic("one", replicas=1),
+        DescribedTopic("low", settings=((MINIMUM, "1"),)),
+        DescribedTopic("unclean", settings=((UNCLEAN, "true"),)),
+        DescribedTopic("two", replicas=2),
+        DescribedTopic("usual"),
     ]
     for first in range(len(ranked)):
         assert weakest(spec, ranked[first:][::-1]) is ranked[first]
-    assert with_topic(spec, Topic("a", replicas=2, settings=((MINIMUM, "3"),))).topic_config == {MINIMUM: "2"}
+    assert with_topic(spec, DescribedTopic("a", replicas=2, settings=((MINIMUM, "3"),))).topic_config == {MINIMUM: "2"}
     assert with_topic(RunSpec(1, topic_config={MINIMUM: "3"}), ranked[1]).topic_config == {MINIMUM: "3"}
 
 
@@ -168,12 +168,12 @@ def test_dynamic_settings_alone_are_not_the_whole_configuration(write):
     ],
 )
 def test_weak_partitions(replicas, isr, racks, kinds):
-    topic = Topic("t", 1, 3, placement=(Partition(0, replicas, isr, isr[0] if isr else None),))
+    topic = DescribedTopic("t", 1, 3, placement=(Partition(0, replicas, isr, isr[0] if isr else None),))
     assert [weak.kind for weak in weak_partitions([topic], racks, 2)] == kinds
 
 
 def test_a_topics_own_minimum_counts_and_many_partitions_take_one_line():
     placement = tuple(Partition(number, (1, 2, 4), (1, 2, 4), 1) for number in range(7))
-    assert weak_partitions([Topic("t", 7, 3, ((MINIMUM, "1"),), placement)], RACKS, 2) == ()
-    (line,) = weak_lines(weak_partitions([Topic("t", 7, 3, (), placement)], RACKS, 2))
+    assert weak_partitions([DescribedTopic("t", 7, 3, ((MINIMUM, "1"),), placement)], RACKS, 2) == ()
+    (line,) = weak_lines(weak_partitions([DescribedTopic("t", 7, 3, (), placement)], RACKS, 2))
     assert line.startswith("t-0, t-1, t-2, t-3 and 3 more: 2 of 3 replicas in rack a, whose loss leaves fewer than")
