@@ -39,7 +39,7 @@ quick: lint
 	grep -v '^#' tests/quick.txt | xargs $(PARALLEL_PYTEST)
 
 test: lint site
-	$(PARALLEL_PYTEST)
+	$(PARALLEL_PYTEST) --folder-times
 
 conformance: $(VENV)/.installed-dev
 	$(BIN)/python -m pytest -q -rs -m conformance

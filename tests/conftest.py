@@ -15,6 +15,7 @@ import signal
 from typing import Any
 
 import pytest
+from folder_times import FolderTimes
 from hypothesis import HealthCheck, settings
 
 from fencepost.harness.runtime.pool import Pool
@@ -59,7 +60,13 @@ def _preloaded_workers(request: pytest.FixtureRequest, monkeypatch: pytest.Monke
     monkeypatch.setattr(Pool, "__init__", with_server)
 
 
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption("--folder-times", action="store_true", help="print what the tests of each folder have cost")
+
+
 def pytest_configure(config: pytest.Config) -> None:
+    if config.option.folder_times:
+        config.pluginmanager.register(FolderTimes())
     for marker, meaning in _LEFT_OUT.items():
         config.addinivalue_line("markers", f"{marker}: {meaning}")
     config.addinivalue_line("markers", "explains: failing runs are explained by a replay and experiments")

@@ -1,10 +1,11 @@
 """A user's command line runs in the shell, and a substituted value is never code."""
 
+import os
 import subprocess
-import time
 
 import pytest
 
+from fencepost.harness.runtime import shell
 from fencepost.harness.runtime.shell import ShellCommand
 from fencepost.histories.errors import InputError
 
@@ -98,11 +99,20 @@ def test_the_end_of_a_long_output_is_kept():
     assert not run("printf abc", keep_bytes=3).is_truncated
 
 
-def test_a_command_that_hangs_is_killed_with_its_children(tmp_path):
-    hung = run("(sleep 0.5; touch late) & sleep 30", limit_s=0.1)
-    time.sleep(0.8)
+def test_a_command_that_hangs_is_killed_with_its_children(tmp_path, monkeypatch):
+    """The child holds a pipe open, which therefore ends only with it."""
+    os.mkfifo(tmp_path / "held")
+    wait, ends = shell._wait, []
+
+    def once_the_child_runs(*arguments):
+        ends.append(os.open(tmp_path / "held", os.O_RDONLY))
+        return wait(*arguments)
+
+    monkeypatch.setattr(shell, "_wait", once_the_child_runs)
+    hung = run("(sleep 30; echo survived) > held & sleep 30", limit_s=0.1)
     assert (hung.code, hung.no_result) == (None, "did not end within 0.1 s")
-    assert not (tmp_path / "late").exists()
+    with os.fdopen(ends[0]) as pipe:
+        assert pipe.read() == ""
 
 
 @pytest.mark.parametrize("survives", [False, True])

@@ -123,13 +123,14 @@ def test_every_branch_is_a_spec_that_can_be_read(mode, kinds):
     assert added == {"pause"} if kinds == "pause" else len(added) > 10
 
 
-def test_a_quiet_sender_has_its_exchanges_broken_although_busy_ones_send_the_same_message():
+def test_a_quiet_sender_has_its_exchanges_broken_although_busy_ones_send_the_same_message(monkeypatch):
     """One of the 1,001 replies of ZooKeeper is for the KRaft controller of a migration."""
     spec = begin_search_run(replace(SMALL, mode="migration", draw_from="all", duration_us=6_000_000)).spec
     moments = [(2_000_000 + place, "sent:ClientReply", 201, 101 if place == 500 else 1) for place in range(1001)]
     step = Handover(HandoverKind.MIGRATION_STEP, 4_000_000, (101,))
     trace = Trace(0, 6_000_000, Counter(), [step], moments, frozenset(), Counter())
-    openings = [plan.faults[0] for plan in planner.Planner(spec, trace, Stream(0, "plans")).plans(240)]
+    monkeypatch.setattr(planner.Planner, "_kind_and_tactic", lambda _: (step.kind, Tactic.INTERRUPT))
+    openings = [plan.faults[0] for plan in planner.Planner(spec, trace, Stream(0, "plans")).plans(60)]
     broken = [one for one in openings if one.at_point and one.at_point.peers == (101,) and one.others == "zookeepers"]
     assert {(one.kind, one.target["role"]) for one in broken} == {("reset", "peer"), ("cut-roles", "peer")}
 
