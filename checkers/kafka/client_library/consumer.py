@@ -8,6 +8,9 @@ After a record, a consumer must return the next committed one. Or it starts agai
 given it in an OffsetFetch response, as after a rebalance. Each response allows one such start. That needs no rebalance
 callbacks, and no order between the driver's lines and the requests, except that a response precedes its effect.
 
+A response may be out of date, or belong to an earlier process. So each start is also compared with what the group had
+committed since the consumer got the partition, or last returned one of its records.
+
 Example: a consumer returns offsets 7, 8 and 7 of fed-0. That is right if it was told 7 as the committed offset, and
 has not started there before.
 """
@@ -19,7 +22,7 @@ from dataclasses import dataclass, field
 from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.client_library import rules
-from fencepost.checkers.kafka.client_library.facts import FED, OUTPUT, PRODUCED, partitions_of
+from fencepost.checkers.kafka.client_library.facts import FED, GROUPS, OUTPUT, PRODUCED, partitions_of
 from fencepost.checkers.kafka.client_library.reports import Comparison, Identity, Instance, Reports
 from fencepost.checkers.kafka.client_library.rules import Role
 from fencepost.checkers.kafka.guarantees.damage import NO_BLAME, Damage
@@ -27,6 +30,7 @@ from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 from fencepost.histories.plurals import count
 from fencepost.histories.vocabulary import (
+    AppAssignment,
     AppCommit,
     AppFetch,
     AppFetchOffsets,
@@ -46,12 +50,14 @@ class _Position:
     starts: the responses that it may still start at.
     told: the last one.
     is_new: assigned since `last`.
+    assigned: the index of the event in which a coordinator last gave it the partition.
     """
 
     last: DriverRecord | None = None
     starts: list[AppFetchOffsets] = field(default_factory=list)
     told: AppFetchOffsets | None = None
     is_new: bool = False
+    assigned: int = 0
 
 
 class _Partition:
@@ -65,6 +71,10 @@ class _Partition:
         #: A consumer may not have got the records below it.
         self._start_offset = max([0 if self._partition.log is None else self._partition.log.start_offset, *starts])
         self._offsets = [offset for offset in self._records if offset >= self._start_offset]
+        self._commits = self._partition.commits.get(GROUPS[Role.CONSUMER], [])
+        prepared = (one.offset for one in self._commits if one.event.index < reports.wire.facts.first_event)
+        #: What the group had committed before the drivers began.
+        self._first_offset = max(prepared, default=0)
         self._returned: dict[int, DriverRecord] = {}
         self.damage: dict[Rule, list[Damage]] = {}
 
@@ -78,6 +88,8 @@ class _Partition:
         for event in instance.reading:
             if isinstance(event, DriverStart):
                 position.last = None
+            elif isinstance(event, AppAssignment) and self.key in event.partitions:
+                position.assigned = event.index
             elif isinstance(event, AppFetchOffsets) and self.key in event.offsets:
                 position.starts.append(event)
                 position.told = event
@@ -87,7 +99,7 @@ class _Partition:
                 number += 1
                 if event.offset >= self._start_offset and not self._is_committed(event):
                     continue
-                if event.offset >= self._start_offset:
+                if event.offset >= self._start_offset and not self._is_behind_group(position, event):
                     self._check_step(position, event)
                 position.last, position.is_new = event, False
         return number
@@ -95,7 +107,8 @@ class _Partition:
     def check_group(self) -> None:
         """Check that some consumer has returned each record before the last that any has returned."""
         last = max(self._returned, default=-1)
-        missing = next((offset for offset in self._offsets if offset < last and offset not in self._returned), None)
+        due = (offset for offset in self._offsets if self._first_offset <= offset < last)
+        missing = next((offset for offset in due if offset not in self._returned), None)
         if missing is not None and rules.SKIPPED not in self.damage:
             after = self._returned[min(offset for offset in self._returned if offset > missing)]
             commits = [one.event for each in self._partition.commits.values() for one in each if one.offset > missing]
@@ -118,6 +131,27 @@ class _Partition:
         self._add(rules.RETURNED, words, record, symptom="uncommitted" if found is None else "changed")
         return False
 
+    def _is_behind_group(self, position: _Position, record: DriverRecord) -> bool:
+        """Whether the consumer starts below each offset that its group may have had meanwhile. Add a finding if so."""
+        last, told, since = position.last, position.told, position.assigned
+        if last is not None and not position.is_new:
+            if record.offset > last.offset:
+                return False
+            since = max(since, last.index)
+        before = [one for one in self._commits if one.event.index < since][-1:]
+        offsets = [one.offset for one in self._commits if one in before or since <= one.event.index < record.index]
+        if told is not None and told.index > since:
+            offsets.append(told.offsets[self.key])  # -1 if the commit has expired or was lost
+        if not before or record.offset >= min(offsets):
+            return False
+        offset, commit = before[0]
+        words = (
+            f"offset {record.offset} of {self.key} {_place(last)}, although its group had committed offset {offset} by "
+            f"{seconds(commit.time_us)}"
+        )
+        self._add(rules.REPEATED, words, record, *filter(None, (last, commit)), symptom="behind-group")
+        return True
+
     def _check_step(self, position: _Position, record: DriverRecord) -> None:
         """Add a finding unless the record is the next one, or is at an offset at which the consumer may start."""
         last, told = position.last, position.told
@@ -134,14 +168,13 @@ class _Partition:
             return
         if last is None and record.offset == self._first_from(committed):
             return
-        before = "first" if last is None else f"after offset {last.offset}"
         knowledge = (
             "had not been told a committed offset"
             if told is None
             else f"was last told the committed offset {told.offsets[self.key]} at {seconds(told.time_us)}"
         )
         rule = rules.REPEATED if is_back or record.offset < committed else rules.SKIPPED
-        words = f"offset {record.offset} of {self.key} {before}. It {knowledge}"
+        words = f"offset {record.offset} of {self.key} {_place(last)}. It {knowledge}"
         self._add(rule, words, record, *filter(None, (last, told)), symptom="wrong-start" if last is None else "jump")
 
     def _add(self, rule: Rule, words: str, record: DriverRecord, *others: Event, symptom: str) -> None:
@@ -157,6 +190,10 @@ class _Partition:
         events = [*(one.index for one in others), *fetches[-2:]]
         damage = Damage(what, NO_BLAME, record, events, self.key, details=Details(symptom=(symptom,)))
         self.damage.setdefault(rule, []).append(damage)
+
+
+def _place(last: DriverRecord | None) -> str:
+    return "first" if last is None else f"after offset {last.offset}"
 
 
 def compare_consumers(reports: Reports) -> Comparison:

@@ -24,6 +24,7 @@ from fencepost.histories.event import OK, Event
 from fencepost.histories.header import Header
 from fencepost.histories.vocabulary import (
     OBSERVATIONS,
+    AppAssignment,
     AppCommit,
     AppFetchOffsets,
     AppRequest,
@@ -97,9 +98,7 @@ class Instance:
 
     role: Role
     calls: list[Call] = field(default_factory=list)
-    reading: list[DriverStart | DriverRecord | DriverRebalance | DriverCommit | AppFetchOffsets | AppCommit] = field(
-        default_factory=list
-    )
+    reading: list[DriverLine | AppRequest] = field(default_factory=list)
     alive_us: list[int] = field(default_factory=list)
     errors: list[DriverError | DriverReturn | DriverSendResult] = field(default_factory=list)
     nonsense: str | None = None
@@ -176,7 +175,7 @@ class Reports:
             self.instances[self.wire.facts.hosts.index(event.node)].end_process(event)
         elif isinstance(event, AppRequest) and self.wire.is_own(event):
             self.instances[event.instance].has_requests = True
-            if event.type == OK and isinstance(event, AppFetchOffsets | AppCommit):
+            if event.type == OK and isinstance(event, AppAssignment | AppFetchOffsets | AppCommit):
                 self.instances[event.instance].reading.append(event)
 
     def _why_misplaced(self, line: DriverLine, instance: Instance) -> str | None:

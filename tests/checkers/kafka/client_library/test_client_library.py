@@ -22,6 +22,15 @@ def consumer() -> DriverRun:
     return DriverRun("consumer").produce("abcdef", to="fed-0").told(-1)
 
 
+def committed(offset: int = 2) -> DriverRun:
+    """A second response is left over, at which the consumer has not started."""
+    return consumer().told(-1).returns(0, 1).commit(offset, "consumers", of="fed-0")
+
+
+def reassigned(run: DriverRun) -> DriverRun:
+    return run.join("fed-0").say("rebalance", partitions=["fed-0"], is_assigned=True)
+
+
 def pipeline() -> DriverRun:
     return DriverRun("pipeline").produce("ab", to="input-0")
 
@@ -83,6 +92,10 @@ VIOLATIONS = [
     (consumer().returns(0).told(3).returns(3), ["NoSkippedRecord"], "no consumer ever returned offset 1"),
     (consumer().returns(0, 1, 0), ["NoRepeatedRecord"], "offset 0 of fed-0 after offset 1"),
     (consumer().returns(0, 1, 2).told(2).returns(1), ["NoRepeatedRecord"], "last told the committed offset 2"),
+    (committed().kill().say("start").join("fed-0").returns(0), ["NoRepeatedRecord"], "had committed offset 2"),
+    (committed().returns(2, 0), ["NoRepeatedRecord"], "had committed offset 2"),
+    (reassigned(committed()).returns(1), ["NoRepeatedRecord"], "had committed offset 2"),
+    (reassigned(committed(4)).returns(2), ["NoRepeatedRecord"], "had committed offset 4"),
     (consumer().returns(0, 1).told(1).returns(1, 1), ["NoRepeatedRecord"], "after offset 1"),
     (commit_line(consumer().returns(0, 1).commit(1, of="fed-0"), 2), ["CommitAccepted"], "offset 2 of fed-0"),
     (pipeline().copy("ab", "t", "aborted"), ["CommittedVisible"], "2 of its 2 records are not committed"),
@@ -127,6 +140,9 @@ def test_every_rule_has_a_violation_above() -> None:
         (producer().send("ab").write("ba").answer("b", 0).answer("a", 1), ["ordering"], "NoLostSend"),
         (producer().send("a").write("a", 0, INFO).write("a").answer("a", 1), ["idempotence"], "SendOffset"),
         (consumer().returns(0, 1, 2).told(1).returns(1, 2, 3), [], "NoRepeatedRecord"),
+        (reassigned(committed().returns(2, 3)).returns(2), [], "NoRepeatedRecord"),
+        (reassigned(committed()).told(-1).returns(0), [], "NoRepeatedRecord"),
+        (reassigned(committed(1)).told(1).commit(2, "consumers", of="fed-0").returns(1), [], "NoRepeatedRecord"),
         (consumer().returns(0).told(1).returns(1, 2, 1), [], "NoRepeatedRecord"),
         (consumer().returns(0, 1).kill().say("start").told(-1).returns(0), [], "NoRepeatedRecord"),
         (
