@@ -47,6 +47,9 @@ STARTED_OVER = Reason(
 OVERTAKEN_BATCH = Reason(
     "overtaken-batch", "A leader without state for a producer accepted a later batch first (KAFKA-14359)."
 )
+DELAYED_END = Reason(
+    "delayed-end-txn", "In the test of a client library, a late EndTxn ended the next transaction (KAFKA-17754).", True
+)
 UNANSWERED_ATTEMPT = Reason(
     "unanswered-attempt",
     "A client repeated a deletion, and its first attempt deleted the next topic of that name.",
@@ -104,6 +107,7 @@ REASONS = (
     STARTED_OVER,
     OVERTAKEN_BATCH,
     UNANSWERED_ATTEMPT,
+    DELAYED_END,
 )
 
 

@@ -216,7 +216,7 @@ class Application(Guarantees):
 
     def _attribute(self, rule: Rule, damage: Damage, subjects: Sequence[str]) -> None:
         """Report a finding, and name the known bug of a client library behind it. An accepted bug gives only a gap."""
-        bug = bug_behind(self._facts, rule, damage, subjects)
+        bug = None if damage.cause.is_flaw else bug_behind(self._facts, rule, damage, subjects)
         if bug is None:
             super().found(rule, damage)
         elif bug.name in self._facts.accepted:

@@ -12,8 +12,9 @@ counts how often that instance had been stopped before.
 The history has no record's content, only keyed hashes of it.
 """
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
+from functools import cached_property
 from typing import NamedTuple
 
 from fencepost.checkers.core.observations import NEVER, weak_settings
@@ -30,7 +31,8 @@ from fencepost.checkers.kafka.guarantees.traffic import (
     Sequenced,
     Stored,
 )
-from fencepost.checkers.policy.causes import Cause
+from fencepost.checkers.kafka.transactions.version_1 import flawed_batches
+from fencepost.checkers.policy.causes import NO_CAUSE, Cause
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import COMPLETIONS, FAIL, INFO, INVOKE, OK, Event
@@ -439,8 +441,22 @@ class ApplicationReader(Reader):
         )
         partition.finals = [partition.log]
 
+    @cached_property
+    def flawed(self) -> dict[Send, Cause]:
+        """The sends whose transaction a known flaw of the protocol has ended. Ask only at the end of the history."""
+        return {self._sends[name]: cause for name, cause in flawed_batches(self.state.timeline).items()}
+
+    def flaw_behind(self, ids: Iterable[str]) -> Cause:
+        """Return the known flaw of the protocol if it has hit an output with each of these ids."""
+        sends = [send for send in self.flawed if send in self.contents]
+        hit = {name: self.flawed[send] for send in sends for name in self.contents[send].ids}
+        causes = [hit.get(name, NO_CAUSE) for name in ids]
+        return causes[0] if causes and NO_CAUSE not in causes else NO_CAUSE
+
     def why_lost(self, partition: Partition, send: Send) -> tuple[Cause, ev.LeaderStart | None]:
-        """Return the setting that permitted the loss of a send, and the leader that started without it, if known."""
+        """Return the setting or flaw behind the loss of a send, and the leader that started without it, if known."""
+        if send in self.flawed and (send.offset, send) in self.aborted.get(partition.key, ()):
+            return self.flawed[send], None
         end_offset = NEVER if send.offset is None else send.offset + len(send.records)
         later = (one for one in partition.leaders if isinstance(one, ev.LeaderStart) and one.index > send.sent.index)
         leader = next((one for one in later if one.end_offset < end_offset), None)

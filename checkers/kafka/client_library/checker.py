@@ -45,6 +45,7 @@ from fencepost.checkers.kafka.client_library.transactions import compare_transac
 from fencepost.checkers.kafka.guarantees.damage import Damage, Party
 from fencepost.checkers.kafka.guarantees.duplicates import find_duplicates
 from fencepost.checkers.kafka.guarantees.losses import explain_losses, find_losses
+from fencepost.checkers.policy.causes import DELAYED_END, NO_CAUSE
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import rough_duration, seconds
 from fencepost.histories.event import Event
@@ -128,7 +129,7 @@ class ClientLibrary(BaseChecker):
                 party = damage.blame.party
                 if party is Party.LIBRARY:
                     self._mistakes.append((rule, damage))
-                elif party is Party.CLUSTER or rule is LOST_SEND:
+                elif party is Party.CLUSTER or (rule is LOST_SEND and party is not Party.PROTOCOL):
                     yield damage
 
     def _has_kept_the_protocol(self, role: Role) -> bool:
@@ -264,7 +265,11 @@ class ClientLibrary(BaseChecker):
     def _report(self, rule: Rule, damage: Damage, bug: Suspect | None) -> None:
         """Report a violation, unless it comes from a known bug that the user has accepted."""
         if bug is None:
-            self.report(rule, damage.what, damage.event, damage.others, key=damage.key, details=damage.details)
+            # No library can prevent a flaw of the protocol.
+            cause = damage.cause._replace(reason=DELAYED_END) if damage.cause.is_flaw else NO_CAUSE
+            self.report(
+                rule, damage.what, damage.event, damage.others, key=damage.key, cause=cause, details=damage.details
+            )
         elif bug.name in self._reports.wire.facts.accepted:
             self.gap(bug.set_aside, GapKind.ACCEPTED)
         else:

@@ -10,6 +10,7 @@ and ends a transaction. `reports` has those lines, and `reports.wire` the reques
 """
 
 from collections.abc import Iterator
+from typing import NamedTuple
 
 from fencepost.checkers.core.details import Details
 from fencepost.checkers.kafka.application import rules as application_rules
@@ -22,10 +23,17 @@ from fencepost.checkers.kafka.client_library import rules
 from fencepost.checkers.kafka.client_library.facts import INPUT, OUTPUT, partitions_of
 from fencepost.checkers.kafka.client_library.reports import Comparison, Identity, Reports, Transaction
 from fencepost.checkers.kafka.guarantees.damage import NO_BLAME, Damage
+from fencepost.checkers.policy.causes import NO_CAUSE, Cause
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 from fencepost.histories.plurals import count
 from fencepost.histories.vocabulary import DriverBegin, DriverEnd
+
+
+class _Contradiction(NamedTuple):
+    begin: DriverBegin
+    end: DriverEnd
+    wrong: list[Identity]
 
 
 def compare_transactions(reports: Reports, end: Event) -> Comparison:
@@ -47,24 +55,26 @@ def compare_transactions(reports: Reports, end: Event) -> Comparison:
     for rule, damage, *_ in findings_in(Account(sides, Progress(wire, end.time_us), end)):
         if rule in (application_rules.SKIPPED, application_rules.REPEATED):
             result.findings.append((rules.ONCE, damage._replace(key=OUTPUT)))
+    flawed = {identity: cause for send, cause in wire.flawed.items() for identity in reports.identities(send)}
     for rule, is_committed in ((rules.VISIBLE, True), (rules.INVISIBLE, False)):
         ended = [one for one in reports.transactions.values() if one.end and one.end.is_committed == is_committed]
         result.compared[rule] = len(ended)
-        if contradicted := list(_contradicted(ended, visible)):
-            begin, reported_end, wrong = contradicted[0]
-            result.findings.append((rule, _damage(reports, begin, reported_end, wrong, more=len(contradicted) - 1)))
+        by_cause: dict[Cause, list[_Contradiction]] = {}
+        for one in _contradicted(ended, visible):
+            causes = {flawed.get(identity, NO_CAUSE) for identity in one.wrong}
+            by_cause.setdefault(causes.pop() if len(causes) == 1 else NO_CAUSE, []).append(one)
+        for cause, (first, *more) in by_cause.items():
+            result.findings.append((rule, _damage(reports, *first, more=len(more))._replace(cause=cause)))
     return result
 
 
-def _contradicted(
-    transactions: list[Transaction], visible: set[Identity]
-) -> Iterator[tuple[DriverBegin, DriverEnd, list[Identity]]]:
+def _contradicted(transactions: list[Transaction], visible: set[Identity]) -> Iterator[_Contradiction]:
     """Yield each transaction whose reported end is false, with its records that are wrongly missing or visible."""
     for begin, end in transactions:
         assert end is not None
         outputs: list[Identity] = [(one, begin.content) for one in begin.ids]
         if wrong := [one for one in outputs if (one in visible) != end.is_committed]:
-            yield begin, end, wrong
+            yield _Contradiction(begin, end, wrong)
 
 
 def _damage(reports: Reports, begin: DriverBegin, end: DriverEnd, wrong: list[Identity], more: int) -> Damage:

@@ -25,6 +25,7 @@ class Party(Enum):
     APPLICATION_OR_LIBRARY = "The application or its client library"
     SETTING = "A setting"
     CLUSTER = "The cluster"
+    PROTOCOL = "Kafka's protocol"
 
     def blamed(self, evidence: str = "", advice: str = "") -> "Blame":
         """Blame this party. Give `advice` only if the evidence shows that it helps."""

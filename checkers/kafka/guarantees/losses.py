@@ -186,7 +186,8 @@ def _damage(partition: Partition, lost: Sequence[Missing], cause: Cause, leader:
     setting = cause.setting
     if setting is None and send.acks != ACKS_ALL and cause != NO_CAUSE:
         setting = f"acks={send.acks}"
-    blame = Party.CLUSTER.blamed() if setting is None else Party.SETTING.blamed(*_SETTINGS.get(setting, ()))
+    party = Party.PROTOCOL if cause.is_flaw else Party.CLUSTER
+    blame = party.blamed() if setting is None else Party.SETTING.blamed(*_SETTINGS.get(setting, ()))
     others = (*send.events, *(() if leader is None else (leader.index,)))
     node = None if leader is None else leader.node
     return Damage(

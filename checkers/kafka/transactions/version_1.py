@@ -17,7 +17,7 @@ A `Transaction` is what the client saw; it asked to end it at `ending_us`, in th
 """
 
 from collections.abc import Iterator, Sequence
-from itertools import chain, pairwise, product
+from itertools import chain, pairwise, product, takewhile
 
 from fencepost.checkers.policy.causes import Cause
 from fencepost.checkers.state.shared import SharedState
@@ -27,11 +27,12 @@ from fencepost.checkers.state.transaction_losses import Subject
 from fencepost.checkers.state.transactions import Transaction
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
-from fencepost.histories.event import Event
+from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.fault_traits import Trait, has_trait
 
 _FLAW = "KAFKA-17754, a known flaw of transaction protocol version 1"
 _REMEDY = "Version 2 (KIP-890) fixes it; that needs brokers and clients of Kafka 4.0 or later"
+_DISCONNECTED = "DISCONNECTED"
 #: The shortest request timeout of real clients, unless the user sets one.
 _REQUEST_TIMEOUT_MS = 3_000
 _DELAYS = Trait.CUTS_LINKS | Trait.DELAYS_MESSAGES | Trait.HOLDS_MESSAGES | Trait.LOSES_PACKETS | Trait.PAUSES_PROCESS
@@ -55,9 +56,54 @@ def known_flaw(state: SharedState, subject: Subject, is_real: bool) -> Cause | N
     for late, what in evidence:
         # The range ends when the damage has shown, or when the last of the subject's transactions is over.
         if subject.since <= late.index < min(subject.shown_by, max(subject.ids.values())):
-            words = f"This fits {_FLAW}: at {seconds(late.time_us)} {what}. {_REMEDY}"
-            return Cause(explanation=words, events=(late.index,), is_flaw=True)
+            return _as_cause(late, what)
     return None
+
+
+def flawed_batches(timeline: Timeline) -> dict[str, Cause]:
+    """Return, by name, the batches of real clients whose transaction a delayed EndTxn has ended.
+
+    A coordinator has then made a decision that the producer had not asked for since its last acknowledged one, but had
+    asked for earlier without getting a response.
+    """
+    found: dict[str, Cause] = {}
+    for decision in timeline.all(ev.TxnStateWritten):
+        if decision.why != "end" or (verdict := PREPARED.get(decision.state)) is None:
+            continue
+        producer = decision.producer_id, decision.producer_epoch
+        ends = timeline.earlier(decision.index, ev.AppEndTransaction, key=decision.key)
+        if (since := _unasked_since(ends, producer, verdict == COMMIT)) and _was_requested(timeline, decision, verdict):
+            verb = "committed" if verdict == COMMIT else "aborted"
+            cause = _as_cause(decision, f"a delayed EndTxn of an earlier transaction {verb} the next one")
+            for batch in timeline.earlier(decision.index, ev.AppProduce):
+                if batch.index < since:
+                    break
+                if batch.producer is not None and tuple(batch.producer[:2]) == producer:
+                    found[batch.batch] = cause
+    return found
+
+
+def _unasked_since(ends: Iterator[ev.AppEndTransaction], producer: tuple[int, int], commits: bool) -> int | None:
+    """Return the index of a producer's last acknowledged end, if only an older request can have made this decision.
+
+    ends: the latest first.
+    """
+    since, answered = None, 0
+    for end in takewhile(lambda one: tuple(one.producer) == producer, ends):
+        if since is None and end.type == OK:
+            since = end.index
+        if end.commit != commits:
+            continue
+        if end.type != INVOKE:
+            answered += end.error != _DISCONNECTED
+        elif since is None or (answered := answered - 1) < 0:
+            return since
+    return None
+
+
+def _as_cause(late: Event, what: str) -> Cause:
+    words = f"This fits {_FLAW}: at {seconds(late.time_us)} {what}. {_REMEDY}"
+    return Cause(explanation=words, events=(late.index,), is_flaw=True)
 
 
 def _resent_requests(timeline: Timeline, transactions: Sequence[Transaction]) -> Iterator[tuple[Event, str]]:

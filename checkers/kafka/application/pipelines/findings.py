@@ -56,11 +56,13 @@ def damage_to(
     writers = (send.owner for each in sides.reader.of_topics(sides.pipeline.sinks) for send in each.sends)
     # With an outbox, another service than the writer has taken the request.
     service = "" if entries[0].name in sides.accepted else sides.reader.facts.of_services(writers)
+    cause = sides.reader.flaw_behind(one.name for one in entries)
     return Damage(
         f"{_subject(account, service)} {verb} {count(len(entries), 'record')} of {sides.source}{how}{where}",
-        words,
+        Party.PROTOCOL.blamed() if cause.is_flaw else words,
         account.end,
         (*(() if record is None else record.send.events), *events),
+        cause=cause,
         records=[
             one.name if one.record is None else reference(one.record.send, one.record.place)
             for one in entries[:NAMED_RECORDS]
