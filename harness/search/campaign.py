@@ -122,6 +122,8 @@ class _Search:
         self._rarity = Rarity(config.first, config.plain_seeds)
         #: No case starts after this monotonic time. None until the first for which the time limit counts.
         self._last_start: float | None = None
+        #: How much of the time limit a round with a share has used.
+        self._spent_s = 0.0
         #: The failing case at which the campaign ends, as far as is known, and whether all earlier ones are done too.
         self._failure: int | None = None
         self._failing: list[int] = []
@@ -159,7 +161,7 @@ class _Search:
             campaign.round = one
             campaign.planned += one.size if one.title else 0
             on_round(campaign)
-            yield from self._items_of(one)
+            yield from self._items_of(one if one.share == 1 else self._within_share(one))
             # Seeds are the last round, so their workers need not stay.
             if one.title is None:
                 return
@@ -167,6 +169,19 @@ class _Search:
                 yield NotYet()
             if campaign.stopped is not None:
                 return
+
+    def _within_share(self, one: Round) -> Round:
+        """Return the round without the cases that come after its share of the time, unless they have a result."""
+        limit_s, began_s = self._config.time_limit_s, time.monotonic()
+        assert limit_s is not None
+        # More cases would take the numbers of the earlier seeds, whose results are then dropped.
+        end_s = began_s + (0 if self._earlier.has_failed_seed() else one.share * limit_s)
+
+        def cases() -> Iterator[Case]:
+            yield from (case for case in one.cases if time.monotonic() < end_s or case.name in self._earlier.named)
+            self._spent_s = min(time.monotonic() - began_s, one.share * limit_s)
+
+        return one._replace(cases=cases(), is_limited=False)
 
     def _items_of(self, one: Round) -> Iterator[Item | Task | NotYet]:
         config, campaign = self._config, self.campaign
@@ -192,7 +207,7 @@ class _Search:
     def _is_late(self) -> bool:
         """Whether the time is up. It begins with the first call, so one case runs however short the limit is."""
         if self._last_start is None and self._config.time_limit_s is not None:
-            self._last_start = time.monotonic() + self._config.time_limit_s
+            self._last_start = time.monotonic() + self._config.time_limit_s - self._spent_s
             return False
         return self._last_start is not None and time.monotonic() > self._last_start
 

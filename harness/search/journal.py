@@ -84,6 +84,7 @@ class Earlier:
     """
 
     def __init__(self, paths: Sequence[Path], keeping: Keeping) -> None:
+        self._paths = paths
         self.named: dict[str, SeedOutcome] = {}
         for path in paths:
             # Seeds come last, and may be millions.
@@ -102,6 +103,10 @@ class Earlier:
             return outcome
         self._seeds = iter(())
         return None
+
+    def has_failed_seed(self) -> bool:
+        """Return whether one of the seeds is invalid."""
+        return any(not one.case and one.verdict == "invalid" for path in self._paths[:1] for one in read_journal(path))
 
     def is_used_up(self) -> bool:
         """Return whether all results were taken. Call it last."""

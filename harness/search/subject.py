@@ -57,12 +57,14 @@ class Round(NamedTuple):
     cases: each is taken when a worker is free for it.
     size: the most cases that it has.
     is_limited: they count for the time limit and for `most_failures`.
+    share: after this part of the time limit, its other cases are left out. The next round gets at least the rest.
     """
 
     title: str | None
     cases: Iterable[Case]
     size: int
     is_limited: bool = True
+    share: float = 1
 
     @classmethod
     def of(cls, title: str, cases: Sequence[Case], is_limited: bool = True) -> Self:

@@ -10,6 +10,7 @@ from enum import StrEnum
 from typing import Any, NamedTuple
 
 from fencepost.harness.wire.broker.api import Api, Asked, RequestFrame
+from fencepost.harness.wire.requests import APIS
 from fencepost.nemesis.kinds.protocol import Fail
 
 
@@ -50,6 +51,11 @@ def error_cases(api: Api) -> list[ErrorCase]:
         *(ErrorCase(api.title, error, ErrorClass.ABORTABLE) for error in api.errors.abortable),
         *(ErrorCase(api.title, error, ErrorClass.FINAL) for error in api.errors.final),
     ]
+
+
+def cases_by_title(request: str) -> list[ErrorCase]:
+    """Return all cases of the request with this title, such as `Produce`."""
+    return [case for api in APIS.values() if api.title == request for case in error_cases(api)]
 
 
 def possible_cases(frame: RequestFrame, mode: str) -> list[ErrorCase]:

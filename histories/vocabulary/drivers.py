@@ -36,10 +36,14 @@ class DriverNonsense(DriverLine, f="app-driver-nonsense"):
 
 
 class DriverError(DriverLine, f="app-driver-error"):
-    """The library has reported an error outside a call. After a fatal one, the driver exits."""
+    """The library has reported an error outside a call. After a fatal one, the driver exits.
+
+    An internal one is a failed assertion or another programming error.
+    """
 
     message: str
     is_fatal: bool
+    is_internal: bool = False
 
 
 class DriverCall(DriverLine, f="app-driver-call"):

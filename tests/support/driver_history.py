@@ -8,7 +8,7 @@ from checked_history import result_of
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.kafka.client_library.checker import ClientLibrary
 from fencepost.checkers.kafka.client_library.facts import partitions_of
-from fencepost.histories.event import OK
+from fencepost.histories.event import INFO, OK
 
 LIMIT_S = 30
 
@@ -89,6 +89,17 @@ class DriverRun(Run):
         self.produce(records, OK, state, to="output-0", transactional=True).end(state == "committed")
         self.contents[-1][1].update(values=[name] * len(records), hashes=[f"{one} {name}" for one in records])
         return self if reported is None else self.say("end", transaction=name, is_committed=reported)
+
+    def copy_with_late_end(self, record: str, commits: bool, first_attempt: str = "DISCONNECTED") -> Self:
+        """Let the first copy of an earlier EndTxn end a transaction, for which the producer then asks the opposite."""
+        self.ask("app-end-transaction", "t", INFO, error=first_attempt, producer=[7, 0], commit=commits).end(commits)
+        self.say("begin", transaction=record, ids=[record], content=record)
+        self.produce(record, OK, "committed" if commits else "aborted", to="output-0", transactional=True)
+        verb, epochs = "commit" if commits else "abort", {"producer_id": 7, "producer_epoch": 0}
+        self.recorder.observe(self.now_us, "txn-request", 1, "t", {"api": verb}, None, None)
+        decision = {"state": f"Prepare{verb.title()}", "why": "end"}
+        self.recorder.observe(self.now_us, "txn-state-written", 1, "t", decision, None, epochs)
+        return self.end(not commits).say("end", transaction=record, is_committed=not commits)
 
     def result(self, doubt: str | None = None, facts: Any = (), **client: Any) -> Result:
         """facts, client: the header's."""

@@ -37,6 +37,7 @@ from fencepost.checkers.kafka.client_library.rules import (
     GUARANTEES,
     LOST_SEND,
     RECOVERS,
+    RETRIES,
     RETURNED,
     SEND_ORDER,
     Role,
@@ -106,7 +107,8 @@ class ClientLibrary(BaseChecker):
     def _demand_guarantees(self, role: Role) -> None:
         """Leave the role's claim open unless each guarantee that applies was compared."""
         for rule, guarantee in GUARANTEES.items():
-            is_due = rule is RECOVERS[role] or not self._facts.is_case
+            # Only some runs have a fault that is short enough to demand a retry.
+            is_due = rule is RECOVERS[role] or not (self._facts.is_case or rule is RETRIES[role])
             if guarantee.role is role and is_due and self._applies(rule) and not self.checks_of(rule):
                 what = f"{rule.name} was not checked ({role}: {guarantee.title})"
                 self.gap(f"{what}, because the driver reported nothing for it")
@@ -141,7 +143,7 @@ class ClientLibrary(BaseChecker):
             if instance.nonsense is not None:
                 self.gap(f"{who} broke the protocol: {instance.nonsense}", GapKind.COMMAND_FAILED)
                 is_sound = False
-            elif instance.crash is not None and abort_of(self._reports, instance) is None:
+            elif instance.crash is not None and not (instance.internal_error or abort_of(self._reports, instance)):
                 crash, methods = instance.crash
                 how = f"exited with code {crash.code}" if crash.code >= 0 else f"was ended by signal {-crash.code}"
                 how += "".join(f" in {method}" for method in methods[-1:])

@@ -2,7 +2,7 @@
 
 A *driver* is a small program that uses the client library under test, in one of three roles: producer, consumer or
 pipeline. A *guarantee* is a rule for one role. It does not apply if the library lacks a feature that it needs, or if
-the run cannot test it. A *sweep* is a series of short runs, each with one error in one kind of request.
+the run cannot test it. A *sweep* is a series of short runs, each of which fails one step in one way.
 """
 
 from collections.abc import Sequence
@@ -18,6 +18,10 @@ from fencepost.histories.header import Header
 PRODUCED, FED, INPUT, OUTPUT = TOPICS = "produced", "fed", "input", "output"
 PARTITIONS = 3
 GROUPS = {Role.CONSUMER: "consumers", Role.PIPELINE: "pipeline"}
+#: The topic on which each role works, also if it runs alone.
+WORK_TOPICS = {Role.PRODUCER: PRODUCED, Role.CONSUMER: FED, Role.PIPELINE: INPUT}
+#: The shortest and the longest timeout in a driver's job. Both are a producer's.
+REQUEST_TIMEOUT_MS, TRANSACTION_TIMEOUT_MS = 3000, 10_000
 
 
 def partitions_of(topic: str) -> list[str]:
@@ -38,6 +42,9 @@ class ClientFacts:
     is_case: it is a short run of a sweep, which need not show each guarantee.
     retriable_error: the only fault of that case, as `REQUEST:ERROR`, if it is retriable.
     has_final_error: a client may be useless after the error of that case. Its calls must still return.
+    has_unlisted_error: the same, but only once it has reported an error.
+    retriable: the retriable errors among the run's faults, each as `REQUEST:ERROR`.
+    patient: the instances whose settings and calls leave the library enough time and retries for a short fault.
     documented: the retriable errors that the library documents as fatal, each as `REQUEST` or `REQUEST:ERROR`.
     """
 
@@ -52,6 +59,9 @@ class ClientFacts:
     is_case: bool = False
     retriable_error: str | None = None
     has_final_error: bool = False
+    has_unlisted_error: bool = False
+    retriable: Sequence[str] = ()
+    patient: Sequence[int] = ()
     documented: Sequence[str] = ()
 
     @classmethod
@@ -62,11 +72,15 @@ class ClientFacts:
     def instances(self, role: Role) -> list[int]:
         return [instance for instance, own in enumerate(self.roles) if own == role]
 
+    def documents(self, error: str) -> bool:
+        """Whether the library documents that it does not retry after this `REQUEST:ERROR`."""
+        return not {error, error.partition(":")[0]}.isdisjoint(self.documented)
+
     @property
-    def is_documented(self) -> bool:
-        """Whether the library documents that it does not retry after the error of this run."""
-        error = self.retriable_error
-        return error is not None and not {error, error.partition(":")[0]}.isdisjoint(self.documented)
+    def documented_error(self) -> str | None:
+        """The error of this case that the library documents as fatal, if any."""
+        errors = filter(None, (self.retriable_error, *self.retriable)) if self.is_case else ()
+        return next(filter(self.documents, errors), None)
 
     def why_not_applicable(self, rule: Rule) -> str | None:
         """Return why a guarantee is not applicable, if it is not."""
@@ -78,6 +92,4 @@ class ClientFacts:
             return "role not chosen"
         if rule is FAILS_OVER[role] and not self.can_fail_over:
             return "needs every broker"
-        if rule is RETRIES[role] and self.retriable_error is None:
-            return "retries need the sweep"
-        return "documented as fatal" if rule is RETRIES[role] and self.is_documented else None
+        return "documented as fatal" if rule is RETRIES[role] and self.documented_error else None

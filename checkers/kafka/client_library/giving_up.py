@@ -1,26 +1,37 @@
-"""Checks that a library neither aborts its process, nor gives up after a single retriable error.
+"""Checks that a library neither breaks down, nor gives up when it should retry.
 
 The library runs inside a *driver*, a small program that prints its calls and errors; `reports` has those lines beside
 the requests. A driver's own crash is not held against the library. An abort is, if it came inside a call of the library
-or after a fault.
+or after a fault. So is a programming error that the driver has traced to the library, even if the work goes on.
 
-The second check applies only to a run whose single fault is one retriable error. The library must retry then, and so
-may neither fail a send nor report a fatal error.
+After a single retriable error, or a short retriable condition (`conditions`), the library may neither fail a send nor
+report a fatal error.
 """
 
 import re
+from collections.abc import Iterator
+from typing import NamedTuple
 
 from fencepost.checkers.core.details import Details
+from fencepost.checkers.kafka.client_library.conditions import AFTERMATH_US, condition_name, short_condition
+from fencepost.checkers.kafka.client_library.facts import GROUPS, REQUEST_TIMEOUT_MS, TRANSACTION_TIMEOUT_MS
 from fencepost.checkers.kafka.client_library.reports import Comparison, Instance, Reports
 from fencepost.checkers.kafka.client_library.rules import RETRIES, SURVIVES, Feature, Role
 from fencepost.checkers.kafka.guarantees.damage import NO_BLAME, Damage
 from fencepost.histories.durations import seconds
-from fencepost.histories.vocabulary import DriverError, DriverSendResult
+from fencepost.histories.vocabulary import DriverError, DriverSendResult, DriverStart
 
 #: The signals with which a process ends itself, and whose numbers are the same on all systems.
 _ABORTS = {4: "SIGILL", 6: "SIGABRT", 8: "SIGFPE", 11: "SIGSEGV"}
 #: A shell reports a signal as this plus its number.
 _SHELL_OFFSET = 128
+
+
+class _Surrender(NamedTuple):
+    """The line with which a process has given up, and its start."""
+
+    start: DriverStart
+    error: DriverError | DriverSendResult
 
 
 def abort_of(reports: Reports, instance: Instance) -> Damage | None:
@@ -44,43 +55,84 @@ def error_kind(library_message: str | None) -> str:
 
 
 def compare_endurance(reports: Reports, role: Role, result: Comparison) -> None:
-    """Add the findings about a role's aborts, and about its answer to the run's only error."""
-    fault = next((one.event for one in reports.wire.faults.values()), None)
-    for instance in reports.of_role(role):
-        if (abort := abort_of(reports, instance)) is not None:
-            result.findings.append((SURVIVES[role], abort))
-        if abort is not None or instance.crash is None:
+    """Add the findings about a role's aborts, its programming errors, and the errors that it should have outlasted."""
+    for number in reports.facts.instances(role):
+        instance = reports.instances[number]
+        breakdown = _internal_error(reports, instance, result) or abort_of(reports, instance)
+        if breakdown is not None:
+            result.findings.append((SURVIVES[role], breakdown))
+        if breakdown is not None or instance.crash is None:
             result.compared[SURVIVES[role]] += 1
-        if fault is None or reports.facts.why_not_applicable(RETRIES[role]):
-            continue
-        result.compared[RETRIES[role]] += 1
-        if (error := _fatal_error(reports, instance, fault.index)) is None:
+        if breakdown is None and not reports.facts.why_not_applicable(RETRIES[role]):
+            _compare_retries(reports, number, result)
+
+
+def _internal_error(reports: Reports, instance: Instance, result: Comparison) -> Damage | None:
+    """Without faults, a wrong setting or the driver is the likelier cause, so that is a gap."""
+    if (error := instance.internal_error) is None:
+        return None
+    what = f"{seconds(error.time_us)} the {instance.role} met a programming error inside its library: {error.message}"
+    if reports.facts.has_faults:
+        return Damage(f"At {what}", NO_BLAME, error, details=Details(symptom=(error_kind(error.message),)))
+    result.gaps.append(f"at {what}; no fault was injected, so check the driver and its properties first")
+    return None
+
+
+def _compare_retries(reports: Reports, number: int, result: Comparison) -> None:
+    instance, single = reports.instances[number], reports.facts.retriable_error
+    rule, faults = RETRIES[instance.role], [one.event for one in reports.wire.faults.values()]
+    if not faults or not (single or number in reports.facts.patient):
+        return
+    if single or any(short_condition(reports, instance.role, fault.time_us) for fault in faults):
+        result.compared[rule] += 1
+    for surrender in _surrenders(reports, instance, faults[0].index):
+        error = surrender.error
+        causes = faults if single else short_condition(reports, instance.role, error.time_us)
+        if not causes or (not single and _has_reason(reports, instance.role, surrender)):
             continue
         how = "gave up" if isinstance(error, DriverError) else "failed a send"
-        what = f"{role} {how} after one retriable error ({reports.facts.retriable_error}): {error.message}"
+        names = single or ", ".join(dict.fromkeys(map(condition_name, causes)))
+        condition = "one retriable error" if single else "a short retriable condition"
+        what = f"{instance.role} {how} after {condition} ({names}): {error.message}"
         if reports.wire.facts.environment_gap:
             result.gaps.append(f"the {what}, but {reports.wire.facts.environment_gap}")
         else:
-            details = Details(symptom=(error.f, str(reports.facts.retriable_error), error_kind(error.message)))
-            damage = Damage(f"The {what}", NO_BLAME, error, [fault.index], details=details)
-            result.findings.append((RETRIES[role], damage))
+            details = Details(symptom=(error.f, *filter(None, [single]), error_kind(error.message)))
+            damage = Damage(f"The {what}", NO_BLAME, error, [one.index for one in causes], details=details)
+            result.findings.append((rule, damage))
+        return
 
 
-def _fatal_error(reports: Reports, instance: Instance, since: int) -> DriverError | DriverSendResult | None:
-    """Return the first failed send or fatal error from the event with the index `since` on.
+def _surrenders(reports: Reports, instance: Instance, since: int) -> Iterator[_Surrender]:
+    """Yield the first failed send or fatal error of each process, from the event with the index `since` on.
 
     If the library cannot pass group metadata to a transaction, the pipeline's driver itself gives up after a rebalance.
     Its fatal error then counts only if another error came before it.
     """
     may_be_own = instance.role is Role.PIPELINE and Feature.GROUP_METADATA in reports.facts.unsupported
-    has_cause = not may_be_own
-    for error in instance.errors:
-        if error.index < since or error.time_us > reports.facts.checked_us:
+    start, has_cause = None, False
+    for line in sorted([*instance.errors, *(one for one in instance.reading if isinstance(one, DriverStart))]):
+        if isinstance(line, DriverStart):
+            start, has_cause = line, not may_be_own
+        elif start is None or line.index < since or line.time_us > reports.facts.checked_us:
             continue
-        if isinstance(error, DriverSendResult):
-            return error
-        if not (isinstance(error, DriverError) and error.is_fatal):
+        elif isinstance(line, DriverSendResult) or (isinstance(line, DriverError) and line.is_fatal and has_cause):
+            yield _Surrender(start, line)
+            start = None
+        else:
             has_cause = True
-        elif has_cause:
-            return error
-    return None
+
+
+def _has_reason(reports: Reports, role: Role, surrender: _Surrender) -> bool:
+    """Whether a timeout, a rebalance or the risk of a duplicate allows it to give up, however short the faults were."""
+    start, error = surrender
+    if isinstance(error, DriverSendResult):
+        waited_us = error.time_us - reports.sends[error.record].begin.time_us
+        return waited_us >= 1000 * REQUEST_TIMEOUT_MS or Feature.IDEMPOTENCE in reports.facts.unsupported
+    begins = [one.begin for one in reports.transactions.values() if one.begin.instance == error.instance]
+    begins_us = [one.time_us for one in begins if start.index < one.index < error.index]
+    if not begins_us:
+        return False
+    group, since_us = reports.wire.groups.get(GROUPS[role]), max(begins_us[0], error.time_us - AFTERMATH_US)
+    has_rebalanced = group is not None and any(since_us < one.time_us <= error.time_us for one in group.membership)
+    return has_rebalanced or error.time_us - begins_us[-1] >= 1000 * TRANSACTION_TIMEOUT_MS

@@ -114,8 +114,9 @@ class Standing:
         self.waits = list(self._open_calls())
         # A client may be useless after an injected error that is final, or that its library documents as fatal. Only a
         # pipeline replaces such clients, and so must go on.
-        must_work = role is Role.PIPELINE or not (reports.facts.has_final_error or reports.facts.is_documented)
-        if must_work:
+        facts, has_told = reports.facts, any(one.errors for one in self.instances)
+        may_be_useless = facts.has_final_error or facts.documented_error or (facts.has_unlisted_error and has_told)
+        if role is Role.PIPELINE or not may_be_useless:
             self.waits += self._writes() if role is Role.PRODUCER else self._reads()
         self.stall = next((one for one in self.waits if period.end_us - one.since_us >= self.limit_us), None)
 

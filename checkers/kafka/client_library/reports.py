@@ -92,6 +92,7 @@ class Instance:
     reading: what decides where its consumer is, in order.
     alive_us: when it has shown that it is alive.
     errors: those that its library has reported.
+    internal_error: the first programming error inside its library.
     nonsense: its first breach of the protocol.
     crash: the first exit that it had not announced, with its open calls.
     """
@@ -101,6 +102,7 @@ class Instance:
     reading: list[DriverLine | AppRequest] = field(default_factory=list)
     alive_us: list[int] = field(default_factory=list)
     errors: list[DriverError | DriverReturn | DriverSendResult] = field(default_factory=list)
+    internal_error: DriverError | None = None
     nonsense: str | None = None
     crash: tuple[DriverExit, list[str]] | None = None
     has_requests: bool = False
@@ -204,6 +206,8 @@ class Reports:
                     instance.crash = line, methods
                 instance.end_process(line)
                 instance.may_exit = False
+            case DriverError(is_internal=True):
+                instance.internal_error = instance.internal_error or line
             case DriverError():
                 instance.may_exit |= line.is_fatal and instance.role is Role.PIPELINE
             case DriverCall() | DriverSend():

@@ -76,11 +76,17 @@ FAILS_OVER = {
 RETRIES = {
     role: _rule(
         f"{role.title()}Retries",
-        f"One retriable error does not {harm}, unless the library documents that.",
+        f"A retriable error or a short failure of a broker does not {harm}, unless the library documents that.",
     )
     for role, harm in zip(Role, ("fail a send", "end a consumer", "end a pipeline"), strict=True)
 }
-SURVIVES = {role: _rule(f"{role.title()}Survives", f"A {role} does not abort its process.") for role in Role}
+SURVIVES = {
+    role: _rule(
+        f"{role.title()}Survives",
+        f"A {role} neither aborts its process, nor meets a programming error inside its library.",
+    )
+    for role in Role
+}
 
 
 def _progress(role: Role) -> dict[Rule, Guarantee]:
@@ -88,7 +94,7 @@ def _progress(role: Role) -> dict[Rule, Guarantee]:
         RECOVERS[role]: Guarantee(role, "goes on after the faults"),
         FAILS_OVER[role]: Guarantee(role, "goes on while a broker is down"),
         RETRIES[role]: Guarantee(role, "outlasts a retriable error"),
-        SURVIVES[role]: Guarantee(role, "does not abort"),
+        SURVIVES[role]: Guarantee(role, "does not break down"),
     }
 
 

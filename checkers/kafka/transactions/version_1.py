@@ -95,7 +95,7 @@ def _unasked_since(ends: Iterator[ev.AppEndTransaction], producer: tuple[int, in
         if end.commit != commits:
             continue
         if end.type != INVOKE:
-            answered += end.error != _DISCONNECTED
+            answered += 0 if end.error == _DISCONNECTED else 1
         elif since is None or (answered := answered - 1) < 0:
             return since
     return None

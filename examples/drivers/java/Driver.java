@@ -57,6 +57,10 @@ public class Driver {
     /** The settings that a job with `defaults` leaves to the library. */
     static final List<String> TUNING = List.of(
         "linger.ms", "compression.type", "delivery.timeout.ms", "max.partition.fetch.bytes", "auto.commit.interval.ms");
+    static final List<String> DEFECTS = List.of(
+        "AssertionError", "ArithmeticException", "ArrayIndexOutOfBoundsException", "ClassCastException",
+        "ConcurrentModificationException", "IndexOutOfBoundsException", "NoSuchElementException",
+        "NullPointerException", "StackOverflowError");
     static final Gson JSON = new Gson();
     static final Job JOB = JSON.fromJson(System.getenv("FENCEPOST_JOB"), Job.class);
     static final long STARTED = System.currentTimeMillis() % 10_000_000;
@@ -67,6 +71,10 @@ public class Driver {
         build.load(KafkaProducer.class.getResourceAsStream("/kafka/kafka-version.properties"));
         say("startup_complete", "library", "kafka-clients", "version", build.get("version"),
             "oldest_version", "3.0.2");
+        Thread.setDefaultUncaughtExceptionHandler((thread, error) -> {
+            sayIfDefect(error);
+            error.printStackTrace();
+        });
         var timer = Executors.newSingleThreadScheduledExecutor();
         timer.scheduleWithFixedDelay(() -> say("alive"), 1, 1, TimeUnit.SECONDS);
         try {
@@ -86,12 +94,32 @@ public class Driver {
         System.out.println(JSON.toJson(line));
     }
 
+    /** Reports a programming error in the library's code, also if that is the cause of another error. */
+    static void sayIfDefect(Throwable error) {
+        for (Throwable one = error; one != null; one = one.getCause()) {
+            if (!DEFECTS.contains(one.getClass().getSimpleName())) continue;
+            for (var frame : one.getStackTrace()) {
+                if (frame.getClassName().startsWith("Driver")) break;
+                if (frame.getClassName().startsWith("org.apache.kafka.")) {
+                    say("internal_error", "message", one + " in " + frame);
+                    return;
+                }
+            }
+        }
+    }
+
+    static void sayFailed(String key, Exception error) {
+        sayIfDefect(error);
+        say("producer_send_error", "key", key, "message", error.toString());
+    }
+
     /** Reports a call that may block, and its end. */
     static void call(String method, Runnable action) {
         say("call", "method", method);
         try {
             action.run();
         } catch (RuntimeException error) {
+            sayIfDefect(error);
             say("return", "method", method, "error", error.toString());
             throw error;
         }
@@ -103,6 +131,9 @@ public class Driver {
             call(method, action);
             return true;
         } catch (KafkaException error) {
+            return false;
+        } catch (IllegalStateException error) { // as for an error code that the client does not expect
+            say("fatal_error", "message", error.toString());
             return false;
         }
     }
@@ -207,10 +238,10 @@ public class Driver {
                 try {
                     producer.send(new ProducerRecord<>(JOB.output, one.partition, key, value), (result, error) -> {
                         if (error == null) say("producer_send_success", "key", key, "offset", result.offset());
-                        else say("producer_send_error", "key", key, "message", error.toString());
+                        else sayFailed(key, error);
                     });
                 } catch (KafkaException error) {
-                    say("producer_send_error", "key", key, "message", error.toString());
+                    sayFailed(key, error);
                 }
             }
             if (step.wait) call("flush", producer::flush);
@@ -262,6 +293,7 @@ public class Driver {
                 if (!records.isEmpty()) copy(producer, records, consumer.groupMetadata());
             }
         } catch (KafkaException | IllegalStateException error) {
+            sayIfDefect(error);
             say("fatal_error", "message", error.toString());
             System.exit(75);
         }

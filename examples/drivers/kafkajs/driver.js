@@ -17,6 +17,15 @@ const nextStep = () => job.steps[steps++ % job.steps.length]
 const tuned = settings => (job.defaults ? {} : settings)
 const say = (name, fields) => console.log(JSON.stringify({ name, ...fields }))
 
+// Reports a programming error in the library's code, also if that is the cause of another error.
+function sayIfDefect(error) {
+  for (let one = error; one; one = one.cause) {
+    const frame = one.stack?.split('\n').find(line => /^ +at .*\//.test(line))
+    const isDefect = [TypeError, RangeError, ReferenceError].includes(one.constructor)
+    if (isDefect && frame?.includes('node_modules/kafkajs')) say('internal_error', { message: `${one} ${frame.trim()}` })
+  }
+}
+
 // Reports a call that may block, and its end.
 async function call(method, action) {
   say('call', { method })
@@ -25,6 +34,7 @@ async function call(method, action) {
     say('return', { method })
     return result
   } catch (error) {
+    sayIfDefect(error)
     say('return', { method, error: error.message })
     throw error
   }
@@ -97,7 +107,10 @@ async function producer() {
     messages.forEach(message => say('producer_send', message))
     const sending = client.send(request(messages)).then(
       results => reportSuccess(messages, results),
-      error => messages.forEach(({ key }) => say('producer_send_error', { key, message: error.message })),
+      error => {
+        sayIfDefect(error)
+        messages.forEach(({ key }) => say('producer_send_error', { key, message: error.message }))
+      },
     ).finally(() => unanswered.delete(sending))
     unanswered.add(sending)
     if (step.wait) await Promise.all(unanswered)
@@ -125,6 +138,7 @@ async function startConsumer(eachBatch, onJoin = () => {}) {
     maxWaitTimeInMs: 500,
   })
   client.on(client.events.CRASH, ({ payload }) => {
+    sayIfDefect(payload.error)
     say(payload.restart ? 'error' : 'fatal_error', { message: `crash: ${payload.error.message}` })
     if (!payload.restart && job.role === 'pipeline') giveUp(payload.error)
   })

@@ -1,103 +1,164 @@
-"""The cases of a library's sweep: each request of each role, with each error that Kafka can give it, once.
+"""The cases of a library's sweep: each request of each role, failed in each way.
 
 A client library is tested through a *driver*, a small program that uses it in one *role*: producer, consumer or
-pipeline. A *sweep* runs the driver once for each *case*: one request that gets one error. The requests come from the
-driver's run without faults (`watched`). A case's run is named `sweep/ROLE/REQUEST/ERROR`.
+pipeline. A *sweep* runs the driver once for each *case*. The requests come from the driver's run without faults
+(`watched`). Each gets the lasting errors and the lost and late responses of an application's sweep. But a library
+treats every error in its own way, so it gets all of them, and not one of each class.
 """
 
-from collections.abc import Iterator, Sequence
-from typing import Any
+from collections.abc import Iterator
+from dataclasses import replace
+from typing import NamedTuple
 
-from fencepost.checkers.kafka.client_library.facts import FED, ClientFacts
+from fencepost.checkers.kafka.client_library.facts import ClientFacts
 from fencepost.checkers.kafka.client_library.rules import Role
+from fencepost.harness.application.client.other_cases import WARM, other_cases
+from fencepost.harness.application.client.target import LONG_US, MOVE, SHORT_US, STAY_DOWN, RoleTarget
+from fencepost.harness.application.client.variants import AUTO, ON_CLOSE
 from fencepost.harness.application.results.verdict import ApplicationResult
-from fencepost.harness.application.running.plan import Run
-from fencepost.harness.application.sweep.cases import Area, Case, Likelihood, Row
-from fencepost.harness.application.sweep.request_cases import WORK
-from fencepost.harness.wire.error_cases import ErrorCase, ErrorClass, error_cases, possible_cases
-from fencepost.harness.wire.requests import APIS
-from fencepost.nemesis.core.events import APPLICATION, SENDING
+from fencepost.harness.application.sweep.cases import RETRIABLE_LONG, Area, Case, Likelihood
+from fencepost.harness.application.sweep.request_cases import WORK, Failures, one_of_each_class
+from fencepost.harness.application.sweep.requests import Request
+from fencepost.harness.application.sweep.target import Blow, Fault
+from fencepost.harness.wire.error_cases import ErrorCase, ErrorClass, cases_by_title, possible_cases
+from fencepost.nemesis.core.events import ANSWERED, SENDING
 
-#: A consumer sends these only when it is closed, and after a leader has changed.
-ON_CLOSE, _ON_NEW_LEADER = "LeaveGroup", "OffsetForLeaderEpoch"
-_PREFIX = "sweep/"
-#: The fault ends with its one error, or with the run.
-_PATIENCE_US = 600_000_000
-_APIS = {api.title: api for _, api in sorted(APIS.items())}
+#: A consumer sends this after a leader has changed, and for a commit with a leader epoch.
+_VALIDATION = "OffsetForLeaderEpoch"
+#: A broker answers so after any exception that it does not expect.
+_UNLISTED = "UNKNOWN_SERVER_ERROR"
+_MOVED, _SHORT = "moved", "retriable-short"
+#: The columns of a request's further rows.
+_FEW = (_SHORT, RETRIABLE_LONG, _MOVED, "lost", "unlisted")
+#: A request of a client's start -> the request and the error after which a working client sends it again.
+_REPEATED = {
+    Role.PRODUCER: {"Metadata": ("Produce", "NOT_LEADER_OR_FOLLOWER")},
+    Role.CONSUMER: {
+        "Metadata": ("Fetch", "NOT_LEADER_OR_FOLLOWER"),
+        "FindCoordinator": ("OffsetCommit", "NOT_COORDINATOR"),
+        **dict.fromkeys(("JoinGroup", "SyncGroup", "OffsetFetch"), ("Heartbeat", "ILLEGAL_GENERATION")),
+    },
+    Role.PIPELINE: {
+        "FindCoordinator": ("EndTxn", "NOT_COORDINATOR"),
+        "InitProducerId": ("Produce", "MESSAGE_TOO_LARGE"),
+    },
+}
+
+
+class _Step(NamedTuple):
+    """A row of the sweep.
+
+    suffix: tells it from the first row of its request. Such a row has only a few columns.
+    cause: the fault without which the request does not come.
+    """
+
+    request: Request
+    suffix: str = ""
+    cause: Fault | None = None
 
 
 def cases_of(watched: ApplicationResult) -> list[Case]:
-    """Return the cases for what a driver has sent in its run without faults. Retriable errors come first."""
-    # The role of each instance of the driver. A pipeline consumes, and produces in transactions.
-    roles = list(map(Role, ClientFacts.of(watched.run.header).roles))
-    errors = {role: dict.fromkeys(_errors_of(watched, instance, role)) for instance, role in enumerate(roles)}
-    # A pipeline's consumer is an ordinary one. But its producer has a coordinator of its own.
-    known = [one for one in errors.get(Role.CONSUMER, ()) if one.request != "FindCoordinator"]
-    cases = [
-        _case(role, error, instance, watched.run.spec.seed)
-        for instance, role in enumerate(roles)
-        for error in errors[role]
-        if role is not Role.PIPELINE or error not in known
-    ]
-    return sorted(cases, key=lambda case: case.likelihood)
+    """Return the cases for what a driver has sent in its run without faults, row by row."""
+    cases, consumed = list[Case](), set[str]()
+    for instance, role in enumerate(map(Role, ClientFacts.of(watched.run.header).roles)):
+        target = RoleTarget(role, instance, watched)
+        # A pipeline's consumer is an ordinary one. But its producer has a coordinator of its own.
+        requests = {title: one for title, one in _requests_of(target).items() if title not in consumed}
+        cases += [case for step in _steps(target, requests) for case in _cases_of_step(target, step)]
+        cases += other_cases(target)
+        if role is Role.CONSUMER:
+            consumed = requests.keys() - {"FindCoordinator"}
+    return cases
 
 
-def is_case(run: Run) -> bool:
-    """Return whether a run is one of a sweep."""
-    return run.name.startswith(_PREFIX)
-
-
-def error_of(run: Run) -> ErrorCase | None:
-    """Return the error of a case, as its name says. None for any other run."""
-    if not is_case(run):
-        return None
-    role, request, column = run.name.removeprefix(_PREFIX).split("/")
-    fitting = [one for one in error_cases(_APIS[request]) if _column(one) == column]
-    # An error of two classes is abortable in a transaction, and final outside one.
-    return fitting[0 if role == Role.PIPELINE else -1]
-
-
-def _errors_of(watched: ApplicationResult, instance: int, role: Role) -> Iterator[ErrorCase]:
-    """Yield the errors for each kind of request that an instance has sent, and for two that a case can provoke."""
+def _requests_of(target: RoleTarget) -> dict[str, Request]:
+    """Return, by title, the requests that a role has sent, and two that a case can provoke."""
+    errors: dict[str, list[ErrorCase]] = {}
     # The cluster has kept the last request of each kind. Its content decides which errors are possible.
-    frames = [tally.last for sender, tally in watched.course.requests.items() if sender.instance == instance]
-    for frame in sorted(frames, key=lambda frame: frame.api.key):
-        yield from possible_cases(frame, watched.run.spec.mode)
-    if role is Role.CONSUMER:
-        if any(frame.api.title == "JoinGroup" for frame in frames):
-            yield from error_cases(_APIS[ON_CLOSE])
-        if ClientFacts.of(watched.run.header).can_fail_over:  # the partitions can do without one broker
-            yield from error_cases(_APIS[_ON_NEW_LEADER])
+    for frame in sorted((tally.last for tally in target.tallies.values()), key=lambda frame: frame.api.key):
+        if cases_by_title(frame.api.title) or frame.api.title == "ApiVersions":
+            errors.setdefault(frame.api.title, []).extend(possible_cases(frame, target.watched.run.spec.mode))
+    if target.role is Role.CONSUMER and "JoinGroup" in errors:
+        errors[ON_CLOSE] = cases_by_title(ON_CLOSE)
+    if target.role is Role.CONSUMER and target.facts.can_fail_over:
+        errors[_VALIDATION] = cases_by_title(_VALIDATION)
+    return {
+        title: Request(target.role, title, "", 1, True, True, list(dict.fromkeys(own))) for title, own in errors.items()
+    }
 
 
-def _column(error: ErrorCase) -> str:
-    """Return the error's part of a case's name. An applied error is sent although the request has taken effect."""
-    return f"{error.error}:applied" if error.is_applied else error.error
+def _steps(target: RoleTarget, requests: dict[str, Request]) -> Iterator[_Step]:
+    for title, request in requests.items():
+        if title == _VALIDATION:
+            yield _Step(request, cause=MOVE | {"at_point": {"point": target.work_point, "count": WARM}})
+            yield _Step(request, "start")
+            continue
+        yield _Step(request)
+        if title == "OffsetCommit":
+            yield _Step(request, AUTO)
+        earlier, error = _REPEATED[target.role].get(title, ("", ""))
+        if earlier in requests:
+            blow = _failures(target, requests[earlier]).once(
+                next(one for one in cases_by_title(earlier) if one.error == error), error
+            )
+            yield _Step(request, "again", blow.aimed(target.hosts, _occurrence(earlier)))
 
 
-def _case(role: Role, error: ErrorCase, instance: int, seed: int) -> Case:
-    name = f"{_PREFIX}{role}/{error.request}/{_column(error)}"
-    return Case(
-        row=Row(role.value, error.request),
-        column=_column(error),
-        what=f"{error.request} {'takes effect and ' if error.is_applied else ''}gets {error.error} once",
-        area=WORK.get(error.request, Area.READ),
-        run=Run(name, seed, _faults(error), is_quiet=True, only=[instance]),
-        likelihood=Likelihood.HIGH if error.error_class is ErrorClass.RETRIABLE else Likelihood.LOW,
-        is_required=error.request in WORK,
-    )
+def _failures(target: RoleTarget, request: Request) -> Failures:
+    return Failures(request, target.hosts, LONG_US)
 
 
-def _faults(error: ErrorCase) -> Sequence[dict[str, Any]]:
-    """Return the fault that answers one request with this error, and any fault that must provoke the request.
+def _occurrence(title: str) -> int:
+    """A request that recurs fails when the library has some state. The driver commits its third transaction."""
+    return WARM if title in ("Produce", "Fetch") else 3 if title in WORK or title.endswith("Heartbeat") else 1
 
-    A read, a write or a commit (`WORK`) fails the third time, when the library has some state. The driver aborts its
-    second transaction, and commits the third. Any other request fails the first time.
-    """
-    trigger = {"point": f"{SENDING}:{error.request}", "count": 3 if error.request in WORK else 1}
-    fault = error.fault() | {"times": 1, "duration_us": _PATIENCE_US, "at_point": trigger}
-    if error.request != _ON_NEW_LEADER:
-        return [fault]
-    # Change the leader: shut down the broker that serves the third fetch of the consumer's input topic.
-    at_work = {"point": f"{APPLICATION}fetched:{FED}", "count": 3}
-    return [fault, {"kind": "shutdown", "target": "here", "duration": "1s", "at_point": at_work}]
+
+def _cases_of_step(target: RoleTarget, step: _Step) -> Iterator[Case]:
+    request, suffix, cause = step
+    title = f"{request.title}:{suffix}" if suffix else request.title
+    for blow in _blows(target, request):
+        if suffix and blow.column not in _FEW:
+            continue
+        fault = blow.aimed(target.hosts, _occurrence(request.title))
+        faults = [fault]
+        if cause is not None:
+            fault["at_point"]["after"] = "cause"
+            faults.insert(0, cause | {"name": "cause"})
+        if blow.column == _MOVED:
+            fault["name"] = "error"
+            trigger = {"point": f"{ANSWERED}:{request.name}", "after": "error"}
+            faults.append(MOVE | {"target": _server_of(target, request), "at_point": trigger})
+        case = replace(target.case(title, blow, faults), is_required=title in WORK)
+        yield replace(case, likelihood=max(case.likelihood, Likelihood.MEDIUM)) if suffix else case
+
+
+def _server_of(target: RoleTarget, request: Request) -> str:
+    """Return the target of the broker that a request goes to, or that it looks for."""
+    servers = list(target.servers.values())
+    return {"Metadata": servers[0], "FindCoordinator": servers[-1]}.get(request.title, "here")
+
+
+def _blows(target: RoleTarget, request: Request) -> Iterator[Blow]:
+    """Yield each way to fail a request. Among those that are equally likely to find a bug, the best comes first."""
+    failures, title = _failures(target, request), request.title
+    typical = one_of_each_class(request.errors, seed=1)
+    retriable = [one for one in request.errors if one.error_class is ErrorClass.RETRIABLE and not one.is_applied]
+    if retriable and target.facts.can_fail_over:
+        moved = failures.lasting(retriable[0], _MOVED, SHORT_US)
+        yield moved._replace(what=f"{moved.what}, and its broker changes meanwhile", likelihood=Likelihood.HIGH)
+    unlisted = failures.once(ErrorCase(title, _UNLISTED, ErrorClass.FINAL), "unlisted")
+    yield unlisted._replace(fault=unlisted.fault | {"realistic": False})
+    for place, error in enumerate(retriable):
+        short = failures.lasting(error, f"{error.error}:short" if place else _SHORT, SHORT_US)
+        yield short._replace(likelihood=Likelihood.LOW if place else Likelihood.HIGH)
+    yield from failures.of_response(target.work_point if title == "Fetch" else None)
+    if target.facts.can_fail_over:
+        what = f"the broker dies before {title} arrives, and stays down"
+        yield Blow("down", what, Area.BROKERS, STAY_DOWN, f"{SENDING}:{request.name}")
+    for error in request.errors:
+        once = failures.once(error, f"{error.error}:applied" if error.is_applied else error.error)
+        is_likely = error in typical.values() or error.error_class is ErrorClass.ABORTABLE
+        yield once._replace(likelihood=Likelihood.MEDIUM if is_likely else Likelihood.LOW)
+    for heading, error in typical.items():
+        lasting = failures.lasting(error, f"{heading}-long", LONG_US)
+        yield lasting if lasting.column == RETRIABLE_LONG else lasting._replace(likelihood=Likelihood.LOW)

@@ -8,7 +8,7 @@ over. A *period* is a time in which the cluster serves clients, so that every ro
 The faults of the seed come first. Then every role must go on twice: once without any fault, and once while a broker
 stays down. If the seed has left a broker down, that part is first. Otherwise the conductor stops one.
 If none of the seed's faults has happened, that broker then returns, so that there is a fault to recover from.
-A *case* of the sweep, which tries one error of one request, has only its own faults.
+A *case* of the sweep has only its own faults.
 """
 
 from collections.abc import Sequence
@@ -134,8 +134,8 @@ class Conductor:
         if not self._serving or self._serving[-1][1] != is_serving:
             self._serving.append((now_us, is_serving))
         execution.header.client = asdict(replace(self._facts, checked_us=now_us))
-        # After a wrong line or a crash of the driver, more waiting would show nothing.
-        if any(one.nonsense or one.crash for one in reports.instances):
+        # After a wrong line, a crash or a programming error, more waiting would show nothing.
+        if any(one.nonsense or one.crash or one.internal_error for one in reports.instances):
             return True
         # `alive_us` has the times of an instance's signs of life, so one without any has not started yet.
         if not all(one.alive_us for one in reports.instances):

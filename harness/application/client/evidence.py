@@ -180,15 +180,9 @@ def _is_notable(exchange: Exchange) -> bool:
     return bool(exchange.errors) or exchange.api not in _ROUTINE
 
 
-def _is_progress(exchange: Exchange) -> bool:
-    """Whether a request has written, read or committed something."""
-    has_succeeded = exchange.ended_us is not None and not exchange.errors
-    return has_succeeded and any(isinstance(event, AppProduce | AppFetch | AppCommit) for event in exchange.events)
-
-
 def _since_last_success(own: list[Exchange], decisive: Event) -> list[list[Exchange]]:
     """Return the last success before a stall, and the notable or unanswered requests since, equal ones grouped."""
-    successes = [exchange for exchange in own if _is_progress(exchange) and exchange.sent_us <= decisive.time_us]
+    successes = [exchange for exchange in own if exchange.is_progress and exchange.sent_us <= decisive.time_us]
     last_successes = []
     if successes:
         start = successes[-1]

@@ -9,8 +9,18 @@ short that it ends a call half-way.
 from collections.abc import Collection, Mapping
 from typing import Any
 
-from fencepost.checkers.kafka.client_library.facts import FED, GROUPS, INPUT, OUTPUT, PARTITIONS, PRODUCED
+from fencepost.checkers.kafka.client_library.facts import (
+    FED,
+    GROUPS,
+    INPUT,
+    OUTPUT,
+    PARTITIONS,
+    PRODUCED,
+    REQUEST_TIMEOUT_MS,
+    TRANSACTION_TIMEOUT_MS,
+)
 from fencepost.checkers.kafka.client_library.rules import ROLE_NEEDS, Feature, Role
+from fencepost.harness.application.client.variants import Variant
 from fencepost.model.kernel.randomness import Stream
 
 Job = dict[str, Any]
@@ -21,8 +31,13 @@ MOST_INSTANCES = 5
 _STEPS = 60
 #: Short timeouts keep a run short. The session timeout is the least that brokers allow. A JoinGroup request waits for
 #: up to max.poll.interval.ms, so a consumer's requests may take longer than that.
-_PRODUCER = {"acks": "all", "enable.idempotence": True, "request.timeout.ms": 3000, "reconnect.backoff.max.ms": 1000}
-_TRANSACTIONS = {"transaction.timeout.ms": 10_000}
+_PRODUCER = {
+    "acks": "all",
+    "enable.idempotence": True,
+    "request.timeout.ms": REQUEST_TIMEOUT_MS,
+    "reconnect.backoff.max.ms": 1000,
+}
+_TRANSACTIONS = {"transaction.timeout.ms": TRANSACTION_TIMEOUT_MS}
 _CONSUMER = {
     "auto.offset.reset": "earliest",
     "isolation.level": "read_committed",
@@ -44,7 +59,7 @@ _HABITS: dict[str, tuple[object, ...]] = {
     "deadline_ms": (1, 5, 100, 1000),
     "cancel_ms": (1, 5, 100),
 }
-_CLOSE_AFTER_MS = 7000
+_CLOSE_AFTER_MS, _DELIVERY_MS = 7000, 5000
 
 
 def jobs_of(
@@ -71,15 +86,31 @@ def jobs_of(
     return jobs if is_plain or habits.chance(1, 2) else [_with_habits(habits, job) for job in jobs]
 
 
-def for_case(job: Job, closes: bool) -> Job:
-    """Return a plain job for a short run, whose library has all the time to retry.
+def jobs_of_case(seed: int, properties: Mapping[str, str], variant: Variant) -> list[Job]:
+    """Return the plain jobs of a short run. The library has all the time to retry, unless its records are to expire."""
+    plain = next(job for job in jobs_of(seed, (), properties, is_plain=True) if job["role"] == variant.role)
+    if variant.is_cooperative is not None:
+        plain["cooperative"] = variant.is_cooperative
+    jobs = [plain | _job(Stream(seed, f"{variant.role} {one}"), variant.role, one) for one in range(variant.members)]
+    for job in jobs:
+        job["producer"].pop("delivery.timeout.ms", None)
+        if variant.expires:
+            job["producer"]["delivery.timeout.ms"] = _DELIVERY_MS
+        # A consumer's other topics would stay empty, so an error for them would show nothing.
+        job["inputs"] = job["inputs"][:1]
+        job["consumer"]["enable.auto.commit"] = variant.has_auto_commit
+        job["close_after_ms"] = _CLOSE_AFTER_MS if variant.closes else 0
+        # The second of every four steps does not commit, so a pipeline aborts soon and regularly.
+        committing = (3,) if variant.commits_seldom else (0, 2, 3)
+        job["steps"] = [step | {"commit": number % 4 in committing} for number, step in enumerate(job["steps"])]
+    return jobs
 
-    closes: a consumer is closed from time to time.
-    """
-    producer = {name: value for name, value in job["producer"].items() if name != "delivery.timeout.ms"}
-    # The second of every four steps does not commit, so a pipeline aborts soon and regularly.
-    steps = [step | {"commit": number % 4 != 1} for number, step in enumerate(job["steps"])]
-    return job | {"producer": producer, "steps": steps, "close_after_ms": _CLOSE_AFTER_MS if closes else 0}
+
+def is_patient(job: Job) -> bool:
+    """Return whether a job leaves its library enough time and retries to outlast a short fault."""
+    has_own_limits = any(word in name for name in job["properties"] for word in ("timeout", "retr", "block"))
+    is_cut_short = any("deadline_ms" in step or "cancel_ms" in step for step in job["steps"])
+    return not (job["defaults"] or has_own_limits or is_cut_short)
 
 
 def _with_habits(rng: Stream, job: Job) -> Job:
@@ -109,7 +140,7 @@ def _job(rng: Stream, role: Role, member: int) -> Job:
     if role is Role.PIPELINE:
         producer |= _TRANSACTIONS | {"transactional.id": f"{role}-{member}"}
     elif rng.chance(1, 4):
-        producer["delivery.timeout.ms"] = 5000
+        producer["delivery.timeout.ms"] = _DELIVERY_MS
     return {
         "role": role.value,
         "inputs": {Role.CONSUMER: [FED, PRODUCED, OUTPUT], Role.PIPELINE: [INPUT]}.get(role, []),

@@ -5,7 +5,7 @@ is an application like any other, so campaigns and shrinking work unchanged; `Cl
 
 A run starts one instance for each job, and feeds their input topics. The `Conductor` puts their lines into the history,
 and decides when the faults end and when the run is over. Afterwards each violation gets the requests that led to it,
-from the `Transcript`. A *case* is a short run of the sweep, with one error in one request.
+from the `Transcript`. A *case* is a short run of the sweep, in which one role runs alone.
 """
 
 from collections.abc import Mapping, Sequence
@@ -17,14 +17,17 @@ from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.kafka.client_library.checker import ClientLibrary
 from fencepost.checkers.kafka.client_library.facts import FED, INPUT, OUTPUT, PARTITIONS, PRODUCED, TOPICS, ClientFacts
 from fencepost.checkers.kafka.client_library.rules import GUARANTEES, SURVIVES, Role
-from fencepost.harness.application.client.cases import ON_CLOSE, error_of, is_case
 from fencepost.harness.application.client.conductor import UNTIL_HEALED_US, Conductor
 from fencepost.harness.application.client.driver import environments, hiding_secrets, secrets_in
 from fencepost.harness.application.client.evidence import ViolationSteps
-from fencepost.harness.application.client.jobs import Job, for_case, jobs_of
+from fencepost.harness.application.client.jobs import Job, is_patient, jobs_of, jobs_of_case
+from fencepost.harness.application.client.past import PastWriter
 from fencepost.harness.application.client.protocol import Library, Translator
+from fencepost.harness.application.client.sightings import Sightings, sightings_of
 from fencepost.harness.application.client.table import Table, outcomes_of
 from fencepost.harness.application.client.transcript import Exchange, Transcript
+from fencepost.harness.application.client.variants import variant_of
+from fencepost.harness.application.client.waste import CpuWatch, Waste, storms_in
 from fencepost.harness.application.cluster.feeder import Feeder
 from fencepost.harness.application.cluster.live_cluster import LiveCluster
 from fencepost.harness.application.deployment.feeds import Feed
@@ -34,9 +37,10 @@ from fencepost.harness.application.running.series import NO_FAULTS
 from fencepost.harness.results.terminal.screen import Screen
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
 from fencepost.harness.runtime.progress_listener import ProgressListener
-from fencepost.harness.wire.error_cases import ErrorClass
+from fencepost.harness.wire.error_cases import ErrorClass, cases_by_title
 from fencepost.harness.wire.generated_faults import kafka_errors
 from fencepost.histories.durations import duration
+from fencepost.nemesis.kinds.protocol import Fail
 
 #: The arguments of `LiveCluster` that a driver needs. Only a pipeline's topics get hashes of their values, so the
 #: other two are named as one.
@@ -69,13 +73,11 @@ class ClientPlan(Plan):
     roles: Sequence[Role] = tuple(Role)
 
     def jobs(self, run: Run) -> list[Job]:
-        """Return the job of each instance that runs. A case or a shrunk run keeps only those in `run.only`."""
-        jobs = jobs_of(
-            run.seed, self.library.unsupported, self.properties, is_plain=run.name == NO_FAULTS or is_case(run)
-        )
+        """Return the job of each instance that runs. A shrunk run keeps only those in `run.only`."""
+        if (variant := variant_of(run)) is not None:
+            return jobs_of_case(run.seed, self.properties, variant)
+        jobs = jobs_of(run.seed, self.library.unsupported, self.properties, is_plain=run.name == NO_FAULTS)
         jobs = [job for job in jobs if job["role"] in self.roles]
-        if (error := error_of(run)) is not None:
-            jobs = [for_case(job, closes=error.request == ON_CLOSE) for job in jobs]
         return [jobs[index] for index in run.only if index < len(jobs)] or jobs
 
     def symptom(self, violation: Mapping[str, Any]) -> tuple[str, ...]:
@@ -107,9 +109,14 @@ class ClientResult(ApplicationResult):
 
     exchanges: Sequence[Exchange] = ()
 
+    @property
+    def sightings(self) -> Sightings:
+        return Sightings([(f"seed {self.run.spec.seed}", self.data["extra"])])
+
     def add_rows(self, screen: Screen) -> None:
         ApplicationResult.add_rows(self, screen)
         Table([self.data["extra"]]).add_rows(screen)
+        self.sightings.add_rows(screen, self.verdict == "invalid")
 
 
 def perform(plan: Plan, run: Run, watch: ProgressListener) -> ApplicationResult:
@@ -121,11 +128,13 @@ def perform(plan: Plan, run: Run, watch: ProgressListener) -> ApplicationResult:
         plan = replace(plan, properties=cluster.security.client_properties() | dict(plan.properties))
         jobs = [job | {"properties": plan.properties} for job in jobs]
         watch.begin("running")
+        if (variant := variant_of(run)) is not None and variant.role in _FEEDS:
+            PastWriter(cluster.server).prepare(variant.role)
         cluster.end_setup()
         cluster.inject(*map(_until_healed, run.faults))
-        transcript = _conduct(plan, run, jobs, cluster, watch)
+        transcript, waste = _conduct(plan, run, jobs, cluster, watch)
         cluster.stop(watch)
-    return _explained(cluster.result(watch), transcript)
+    return _explained(cluster.result(watch), transcript, waste)
 
 
 def _until_healed(fault: Any) -> Any:
@@ -136,28 +145,43 @@ def _until_healed(fault: Any) -> Any:
     return kept | {"duration_us": UNTIL_HEALED_US}
 
 
-def _facts(library: Library, run: Run, roles: list[str]) -> ClientFacts:
-    """Return what the checker must know of this run. A library must retry a retriable error that comes alone."""
-    facts = ClientFacts(library.name, library.version, roles, library.unsupported, has_faults=run.name != NO_FAULTS)
-    if (error := error_of(run)) is None:
-        return facts
-    is_retriable = error.error_class is ErrorClass.RETRIABLE and len(run.faults) == 1
-    return replace(
-        facts,
-        is_case=True,
-        retriable_error=f"{error.request}:{error.error}" if is_retriable else None,
-        has_final_error=error.error_class is ErrorClass.FINAL,
+def _facts(library: Library, run: Run, jobs: Sequence[Job]) -> ClientFacts:
+    """Return what the checker must know of this run, such as the classes of its injected errors."""
+    errors = [one for one in run.faults if isinstance(one, Mapping) and one.get("kind") == Fail.name]
+    classes = {f"{one['request']}:{one['error']}": _class_of(one["request"], one["error"]) for one in errors}
+    retriable = [name for name, own in classes.items() if own is ErrorClass.RETRIABLE]
+    is_case = variant_of(run) is not None
+    is_single = is_case and len(run.faults) == len(retriable) == errors[0].get("times") == 1 if errors else False
+    return ClientFacts(
+        library=library.name,
+        version=library.version,
+        roles=[job["role"] for job in jobs],
+        unsupported=library.unsupported,
+        has_faults=run.name != NO_FAULTS,
+        is_case=is_case,
+        retriable_error=retriable[0] if is_single else None,
+        has_final_error=is_case and ErrorClass.FINAL in classes.values(),
+        has_unlisted_error=is_case and None in classes.values(),
+        retriable=retriable,
+        patient=[instance for instance, job in enumerate(jobs) if is_patient(job)],
         documented=library.documented,
     )
 
 
-def _conduct(plan: ClientPlan, run: Run, jobs: list[Job], cluster: LiveCluster, watch: ProgressListener) -> Transcript:
+def _class_of(request: str, error: str) -> ErrorClass | None:
+    """Return the class of an error outside a transaction, or None if the request does not list it."""
+    return next((one.error_class for one in reversed(cases_by_title(request)) if one.error == error), None)
+
+
+def _conduct(
+    plan: ClientPlan, run: Run, jobs: list[Job], cluster: LiveCluster, watch: ProgressListener
+) -> tuple[Transcript, list[Waste]]:
     """Start the drivers and their input, and poll the conductor until the run is over or out of time."""
     server, roles = cluster.server, [job["role"] for job in jobs]
     with server.locked() as execution:
         assert execution.wire_spec.contents is not None
         translator = Translator(execution.wire_spec.contents, secrets_in(plan.properties))
-        facts = _facts(plan.library, run, roles)
+        facts = _facts(plan.library, run, jobs)
         conductor, transcript = Conductor(execution, cluster.course, facts, translator, run.seed), Transcript(execution)
         end_us = execution.cluster.now_us + plan.deployment.timeout_us
 
@@ -169,12 +193,14 @@ def _conduct(plan: ClientPlan, run: Run, jobs: list[Job], cluster: LiveCluster, 
     supervisor = cluster.supervise(
         command._replace(variables=environments(jobs), listener=hear, on_exit=conductor.note_exit)
     )
+    cpu = CpuWatch()
     with Feeder(server, [feed for role, feed in _FEEDS.items() if role in roles], plan.deployment.timeout_us) as feeder:
         is_over = is_late = False
         while not (is_over or is_late):
             has_ended = supervisor.wait(_LOOK_S) or server.error is not None or feeder.failure is not None
             has_ended |= server.lag.skipped_us > _HOPELESS_LAG_US
             with server.locked() as execution:
+                cpu.add(execution.cluster.now_us + server.lag.skipped_us, supervisor.cpu_use())
                 is_over = conductor.look() or has_ended
                 is_late = execution.cluster.now_us > end_us
             watch.at(0, conductor.words)
@@ -187,10 +213,10 @@ def _conduct(plan: ClientPlan, run: Run, jobs: list[Job], cluster: LiveCluster, 
             "the run was ended early, because the machine was too slow to keep time; lower --jobs"
         )
         cluster.course.gaps.append(Gap(GapKind.ENVIRONMENT, cluster.course.environment_gap))
-    return transcript
+    return transcript, [*storms_in(transcript.exchanges, roles), *cpu.busy_loops(roles)]
 
 
-def _explained(checked: ApplicationResult, transcript: Transcript) -> ClientResult:
+def _explained(checked: ApplicationResult, transcript: Transcript, waste: Sequence[Waste]) -> ClientResult:
     """Return the result with the requests behind each violation, and with the table of the library's guarantees."""
     result = ClientResult(*(getattr(checked, one.name) for one in fields(checked)))
     result.exchanges = transcript.exchanges
@@ -199,8 +225,8 @@ def _explained(checked: ApplicationResult, transcript: Transcript) -> ClientResu
         evidence = ViolationSteps(result.run.header, result.events, transcript.exchanges)
         for violation in own:
             violation |= evidence.fields(violation)
-    result.data["extra"] = outcomes_of(result.run)
-    result.data |= Table([result.data["extra"]]).to_data()
+    result.data["extra"] = outcomes_of(result.run) | sightings_of(result, waste)
+    result.data |= Table([result.data["extra"]]).to_data() | result.sightings.to_data()
     # What a library logs under faults says little, unless the driver has failed.
     failures = [gap.message for gap in result.run.gaps if gap.kind == GapKind.COMMAND_FAILED]
     has_aborted = any(rule.name in result.data["extra"]["violated"] for rule in SURVIVES.values())

@@ -133,6 +133,7 @@ class Translator:
             "return": self._return,
             "error": self._error,
             "fatal_error": self._error,
+            "internal_error": self._error,
             "producer_send": self._send,
             "producer_send_success": self._send_result,
             "producer_send_error": self._send_result,
@@ -176,6 +177,8 @@ class Translator:
 
     def _error(self, line: Line) -> Report:
         value = {"message": self._masked(line.get("message", str, "")), "is_fatal": line.name == "fatal_error"}
+        if line.name == "internal_error":
+            value["is_internal"] = True
         return Report(events.DriverError.F, value)
 
     def _send(self, line: Line) -> Report:

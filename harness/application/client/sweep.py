@@ -1,10 +1,11 @@
 """A library as the subject of a campaign: first the cases of its sweep, and then seeds with random faults.
 
-The sweep gives each request of the library each of its errors, one case at a time.
+The sweep fails each request of the library in each way. The likeliest cases come first, and the roles take turns.
 """
 
+from collections import Counter
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import Any
 
@@ -16,40 +17,53 @@ from fencepost.harness.application.running.plan import Plan, Run
 from fencepost.harness.application.sweep.cases import Case
 from fencepost.harness.application.sweep.cells import Cell, State
 from fencepost.harness.application.sweep.grid import Grid
+from fencepost.harness.application.sweep.order import in_turns
+from fencepost.harness.application.sweep.search import require_matches
 from fencepost.harness.results.terminal.layout import Rank
 from fencepost.harness.results.terminal.screen import Screen
 from fencepost.harness.search import subject as subjects
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign
 from fencepost.harness.search.subject import About, Keeping, Round
-from fencepost.histories.errors import InputError
 from fencepost.histories.plurals import count
-from fencepost.histories.suggestions import did_you_mean
+
+#: The sweep gets this part of a time limit, and random runs the rest.
+_SHARE = 0.75
 
 
 @dataclass(kw_only=True)
 class SweepingSubject(ApplicationSubject):
-    """Runs the cases, and then generated faults."""
+    """Runs the cases, and then generated faults.
+
+    is_limited: the cases count for the time limit. Otherwise that begins after them.
+    is_demanded: the campaign cannot be VALID without all of them.
+    """
 
     cases: Sequence[Case]
+    is_limited: bool = False
+    is_demanded: bool = True
+    #: The campaign's own outcomes of the cases, by name.
+    _done: dict[str, SeedOutcome] = field(default_factory=dict, init=False)
 
     @property
     def about(self) -> About:
-        # The time limit begins after the sweep.
-        return super().about._replace(overtime_s=self.plan.longest_s * (1 + len(self.cases)))
+        unlimited = 1 if self.is_limited else len(self.cases)
+        return super().about._replace(overtime_s=self.plan.longest_s * (1 + unlimited))
 
     def identity(self) -> str:
         return " ".join([super().identity(), *(case.name for case in self.cases)])
 
     def untested(self, runs: int) -> str | None:
-        return f"{len(self.cases) - runs} of the sweep's cases were not run" if runs < len(self.cases) else None
+        left = len(self.cases) - len(self._done)
+        return f"{left} of the sweep's cases were not run" if left and self.is_demanded else None
 
     def rounds(self, campaign: Campaign) -> Iterator[Round]:
         cases = [
             subjects.Case(case.name, partial(_run_case, self.plan, case, self.delay_s(campaign.config, place)))
-            for place, case in enumerate(self.cases)
+            for place, case in enumerate(in_turns(self.cases))
         ]
-        yield Round.of("sweep", cases, is_limited=False)
+        self._done = campaign.named
+        yield Round("sweep", cases, len(cases), self.is_limited, _SHARE if self.is_limited else 1)
         yield from super().rounds(campaign)
 
     def repetition_of(self, outcome: SeedOutcome) -> Run:
@@ -63,24 +77,31 @@ def _run_case(plan: Plan, case: Case, delay_s: float, keeping: Keeping) -> SeedO
     # If the only gap is that the request never came, say so. The campaign tolerates NOT_TRIGGERED.
     if outcome.gaps and all(gap.kind.reported == GapKind.FAULT_MISSED for gap in outcome.gaps):
         kind = GapKind.FAULT_MISSED if case.is_required else GapKind.NOT_TRIGGERED
-        outcome.gaps = [Gap(kind, f"no {case.row.title} came that could get {case.column}")]
+        outcome.gaps = [Gap(kind, f"the library did not take the step for this: {case.what}")]
     return outcome
 
 
-def with_sweep(patterns: Sequence[str], subject: ApplicationSubject, watched: ApplicationResult) -> SweepingSubject:
+def with_sweep(
+    patterns: Sequence[str],
+    subject: ApplicationSubject,
+    watched: ApplicationResult,
+    *,
+    is_limited: bool,
+    is_demanded: bool,
+) -> SweepingSubject:
     """Return the subject with the cases that these texts of `--case` name, or with all. Raises InputError."""
     cases = cases_of(watched)
-    for pattern in patterns:
-        if not any(case.matches(pattern) for case in cases):
-            names = dict.fromkeys(name for case in cases for name in (case.name, case.row.title, case.column))
-            hint = did_you_mean(pattern, names, listed_by="fencepost client --sweep --verbose")
-            raise InputError(f"--case {pattern!r:.120}: the library has no such case; {hint}")
+    require_matches(patterns, cases, "library", "client")
+    # A whole name means one case, although its parts may be in others too.
+    parts = set(patterns) - {case.name for case in cases}
     chosen = [
         replace(case, is_required=True) if case.name in patterns else case
         for case in cases
-        if not patterns or any(map(case.matches, patterns))
+        if not patterns or case.name in patterns or any(map(case.matches, parts))
     ]
-    return SweepingSubject(subject.plan, subject.reference, cases=chosen)
+    return SweepingSubject(
+        subject.plan, subject.reference, cases=chosen, is_limited=is_limited, is_demanded=is_demanded
+    )
 
 
 def grid_of(campaign: Campaign) -> Grid:
@@ -102,9 +123,12 @@ def cases_data(grid: Grid) -> list[dict[str, Any]]:
 def add_sweep(screen: Screen, grid: Grid) -> None:
     """Add the totals, and for each broken rule the option that repeats its first case."""
     if not grid.cells:
-        screen.listed("sweep", ["none; --sweep tries each request with each error"], Rank.HINT)
+        screen.listed("sweep", ["none; --sweep fails each request in each way"], Rank.HINT)
         return
     screen.listed("sweep", [f"{count(len(grid.cells), 'case')}: {grid.totals_words()}"])
+    if left := Counter(cell.case.row.service for cell in grid.having(State.NOT_RUN)):
+        shares = ", ".join(f"{number} {role}" for role, number in left.items())
+        screen.caveats("not run", [f"the least likely cases ({shares}); --case '*' runs all"])
     failed: dict[str | None, list[str]] = {}
     for cell in grid.having(State.FAILED):
         assert cell.outcome is not None

@@ -33,7 +33,7 @@ def outcomes_of(run: RunResult) -> dict[str, Any]:
     return {
         "library": {"name": facts.library, "version": facts.version, "unsupported": list(facts.unsupported)},
         "roles": list(facts.roles),
-        "documented": facts.retriable_error if facts.is_documented else None,
+        "documented": facts.documented_error,
         "violated": list(own.counts),
         "compared": own.compared,
         "not_applicable": {rule.name: why for rule in GUARANTEES if (why := facts.why_not_applicable(rule))},

@@ -11,7 +11,7 @@ from typing import Any
 from fencepost.harness.wire.broker.api import RequestFrame, ResponseFrame
 from fencepost.harness.wire.broker.shared import Session
 from fencepost.harness.wire.execution import WireExecution
-from fencepost.histories.vocabulary import AppRequest
+from fencepost.histories.vocabulary import AppCommit, AppFetch, AppProduce, AppRequest
 
 CLOSED = "no response; the connection was closed"
 
@@ -35,6 +35,12 @@ class Exchange:
     ended_us: int | None = None
     errors: list[str] = field(default_factory=list)
     coordinator: int | None = None
+
+    @property
+    def is_progress(self) -> bool:
+        """Whether it has written, read or committed something."""
+        has_succeeded = self.ended_us is not None and not self.errors
+        return has_succeeded and any(isinstance(event, AppProduce | AppFetch | AppCommit) for event in self.events)
 
 
 class Transcript:

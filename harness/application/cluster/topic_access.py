@@ -81,7 +81,7 @@ class Writer:
         """Return when all are acknowledged. A key chooses the partition as in librdkafka. Raises InputError."""
         if not isinstance(topic, str) or not is_topic(topic):
             raise InputError(f"topic {topic!r:.60}: a name has 1 to 249 letters, digits, '.', '_' and '-'")
-        partitions = _with_retries(self._server, topic, partial(self._count_partitions, topic), self._is_over)
+        partitions = with_retries(self._server, topic, partial(self._count_partitions, topic), self._is_over)
         if partition is not None and partition not in range(partitions):
             raise InputError(f"topic {topic}: it has no partition {partition!r:.20}; the last is {partitions - 1}")
         shares: dict[int, list[ClientRecord]] = {}
@@ -101,7 +101,7 @@ class Writer:
 
     def _write_share(self, topic: str, index: int, records: list[ClientRecord]) -> None:
         for batch in _batches(records):
-            _with_retries(self._server, topic, partial(self._produce, topic, index, batch), self._is_over)
+            with_retries(self._server, topic, partial(self._produce, topic, index, batch), self._is_over)
             self._sequences[topic, index] += len(batch)
 
     def _write_transaction(self, topic: str, index: int, records: list[ClientRecord], commits: bool) -> None:
@@ -110,15 +110,15 @@ class Writer:
         def write() -> tuple[int, bytes]:
             with self._server.locked() as execution:
                 leader = execution.newest_leader(f"{topic}-{index}")
-            name = _string(OWN_CLIENT_ID)
+            name = string(OWN_CLIENT_ID)
             # Key type 1 is a transactional id. The response has: throttle time, error code, error message, node id.
             found = self._ask(leader, _FIND_COORDINATOR, name + b"\x01")
             code, message_bytes = struct.unpack_from(">4xhh", found)
-            _check(topic, code)
+            check_code(topic, code)
             (coordinator,) = struct.unpack_from(">i", found, 8 + max(0, message_bytes))
             producer_id, epoch = self._new_producer(topic, coordinator, name)
             producer = name + struct.pack(">qh", producer_id, epoch)
-            partition = struct.pack(">i", 1) + _string(topic) + struct.pack(">ii", 1, index)
+            partition = struct.pack(">i", 1) + string(topic) + struct.pack(">ii", 1, index)
             tell(coordinator, _ADD_PARTITIONS, producer + partition)
             header = BatchHeader(
                 attributes=TRANSACTIONAL, producer_id=producer_id, producer_epoch=epoch, base_sequence=0
@@ -130,11 +130,11 @@ class Writer:
 
         def tell(coordinator: int, api: tuple[int, int], body: bytes) -> None:
             # Both responses end with their error code.
-            _check(topic, int.from_bytes(self._ask(coordinator, api, body)[-2:], signed=True))
+            check_code(topic, int.from_bytes(self._ask(coordinator, api, body)[-2:], signed=True))
 
-        coordinator, producer = _with_retries(self._server, topic, write, self._is_over)
+        coordinator, producer = with_retries(self._server, topic, write, self._is_over)
         # Only this request is repeated, because a commit without a response may have taken effect.
-        _with_retries(
+        with_retries(
             self._server, topic, partial(tell, coordinator, _END_TXN, producer + bytes([commits])), self._is_over
         )
 
@@ -148,7 +148,7 @@ class Writer:
         if brokers and not is_created:
             raise InputError(f"topic {topic}: it does not exist; add it to the cluster's topics")
         if brokers:
-            self._ask(brokers[0], _METADATA, struct.pack(">i", 1) + _string(topic))
+            self._ask(brokers[0], _METADATA, struct.pack(">i", 1) + string(topic))
         raise LookupError("it does not exist")
 
     def _produce(self, topic: str, index: int, records: list[ClientRecord]) -> None:
@@ -165,7 +165,7 @@ class Writer:
         timeout_ms = -1 if transactional_id == _NULL_STRING else _ATTEMPT_S * 1000
         response = self._ask(broker_id, _INIT_PRODUCER_ID, transactional_id + struct.pack(">i", timeout_ms))
         code, producer_id, epoch = struct.unpack(">4xhqh", response)
-        _check(topic, code)
+        check_code(topic, code)
         return producer_id, epoch
 
     def _send(
@@ -185,17 +185,17 @@ class Writer:
         batch = encoded(header, records)
         # acks=all, the timeout, and one topic; then one partition, its index, and the size of its batch.
         settings = transactional_id + struct.pack(">hii", -1, _ATTEMPT_S * 1000, 1)
-        partition = _string(topic) + struct.pack(">iii", 1, index, len(batch))
+        partition = string(topic) + struct.pack(">iii", 1, index, len(batch))
         response = self._ask(leader, _PRODUCE, settings + partition + batch)
         # The error code follows the topic count, the topic's name, the partition count and the index.
-        _check(topic, struct.unpack_from(">4x8xh", response, len(_string(topic)))[0])
+        check_code(topic, struct.unpack_from(">4x8xh", response, len(string(topic)))[0])
 
     def _ask(self, broker_id: int, api: tuple[int, int], body: bytes) -> bytes:
         """Return the body of the response. The request leaves from the host of an instance that no fault holds."""
         with self._server.locked() as execution:
             instance = next((host.index for host in execution.hosts if host.running and not host.paused), 0)
         # The correlation id is 0. The first 8 bytes of the response are its size and that id.
-        request = struct.pack(">hhi", *api, 0) + _string(OWN_CLIENT_ID) + body
+        request = struct.pack(">hhi", *api, 0) + string(OWN_CLIENT_ID) + body
         return self._server.ask(instance, broker_id, struct.pack(">i", len(request)) + request, _ATTEMPT_S)[8:]
 
 
@@ -251,7 +251,7 @@ def read_client_records(server: ClusterServer, topic: str) -> list[tuple[int, in
             for offset, record in _records_of(execution, batch)
         ]
 
-    return _with_retries(server, topic, read)
+    return with_retries(server, topic, read)
 
 
 def without_undecided_and_aborted(log: list[RecordBatch]) -> list[RecordBatch]:
@@ -290,9 +290,10 @@ def _batches(records: list[ClientRecord]) -> Iterator[list[ClientRecord]]:
     yield batch
 
 
-def _with_retries(
+def with_retries(
     server: ClusterServer, topic: str, attempt: Callable[[], T], is_over: threading.Event | None = None
 ) -> T:
+    """Repeat an attempt after LookupError or OSError: for a minute, or until `is_over`. Then raise InputError."""
     deadline = server.monotonic_s() + _PATIENCE_S
     while True:
         try:
@@ -306,7 +307,8 @@ def _with_retries(
         server.sleep(_BACKOFF_S)
 
 
-def _check(topic: str, code: int) -> None:
+def check_code(topic: str, code: int) -> None:
+    """Raise LookupError for the code of a retriable error, and InputError for that of a final one."""
     error = error_names()[code]
     if error in _FINAL_ERRORS:
         raise InputError(f"topic {topic}: the cluster refused the records with {error}")
@@ -314,7 +316,8 @@ def _check(topic: str, code: int) -> None:
         raise LookupError(error)
 
 
-def _string(text: str) -> bytes:
+def string(text: str) -> bytes:
+    """Encode ASCII text as a STRING of Kafka's protocol."""
     return struct.pack(">h", len(text)) + text.encode()
 
 

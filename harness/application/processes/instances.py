@@ -15,7 +15,7 @@ import subprocess
 from abc import ABC, abstractmethod
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
-from typing import Any, Protocol
+from typing import Any, NamedTuple, Protocol
 
 from fencepost.checkers.kafka.application.facts import instance_name
 from fencepost.harness.application.processes.call_sites import CallSite
@@ -74,6 +74,14 @@ class Instance:
     def is_running(self) -> bool:
         """Whether its process has not ended."""
         return self.process is not None and self.process.poll() is None
+
+
+class CpuUse(NamedTuple):
+    """The CPU time that a process and its descendants have used in its life."""
+
+    pid: int
+    age_s: float
+    cpu_s: float
 
 
 class Supervisor(ABC):
@@ -142,6 +150,10 @@ class Supervisor(ABC):
     def hosts(self) -> Sequence[tuple[str, str]]:
         """As those of its command."""
         return self._command.hosts
+
+    def cpu_use(self) -> dict[int, CpuUse]:
+        """Return the CPU time of each running instance, if the system shows that and its clock follows it."""
+        return {}
 
     def peers(self) -> list[tuple[str, int]]:
         """Return the servers to which its processes have a connection or are opening one, if the system shows that."""

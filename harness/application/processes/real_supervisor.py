@@ -29,6 +29,7 @@ from fencepost.harness.application.processes.command import Command, placeholder
 from fencepost.harness.application.processes.fixed_hosts import FixedHosts
 from fencepost.harness.application.processes.instances import (
     HOST_EVENTS,
+    CpuUse,
     Instance,
     Process,
     Supervisor,
@@ -104,6 +105,13 @@ class RealSupervisor(Supervisor):
         shares = [_cpu_wait_s(one.pid) / max(_POLL_S, now_s - since_s) for one, since_s in running if one is not None]
         # Waiting for a CPU takes time only while the clock runs at the real rate.
         return max(shares, default=0) * self._clock.real_share
+
+    def cpu_use(self) -> dict[int, CpuUse]:
+        return {
+            one.number: CpuUse(process.pid, self._server.monotonic_s() - one.started_s, _cpu_s(process.pid))
+            for one in self._instances.values()
+            if (process := one.process) is not None
+        }
 
     def peers(self) -> list[tuple[str, int]]:
         processes = [one.process for one in self._instances.values()]
@@ -322,6 +330,16 @@ def _uninterrupted() -> contextlib.AbstractContextManager[threading.Event]:
     """Only the main thread gets signals, and may defer them."""
     is_main = threading.current_thread() is threading.main_thread()
     return deferred() if is_main else contextlib.nullcontext(threading.Event())
+
+
+def _cpu_s(pid: int) -> float:
+    """Return the CPU time of a process, and of those that its first thread has started. Only Linux knows."""
+    total_s = 0.0
+    with contextlib.suppress(OSError, ValueError):
+        user, system = Path(f"/proc/{pid}/stat").read_bytes().rpartition(b")")[2].split()[11:13]
+        total_s = (int(user) + int(system)) / os.sysconf("SC_CLK_TCK")
+        total_s += sum(_cpu_s(int(one)) for one in Path(f"/proc/{pid}/task/{pid}/children").read_text().split())
+    return total_s
 
 
 def _cpu_wait_s(pid: int) -> float:

@@ -9,7 +9,7 @@ only at its start, or only after another case's fault.
 """
 
 from collections.abc import Iterator, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 
 from fencepost.harness.application.deployment.script import Action
 from fencepost.harness.application.running.plan import Run
@@ -34,6 +34,48 @@ _DELIVERY_US = 300_000_000
 _MOST_RETRIES = 300
 #: A fault hits one of so many occurrences, if the step has many more.
 _OCCURRENCES = 4
+
+
+@dataclass(frozen=True, slots=True)
+class Failures:
+    """The ways in which brokers fail a request of these hosts. The sweep of a client library has them too.
+
+    long_us: outlasts the clients' timeouts.
+    """
+
+    request: Request
+    hosts: Sequence[int]
+    long_us: int
+
+    def once(self, error: ErrorCase, column: str) -> Blow:
+        """Return a single error. A retriable one seldom finds a mistake, because the client library hides it."""
+        blow = self._error(error, column, "once", {"times": 1, "duration_us": self.long_us})
+        return blow._replace(
+            likelihood=Likelihood.LOW if error.error_class is ErrorClass.RETRIABLE else Likelihood.HIGH
+        )
+
+    def lasting(self, error: ErrorCase, column: str, time_us: int) -> Blow:
+        """Return an error that each such request gets for this time."""
+        timing = {"duration_us": time_us, "delay_us": time_us // _MOST_RETRIES}
+        return self._error(error, column, f"for {rough_duration(time_us)}", timing)
+
+    def of_response(self, lost_at: str | None = None) -> Iterator[Blow]:
+        """Yield a lost and a late response. `lost_at` is the point of the first, if not any response will do."""
+        what, answered = f"the response to {self.request.name} is", f"{ANSWERED}:{self.request.name}"
+        reset = {"kind": "reset", "target": "here", "others": "clients"}
+        yield Blow("lost", f"{what} lost", self._area, reset, lost_at or answered, Likelihood.HIGH)
+        held = {"kind": "hold-message", "duration_us": self.long_us}
+        yield Blow("late", f"{what} {rough_duration(self.long_us)} late", self._area, held, answered)
+
+    @property
+    def _area(self) -> Area:
+        return WORK.get(self.request.title, Area.READ)
+
+    def _error(self, error: ErrorCase, column: str, how_long: str, timing: Fault) -> Blow:
+        request = self.request
+        fault = error.fault() | {"peers": list(self.hosts)} | ({"subject": request.subject} if request.subject else {})
+        what = f"{request.name} {'takes effect and ' if error.is_applied else ''}gets {error.error} {how_long}"
+        return Blow(column, what, self._area, fault | timing, f"{SENDING}:{request.name}")
 
 
 def at_work(target: Target, request: Request) -> Iterator[Case]:
@@ -124,28 +166,19 @@ def _blows(target: Target, request: Request, hosts: Sequence[int]) -> Iterator[B
     # Most responses to Fetch are empty.
     fetched = f"fetched:{request.subject}"
     after = APPLICATION + fetched if request.title == "Fetch" and target.times_of(fetched) else answered
-    area, long_us = WORK.get(request.title, Area.READ), target.long_us
-    for heading, error in _one_of_each_class(request.errors, target.seed).items():
-        fault = error.fault() | {"peers": list(hosts)} | ({"subject": request.subject} if request.subject else {})
-        what = f"{request.name} {'takes effect and ' if error.is_applied else ''}gets {error.error}"
-        is_retried = error.error_class is ErrorClass.RETRIABLE
-        once = fault | {"times": 1, "duration_us": long_us}
-        # How likely the case finds a mistake. The client library hides a single retriable error.
-        likelihood = Likelihood.LOW if is_retried else Likelihood.HIGH
-        yield Blow(f"{heading}-once", f"{what} once", area, once, before, likelihood)
-        time_us = max(long_us, _DELIVERY_US + BEYOND_US) if is_retried and request.title == "Produce" else long_us
-        lasting = fault | {"duration_us": time_us, "delay_us": time_us // _MOST_RETRIES}
-        yield Blow(f"{heading}-long", f"{what} for {rough_duration(time_us)}", area, lasting, before)
+    failures = Failures(request, hosts, target.long_us)
+    for heading, error in one_of_each_class(request.errors, target.seed).items():
+        yield failures.once(error, f"{heading}-once")
+        is_delivered = error.error_class is ErrorClass.RETRIABLE and request.title == "Produce"
+        time_us = max(target.long_us, _DELIVERY_US + BEYOND_US) if is_delivered else target.long_us
+        yield failures.lasting(error, f"{heading}-long", time_us)
     if request.is_answered:
-        reset = {"kind": "reset", "target": "here", "others": "clients"}
-        yield Blow("lost", f"the response to {request.name} is lost", area, reset, after, Likelihood.HIGH)
-        held = {"kind": "hold-message", "duration_us": long_us}
-        yield Blow("late", f"the response to {request.name} is {rough_duration(long_us)} late", area, held, answered)
+        yield from failures.of_response(after)
     blows = target.interruptions(request.name, (before, after), hosts)
     yield from (blow for blow in blows if request.is_answered or blow.point == before)
 
 
-def _one_of_each_class(errors: Sequence[ErrorCase], seed: int) -> dict[str, ErrorCase]:
+def one_of_each_class(errors: Sequence[ErrorCase], seed: int) -> dict[str, ErrorCase]:
     """Let the seed choose one error of each class. Those that come after the request took effect are "applied"."""
     classes: dict[str, list[ErrorCase]] = {}
     for error in errors:

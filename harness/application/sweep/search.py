@@ -51,7 +51,7 @@ class Sweep(ApplicationSubject):
         yield self._round("sweep", self._chosen(first, self._causes_for_patterns(first)))
         second = list(self.planner.second_round(self.grid(campaign).cells))
         if not campaign.count("invalid"):
-            self._require_matches([*first, *second])
+            require_matches(self.patterns, [*first, *second], "application", "exec")
         yield self._round("sweep of the rarer requests", self._chosen(second))
 
     def grid(self, campaign: Campaign) -> Grid:
@@ -83,9 +83,11 @@ class Sweep(ApplicationSubject):
                 causes += [one for one in first if pattern.endswith(UNDER + one.cell)] or self.planner.restarts
         return causes
 
-    def _require_matches(self, cases: Sequence[Case]) -> None:
-        for pattern in self.patterns:
-            if not any(case.matches(pattern) for case in cases):
-                names = dict.fromkeys(name for case in cases for name in (case.cell, case.row.title, case.column))
-                hint = did_you_mean(pattern, names, listed_by="fencepost exec --sweep --verbose")
-                raise InputError(f"--case {pattern!r:.120}: the application has no such case; {hint}")
+
+def require_matches(patterns: Sequence[str], cases: Sequence[Case], tested: str, command: str) -> None:
+    """Raise InputError if a text of `--case` names none of these cases."""
+    for pattern in patterns:
+        if not any(case.matches(pattern) for case in cases):
+            names = dict.fromkeys(name for case in cases for name in (case.cell, case.row.title, case.column))
+            hint = did_you_mean(pattern, names, listed_by=f"fencepost {command} --sweep --verbose")
+            raise InputError(f"--case {pattern!r:.120}: the {tested} has no such case; {hint}")

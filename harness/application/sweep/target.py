@@ -37,7 +37,7 @@ _MOST_TIMEOUT_US = 900_000_000
 #: More frequent commits come during a batch of input by themselves.
 _LEAST_PERIOD_US = 400_000
 BEYOND_US = 5_000_000
-_KILL: Fault = {"kind": "kill", "duration": "200ms"}
+KILL: Fault = {"kind": "kill", "duration": "200ms"}
 
 
 class Blow(NamedTuple):
@@ -163,7 +163,7 @@ class Target:
         refused = refusal.aimed(hosts, occurrence) | {"name": name, "duration_us": length_us}
         when = {"point": FAULT_BEGAN, "after": name, "delay_us": self.long_us}
         aims = {host: {"target": f"node {host}", "at_point": when} for host in hosts}
-        kills, stops = [_KILL | aims[host] for host in hosts], [self.stop([host]) | aims[host] for host in hosts]
+        kills, stops = [KILL | aims[host] for host in hosts], [self.stop([host]) | aims[host] for host in hosts]
         for column, verb, ends in (("kill", "is killed", kills), ("stop", "gets SIGTERM", stops)):
             yield Case(
                 row=Row(self.name, f"blocked:{output}"),
@@ -180,7 +180,7 @@ class Target:
         pause_us, instances = self.expiry_us, 2 if self.times_of("assigned") else 1
         for side, point in zip(("before", "after"), points, strict=True):
             if self.keeps_position:
-                kill = _KILL | {"target": "peer"}
+                kill = KILL | {"target": "peer"}
                 yield Blow(f"kill-{side}", f"it is killed {side} {step}", Area.RESTART, kill, point, Likelihood.HIGH)
                 stop = self.stop(hosts) | {"target": "peer"}
                 yield Blow(f"stop-{side}", f"it gets SIGTERM {side} {step}", Area.RESTART, stop, point)

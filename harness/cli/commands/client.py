@@ -75,8 +75,8 @@ _SHARED = [one for one in (*CAMPAIGN, *CLUSTER) if one.name not in (*_FIXED, *(o
 @Option(
     "--sweep/--no-sweep sweeps",
     FLAG,
-    "First give each request each of its errors, one run for each. --runs and --time-limit count after that.",
-    "yes, unless --runs, --time-limit, --faults, --schedule or --real-kafka is given",
+    "First fail each request in each way, one run for each. That takes up to three quarters of a --time-limit.",
+    "yes, unless --runs, --faults, --schedule or --real-kafka is given",
 )
 @Option(
     "--case patterns",
@@ -111,7 +111,11 @@ def client(words: tuple[str, ...], python: str | None, client_property: tuple[st
     has_sweep = _has_sweep(options)
     extras = Extras(report=_report, most_failures=_most_failures(options))
     if has_sweep:
-        extras = extras._replace(subject=partial(sweep.with_sweep, options["patterns"]))
+        is_limited = options["time_limit"] is not None
+        is_demanded = bool(options["sweeps"]) or not is_limited
+        extras = extras._replace(
+            subject=partial(sweep.with_sweep, options["patterns"], is_limited=is_limited, is_demanded=is_demanded)
+        )
     _choose_defaults(options)
     try:
         with interruptible():
@@ -173,9 +177,7 @@ def _has_sweep(options: dict[str, Any]) -> bool:
     if options["patterns"]:
         refuse(["runs", "time_limit", "faults"], "--case has no random runs; leave one of them out")
         options["runs"] = 0
-    elif not options["sweeps"] and typed_parameters(
-        ["sweeps", "runs", "time_limit", "faults", "schedule", "real_kafka"]
-    ):
+    elif not options["sweeps"] and typed_parameters(["sweeps", "runs", "faults", "schedule", "real_kafka"]):
         return False
     refuse(["schedule"], "a sweep chooses its own faults; leave it out")
     refuse(["real_kafka"], "a sweep needs the simulated cluster; leave it out")
@@ -225,10 +227,13 @@ def _fail(why: str, options: Mapping[str, Any]) -> int:
 
 def _report(campaign: "Campaign", screen: "Screen | None") -> Mapping[str, Any]:
     from fencepost.harness.application.client import sweep
+    from fencepost.harness.application.client.sightings import Sightings
     from fencepost.harness.application.client.table import Table
 
     table, grid = Table(outcome.extra for outcome in campaign.all_outcomes()), sweep.grid_of(campaign)
+    sightings = Sightings((outcome.name, outcome.extra) for outcome in campaign.all_outcomes())
     if screen is not None:
         sweep.add_sweep(screen, grid)
         table.add_rows(screen)
-    return table.to_data() | {"cases": sweep.cases_data(grid)}
+        sightings.add_rows(screen, campaign.verdict == "invalid")
+    return table.to_data() | sightings.to_data() | {"cases": sweep.cases_data(grid)}

@@ -8,6 +8,7 @@ from typing import Any, NamedTuple
 
 import pytest
 from checked_history import results_of
+from driver_history import DriverRun
 from kafka_transactions import REAL, TransactionHistory
 from partition_history import KEY, TOPIC_ID, PartitionHistory
 from producer_history import ProducerHistory
@@ -686,6 +687,14 @@ def expired_verification(bug):
         history.begin()
         history.fails("INVALID_TXN_STATE")
     return checked(history.header, history.events, "transaction-timeouts")
+
+
+@scenario(causes.DELAYED_END, "AbortedInvisible")
+def delayed_end(bug):
+    """Beside: each earlier EndTxn was answered. After: the next aborted transaction is committed too."""
+    run = DriverRun("pipeline").produce("ab", to="input-0").fault()
+    run.copy_with_late_end("a", True, "NOT_COORDINATOR" if bug == BESIDE else "DISCONNECTED")
+    return [(run.copy("b", "next", reported=False) if bug == AFTER else run).result()]
 
 
 @scenario(causes.OVERTAKEN_BATCH, "NoFalseRefusal")

@@ -29,6 +29,7 @@ from .job import (
     limit_s,
     say,
     say_ended,
+    say_failed,
     say_partitions,
     say_record,
 )
@@ -103,7 +104,7 @@ async def _produce(job: Job) -> None:
             try:
                 future = await producer.send(job.output, value, key.encode(), partition)
             except KafkaError as error:
-                say("producer_send_error", key=key, message=repr(error))
+                say_failed(key, error)
             else:
                 future.add_done_callback(partial(_answered, key))
         if step["wait"]:
@@ -114,7 +115,7 @@ async def _produce(job: Job) -> None:
 
 def _answered(key: str, future: asyncio.Future[Any]) -> None:
     if future.cancelled() or future.exception():
-        say("producer_send_error", key=key, message="cancelled" if future.cancelled() else repr(future.exception()))
+        say_failed(key, asyncio.CancelledError() if future.cancelled() else future.exception())
     else:
         say("producer_send_success", key=key, offset=future.result().offset)
 

@@ -29,6 +29,7 @@ from .job import (
     limit_s,
     say,
     say_ended,
+    say_failed,
     say_partitions,
     say_record,
     stay_alive,
@@ -91,9 +92,9 @@ def _produce(job: Job) -> None:
             try:
                 future = producer.send(job.output, value, key.encode(), partition=partition)
             except KafkaError as error:
-                _failed(key, error)
+                say_failed(key, error)
             else:
-                future.add_callback(partial(_succeeded, key)).add_errback(partial(_failed, key))
+                future.add_callback(partial(_succeeded, key)).add_errback(partial(say_failed, key))
         if step["wait"]:
             with contextlib.suppress(KafkaError), calling("flush"):
                 producer.flush(limit_s(step, "deadline_ms"))
@@ -102,10 +103,6 @@ def _produce(job: Job) -> None:
 
 def _succeeded(key: str, record: Any) -> None:
     say("producer_send_success", key=key, offset=record.offset)
-
-
-def _failed(key: str, error: Exception) -> None:
-    say("producer_send_error", key=key, message=repr(error))
 
 
 def _poll(consumer: Any, timeout_ms: int = POLL_MS) -> tuple[list[Any], dict[Any, Any]]:

@@ -18,6 +18,8 @@ import time
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, NoReturn
 
+from .defects import defect_in
+
 #: A pipeline gives up after so many errors with the same records.
 ATTEMPTS = 3
 POLL_MS, RETRY_S = 500, 0.5
@@ -40,8 +42,9 @@ _TUNING = (
 #: The endings of the arguments whose values stay text, even if they look like numbers.
 _TEXTS = ("_id", "_rack", "_username", "_password", "file")
 
-#: Callbacks may run in a thread of the library.
-_printing = threading.Lock()
+#: Callbacks may run in a thread of the library, and the garbage collector may report a task at any moment.
+_printing = threading.RLock()
+_defects: set[str] = set()
 
 
 def say(name: str, **fields: object) -> None:
@@ -50,6 +53,19 @@ def say(name: str, **fields: object) -> None:
     with _printing:
         while line:
             line = line[os.write(1, line) :]
+
+
+def say_if_defect(error: object) -> None:
+    """Report an error that is a programming error of the library, or has one as its cause. Each is reported once."""
+    if (message := defect_in(error)) is not None and message not in _defects:
+        _defects.add(message)
+        say("internal_error", message=message)
+
+
+def say_failed(key: str, error: object) -> None:
+    """Report a send that has failed."""
+    say_if_defect(error)
+    say("producer_send_error", key=key, message=repr(error))
 
 
 def stay_alive() -> None:
@@ -70,6 +86,7 @@ def calling(method: str) -> Iterator[None]:
     try:
         yield
     except Exception as error:
+        say_if_defect(error)
         say("return", method=method, error=repr(error))
         raise
     say("return", method=method)
@@ -108,6 +125,7 @@ def say_ended(transaction: str, is_committed: bool) -> None:
 
 def give_up(error: Exception) -> NoReturn:
     """End a pipeline at once, because closing its clients may block. Fencepost starts it again."""
+    say_if_defect(error)
     say("fatal_error", message=repr(error))
     os._exit(75)  # EX_TEMPFAIL
 

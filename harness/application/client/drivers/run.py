@@ -1,10 +1,8 @@
 """Starts a driver without importing Fencepost: `python run.py aiokafka`."""
 
 import importlib
-import os
 import resource
 import sys
-import traceback
 from pathlib import Path
 
 if __name__ == "__main__":
@@ -15,8 +13,10 @@ if __name__ == "__main__":
     except ImportError as error:
         sys.exit(f"{sys.executable} cannot import {library} ({error}); install it, or choose another with --python")
     resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
+    report = importlib.import_module(f"{package.name}.job").say_if_defect
+    importlib.import_module(f"{package.name}.defects").watch_background(report)
     try:
         driver.main()
-    except AssertionError:  # the drivers assert nothing, so it is the library's
-        traceback.print_exc()
-        os.abort()
+    except Exception as error:
+        report(error)
+        raise

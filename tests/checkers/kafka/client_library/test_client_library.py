@@ -4,9 +4,12 @@ from collections.abc import Callable
 from typing import Any
 
 import pytest
+from application_history import HOST
+from checked_history import result_of
 from driver_history import LIMIT_S, DriverRun
 
 from fencepost.checkers.core.findings import Result
+from fencepost.checkers.kafka.application.checker import Application
 from fencepost.checkers.kafka.application.known_bugs import Suspect
 from fencepost.checkers.kafka.client_library.rules import GUARANTEES, RETRIES, SURVIVES
 from fencepost.histories.event import INFO, OK
@@ -273,3 +276,14 @@ def test_a_library_may_lack_the_offsets_of_its_sends() -> None:
         producer().send("a").write("a").answer("a").result(unsupported=["consumer", "send_offsets"], has_faults=False)
     )
     assert result.verdict == "valid"
+
+
+@pytest.mark.parametrize(("commits", "rule"), [(True, "AbortedInvisible"), (False, "CommittedVisible")])
+def test_a_delayed_end_is_the_protocols_flaw_for_libraries_and_applications(commits: bool, rule: str) -> None:
+    run = DriverRun("pipeline").produce("ab", to="input-0").fetch(of="input-0").fault().copy_with_late_end("a", commits)
+    result = run.copy("ab" if commits else "b", "next").commit(2, "pipeline", of="input-0").result()
+    assert (result.violations, {one.rule for one in result.excused}) == ([], {rule, "CopiedOnce"})
+    header = {"application": {"hosts": [HOST], "pipelines": [["input", "output"]]}}
+    violations = result_of(header, run.recorder.events, Application).violations
+    assert len(violations) == (1 if commits else 2)
+    assert all("KAFKA-17754" in one.message and "protocol is at fault" in one.message for one in violations)

@@ -61,3 +61,49 @@ def test_an_abort_in_a_call_or_under_a_fault_is_the_librarys(role: str) -> None:
         assert broken(run) == [f"{role.title()}Survives"]
     for run in (DriverRun(role).say("exit", code=-6), DriverRun(role).fault().call("poll").say("exit", code=-9)):
         assert run.result().verdict == "unknown"
+
+
+def working() -> DriverRun:
+    return DriverRun("pipeline").say("begin", transaction="t", ids=["a"], content="t")
+
+
+@pytest.mark.parametrize(
+    ("run", "facts", "is_broken"),
+    [
+        (working().fault(2, "shutdown").wait(3), {}, True),
+        (working().fault(60, "kill").wait(1), {}, True),
+        (DriverRun("pipeline").fault(9, "pause").wait(25).fault(), {}, True),
+        (working().fault(4, "shutdown").wait(5), {}, False),
+        (working().fault(2, "kill").wait(2).fault(2, "kill").wait(2), {}, False),
+        (working().fault(1, "kill").wait(5), {"serving": [[0, False], [4_000_000, True]]}, False),
+        (working().fault(1, "pause").fault(), {}, False),
+        (working().fault().wait(11), {}, False),
+        (working().fault().ask("app-join", "pipeline"), {}, False),
+        (working().fault(), {"patient": []}, False),
+        (working().fault(), {"documented": ["EndTxn"]}, False),
+    ],
+)
+def test_giving_up_after_a_short_condition_in_any_run(run: DriverRun, facts: dict[str, Any], is_broken: bool) -> None:
+    assert broken(fatal(run), **{"patient": [0]} | facts) == ["PipelineRetries"] * is_broken
+
+
+@pytest.mark.parametrize(("waited_s", "rules"), [(1, ["ProducerRetries"]), (4, [])])
+def test_a_send_may_time_out_after_a_short_condition(waited_s: int, rules: list[str]) -> None:
+    assert broken(DriverRun("producer").send("a").fault().wait(waited_s).answer("a", error="no"), patient=[0]) == rules
+
+
+def test_a_restart_does_not_hide_a_programming_error() -> None:
+    def restarted() -> DriverRun:
+        run = DriverRun("pipeline").say("error", message="KeyError(3)", is_fatal=False, is_internal=True)
+        return fatal(run).say("exit", code=75).say("start")
+
+    assert broken(restarted()) == ["PipelineSurvives"]
+    assert restarted().result(has_faults=False).verdict == "unknown"
+
+
+def test_after_an_unlisted_error_a_consumer_may_stop_only_if_it_says_so() -> None:
+    def stalled() -> DriverRun:
+        return DriverRun("consumer").fault().consume_new(partitions=0).poll(LIMIT_S + 1)
+
+    facts = {"is_case": True, "has_unlisted_error": True}
+    assert (broken(stalled(), **facts), broken(fatal(stalled()), **facts)) == (["ConsumerRecovers"], [])

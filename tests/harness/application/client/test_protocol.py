@@ -20,6 +20,7 @@ LINES = [
     {"name": "call", "method": "poll"},
     {"name": "return", "method": "poll"},
     {"name": "error", "message": "m"},
+    {"name": "internal_error", "message": "m"},
     {"name": "fatal_error", "message": "m"},
     {"name": "producer_send", "key": "k", "value": "v", "partition": 0},
     {"name": "producer_send_success", "timestamp": 1, "key": "k", "value": "v", **PLACE},
@@ -43,7 +44,8 @@ def report(line: object):
 def test_each_line_is_documented_and_has_the_fields_of_its_event(line: dict) -> None:
     f, value, _ = report(line)
     assert f != "app-driver-nonsense"
-    assert {"instance", *value} == {field.name for field in OBSERVATIONS[f].FIELDS.values()}
+    optional = set() if line["name"] == "internal_error" else {"is_internal"}
+    assert {"instance", *value} == {field.name for field in OBSERVATIONS[f].FIELDS.values()} - optional
     assert f"`{line['name']}`" in PAGE
 
 

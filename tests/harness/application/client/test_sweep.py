@@ -9,9 +9,7 @@ import pytest
 from command_line import Command, in_process
 
 from fencepost.harness.application.client import driver
-from fencepost.harness.application.client.cases import error_of
 from fencepost.harness.application.client.protocol import Library
-from fencepost.harness.application.running.plan import Run
 from fencepost.harness.cli.commands import client
 
 pytest.importorskip("aiokafka")
@@ -33,18 +31,32 @@ def fencepost(monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
 
 def test_a_library_that_gives_up_fails_only_that_case(fencepost: Command) -> None:
     Path("impatient.py").write_text(IMPATIENT)
-    code, out, _ = fencepost(*PRODUCER, "--case", "NOT_ENOUGH_*", "--", sys.executable, "impatient.py", "aiokafka")
+    code, out, _ = fencepost(
+        *PRODUCER,
+        "--case",
+        "producer/Produce/NOT_ENOUGH_REPLICAS",
+        "--case",
+        "*_APPEND:applied",
+        "--",
+        sys.executable,
+        "impatient.py",
+        "aiokafka",
+    )
     assert (code, "2 cases: 1 failed, 1 passed" in out) == (1, True), out
     assert "ProducerRetries in 1: --case producer/Produce/NOT_ENOUGH_REPLICAS\n" in out
 
 
 @pytest.mark.soak
-def test_the_time_limit_counts_after_the_sweep(fencepost: Command) -> None:
-    data = json.loads(fencepost(*PRODUCER, "aiokafka", "--json", "--sweep", "--time-limit", "100ms")[1])
+@pytest.mark.parametrize(("options", "is_open"), [((), False), (("--sweep",), True)])
+def test_a_time_limit_has_the_likeliest_case_and_a_random_run(
+    fencepost: Command, options: tuple[str, ...], is_open: bool
+) -> None:
+    data = json.loads(fencepost(*PRODUCER, "aiokafka", "--json", *options, "--time-limit", "100ms")[1])
     states = {case["name"]: case["state"] for case in data["cases"]}
-    assert states["producer/Produce/REQUEST_TIMED_OUT:applied"] == "passed"
-    assert states["producer/Produce/MESSAGE_TOO_LARGE"] == "passed"
-    assert [run["schedule"] for run in data["runs"]] == [*(f"sweep/{name}" for name in states), "generated"]
+    assert states["producer/Produce/moved"] == "passed"
+    assert states["producer/Produce/REQUEST_TIMED_OUT:applied"] == "not-run"
+    assert data["runs"][-1]["schedule"] == "generated"
+    assert any("cases were not run" in gap["message"] for gap in data["gaps"]) == is_open
     assert {row["reason"] for row in data["guarantees"] if row["role"] != "producer"} == {"role not chosen"}
 
 
@@ -54,7 +66,7 @@ def test_a_case_that_is_misspelt_or_not_reached_does_not_pass(fencepost: Command
     assert (code, "did you mean Produce" in err) == (254, True)
     unsent = "consumer/OffsetForLeaderEpoch/NOT_LEADER_OR_FOLLOWER"
     code, out, _ = fencepost("client", "aiokafka", "--virtual-time", "--role", "consumer", "--case", unsent)
-    assert (code, "no OffsetForLeaderEpoch came" in out) == (2, True), out
+    assert (code, "did not take the step" in out) == (2, True), out
 
 
 @pytest.fixture
@@ -71,6 +83,8 @@ def old_library(monkeypatch: pytest.MonkeyPatch) -> None:
         ("", 1),
         ("--sweep --runs 2", 1),
         ("--case Fetch", 1),
+        ("--time-limit 1m", 1),
+        ("--no-sweep --time-limit 1m", 0),
         ("--no-sweep", 0),
         ("--runs 2", 0),
         ("--schedule lost-ack", 0),
@@ -91,6 +105,12 @@ def test_a_version_that_the_driver_does_not_support_is_named(fencepost: Command)
     assert not any(Library("a", one, (), "2.0.0").is_too_old for one in ("2.0", "10.1.0 (lib 1.0)", "unknown"))
 
 
-def test_the_class_of_an_error_depends_on_the_role() -> None:
-    runs = [Run(f"sweep/{role}/Produce/MESSAGE_TOO_LARGE", 1) for role in ("producer", "pipeline")]
-    assert [error_of(run).error_class for run in runs] == ["final", "abortable"]
+@pytest.mark.parametrize("mode", ["kraft", pytest.param("zk", marks=pytest.mark.soak)])
+def test_a_case_starts_in_the_middle_of_a_log_and_lists_its_fatal_error(fencepost: Command, mode: str) -> None:
+    options = ("--virtual-time", "--role", "pipeline", "--jobs", 1, "--keep", "all", "--mode", mode)
+    code, out, _ = fencepost("client", "aiokafka", *options, "--case", "EndTxn/unlisted")
+    assert (code, "fatal pipeline: " in " ".join(out.split())) == (0, True), out
+    (history,) = Path("store").glob("*unlisted*/history.jsonl")
+    events = [one for one in map(json.loads, history.read_text().splitlines()) if one.get("key") == "input-0"]
+    assert len({one["node"] for one in events if one["f"] == "leader-start"}) == 3
+    assert next(one["value"]["offset"] for one in events if one["f"] == "app-fetch") == 3

@@ -1,0 +1,92 @@
+"""The cases of a library that are not about one request: its brokers fail, its process does, or its group changes."""
+
+from collections.abc import Iterator
+
+from fencepost.checkers.kafka.client_library.rules import Feature, Role
+from fencepost.harness.application.client.target import LONG_US, MOVE, SHORT_US, STAY_DOWN, RoleTarget
+from fencepost.harness.application.client.variants import CLOSING, COOPERATIVE, EAGER, IDLE
+from fencepost.harness.application.sweep.cases import Area, Case, Likelihood
+from fencepost.harness.application.sweep.target import KILL, Blow, Fault
+from fencepost.harness.wire.broker.census import has_fetch_sessions
+from fencepost.nemesis.core.events import ANSWERED, APPLICATION
+from fencepost.nemesis.kinds.protocol import CloseIdle, EvictFetchSessions, StaleMetadata, Throttle
+
+#: By this occurrence of its work, a role has used each partition.
+WARM = 8
+_PAUSE: Fault = {"kind": "pause", "duration_us": LONG_US}
+
+
+def other_cases(target: RoleTarget) -> Iterator[Case]:
+    """Yield the cases of a role."""
+    yield from _of_brokers(target)
+    if target.facts.can_fail_over:
+        yield from _of_one_broker(target)
+    yield from _of_instances(target)
+
+
+def _at_work(target: RoleTarget, cell: str, what: str, *faults: Fault, is_likely: bool = False) -> Case:
+    """Return a case whose faults begin together, between two requests."""
+    title, column = cell.split("/")
+    likelihood = Likelihood.HIGH if is_likely else Likelihood.MEDIUM
+    trigger = {"at_point": {"point": target.work_point, "count": WARM, "delay": "100ms"}}
+    blow = Blow(column, what, Area.BROKERS, faults[0], target.work_point, likelihood)
+    return target.case(title, blow, [trigger | fault for fault in faults])
+
+
+def _of_brokers(target: RoleTarget) -> Iterator[Case]:
+    brokers = target.watched.run.header.brokers
+    down = [{"kind": "kill", "target": f"node {one}", "duration_us": LONG_US} for one in brokers]
+    yield _at_work(target, "brokers/down-long", "all brokers are down", *down, is_likely=True)
+    if target.role is Role.CONSUMER:
+        yield _at_work(target, f"brokers:{CLOSING}/down-long", "it is closed while all brokers are down", *down)
+        # No failed commit tells it that its coordinator is gone.
+        idle = {"at_point": {"point": f"{APPLICATION}committed", "delay": "10ms"}}
+        yield _at_work(
+            target,
+            f"brokers:{IDLE}/down-long",
+            "all brokers go down after a commit",
+            *(one | idle for one in down),
+            is_likely=True,
+        )
+    silent = {"kind": "hold", "target": "peer", "others": "brokers", "duration_us": LONG_US}
+    yield _at_work(target, "connections/silent-long", "its open connections deliver nothing", silent)
+    reset = {"kind": "reset", "target": "peer", "others": "brokers"}
+    yield _at_work(target, "connections/reset", "all its connections are reset", reset)
+    briefly = {"delay": "300ms", "duration_us": SHORT_US}
+    yield _at_work(target, "connections/idle", "idle connections are closed", {"kind": CloseIdle.name, **briefly})
+    yield _at_work(target, "connections/throttled", "it is throttled", {"kind": Throttle.name, **briefly})
+    if target.role is Role.CONSUMER and has_fetch_sessions(target.tallies):
+        eviction = {"kind": EvictFetchSessions.name, "duration_us": SHORT_US}
+        yield _at_work(target, "fetch-session/evicted", "its fetch sessions are evicted", eviction)
+
+
+def _of_one_broker(target: RoleTarget) -> Iterator[Case]:
+    for name, server in target.servers.items():
+        aim = {"target": server}
+        leaving = STAY_DOWN | aim | {"kind": MOVE["kind"]}
+        yield _at_work(target, f"{name}/leaves", f"its {name} shuts down and stays down", leaving, is_likely=True)
+        yield _at_work(target, f"{name}/paused-long", f"its {name} is paused", _PAUSE | aim)
+    stale = {"kind": StaleMetadata.name, "duration_us": 2 * SHORT_US}
+    yield _at_work(target, "leader/stale", "a leader moves, and all metadata is stale", stale, MOVE)
+    if target.role is not Role.PIPELINE:
+        for broker in target.watched.run.header.brokers:  # the client chooses whom it asks
+            what = f"a leader moves, and the metadata of broker {broker} is stale"
+            yield _at_work(target, f"leader/stale-{broker}", what, stale | {"target": f"node {broker}"}, MOVE)
+    rolling = {"kind": "rolling-restart", "others": "brokers", "period": "3s"}
+    rolling["duration"] = f"{3 * len(target.watched.run.header.brokers)}s"
+    yield _at_work(target, "brokers/rolling-restart", "the brokers restart in turn", rolling, is_likely=True)
+
+
+def _of_instances(target: RoleTarget) -> Iterator[Case]:
+    """With a second member, the partitions go to that one, and some come back."""
+    titles = ["instance"]
+    if target.role is Role.CONSUMER or (
+        target.role is Role.PIPELINE and Feature.GROUP_METADATA not in target.facts.unsupported
+    ):
+        titles += [f"group:{EAGER}", f"group:{COOPERATIVE}"]
+    point = f"{ANSWERED}:Produce" if target.role is Role.PIPELINE else target.work_point
+    aim = {"target": "peer", "at_point": {"point": point, "count": WARM}}
+    for title in titles:
+        yield _at_work(target, f"{title}/paused-long", "it is paused beyond its timeouts", _PAUSE | aim, is_likely=True)
+        if target.role is not Role.PRODUCER:
+            yield _at_work(target, f"{title}/killed", "it is killed and started again", KILL | aim)

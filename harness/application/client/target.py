@@ -1,0 +1,79 @@
+"""One role of a library as its sweep sees it, and the faults that all its cases share."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from fencepost.checkers.kafka.application.facts import Facts
+from fencepost.checkers.kafka.client_library.facts import GROUPS, TRANSACTION_TIMEOUT_MS, WORK_TOPICS, ClientFacts
+from fencepost.checkers.kafka.client_library.rules import Role
+from fencepost.harness.application.client.conductor import UNTIL_HEALED_US
+from fencepost.harness.application.client.variants import PREFIX
+from fencepost.harness.application.results.verdict import ApplicationResult
+from fencepost.harness.application.running.plan import Run
+from fencepost.harness.application.sweep.cases import Case, Row
+from fencepost.harness.application.sweep.target import Blow, Fault
+from fencepost.harness.wire.broker.census import Tallies
+from fencepost.histories.group_partitions import OFFSETS_TOPIC, group_partition
+from fencepost.nemesis.core.events import APPLICATION
+
+#: The first outlasts several polls and none of the driver's timeouts. The second outlasts all.
+SHORT_US, LONG_US = 2_000_000, 1000 * TRANSACTION_TIMEOUT_MS + 2_000_000
+#: A broker hands its partitions over, and soon returns.
+MOVE: Fault = {"kind": "shutdown", "target": "here", "duration": "1s"}
+#: The conductor brings it back once the library has gone on without it.
+STAY_DOWN: Fault = {"kind": "kill", "target": "here", "duration_us": UNTIL_HEALED_US}
+
+
+@dataclass(frozen=True, slots=True)
+class RoleTarget:
+    """A role, and what is known about it.
+
+    instance: its number in `watched`, the run without faults.
+    """
+
+    role: Role
+    instance: int
+    watched: ApplicationResult
+
+    @property
+    def facts(self) -> ClientFacts:
+        return ClientFacts.of(self.watched.run.header)
+
+    @property
+    def tallies(self) -> Tallies:
+        """The requests that it has sent."""
+        return {sender: one for sender, one in self.watched.course.requests.items() if sender.instance == self.instance}
+
+    @property
+    def hosts(self) -> list[int]:
+        """The node of a case's first instance."""
+        return list(Facts.of(self.watched.run.header).hosts[:1])
+
+    @property
+    def work_point(self) -> str:
+        """The point that it reaches with each piece of its work."""
+        return APPLICATION + ("acknowledged" if self.role is Role.PRODUCER else f"fetched:{WORK_TOPICS[self.role]}")
+
+    @property
+    def servers(self) -> dict[str, str]:
+        """The targets of the brokers that it depends on, by name."""
+        found = {"leader": f"leader {WORK_TOPICS[self.role]}-0"}
+        if self.role in GROUPS:
+            partitions = int(self.watched.run.header.properties["offsets.topic.num.partitions"])
+            found["coordinator"] = f"coordinator {OFFSETS_TOPIC}-{group_partition(GROUPS[self.role], partitions)}"
+        if self.role is Role.PIPELINE:
+            found["transaction-coordinator"] = f"transaction-coordinator {self.role}-0"
+        return found
+
+    def case(self, title: str, blow: Blow, faults: Sequence[Fault]) -> Case:
+        """Return the case of a row and a column, in which the role runs alone."""
+        name = f"{PREFIX}{self.role}/{title}/{blow.column}"
+        return Case(
+            row=Row(self.role.value, title),
+            column=blow.column,
+            what=blow.what,
+            area=blow.area,
+            run=Run(name, self.watched.run.spec.seed, faults, is_quiet=True, only=[self.instance]),
+            likelihood=blow.likelihood,
+            is_slow=blow.is_slow,
+        )

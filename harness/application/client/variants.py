@@ -1,0 +1,50 @@
+"""How the driver's job differs in a case of the sweep. A run is stored with its name, so the name says it."""
+
+from typing import NamedTuple
+
+from fencepost.checkers.kafka.client_library.rules import Role
+from fencepost.harness.application.running.plan import Run
+from fencepost.harness.results.report.writing import SHRUNK
+
+#: A case's run is named `sweep/ROLE/ROW/COLUMN`.
+PREFIX = "sweep/"
+#: A consumer sends this only when it is closed.
+ON_CLOSE = "LeaveGroup"
+#: The parts of a row's title that change the job.
+AUTO, CLOSING, IDLE, EAGER, COOPERATIVE = "auto", "closing", "idle", "eager", "cooperative"
+
+
+class Variant(NamedTuple):
+    """What a case asks of its driver.
+
+    members: the number of instances.
+    is_cooperative: None leaves it to the seed.
+    closes: a consumer is closed from time to time.
+    expires: a producer's records time out during the fault.
+    """
+
+    role: Role
+    members: int
+    is_cooperative: bool | None
+    has_auto_commit: bool
+    commits_seldom: bool
+    closes: bool
+    expires: bool
+
+
+def variant_of(run: Run) -> Variant | None:
+    """Return the variant of a case, or None for any other run."""
+    if not run.name.startswith(PREFIX):
+        return None
+    role, title, column = run.name.removeprefix(PREFIX).removesuffix(SHRUNK).split("/")
+    parts = set(title.split(":"))
+    is_shared = bool(parts & {EAGER, COOPERATIVE})
+    return Variant(
+        role=Role(role),
+        members=2 if is_shared else 1,
+        is_cooperative=COOPERATIVE in parts if is_shared else None,
+        has_auto_commit=bool(parts & {AUTO, CLOSING}),
+        commits_seldom=IDLE in parts,
+        closes=bool(parts & {ON_CLOSE, CLOSING}),
+        expires=column.endswith(("-long", "late")),
+    )
