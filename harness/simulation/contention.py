@@ -47,6 +47,10 @@ class Contention:
             partition = rng.choice(rng.choice((attacked or timing.partitions, timing.partitions)))
             contested = self.in_metadata() if rng.chance(2, 5) else self.in_partition(partition)
             operations += self.bursts(contested, self.moments_us(faults, rng.between(2, 5)))
+        # Few of the partitions are a coordinator's, so its objects would seldom be chosen in the runs that test it.
+        for topic, is_tested in ((TRANSACTIONS_TOPIC, timing.has_transactions), (OFFSETS_TOPIC, timing.group_protocol)):
+            if is_tested:
+                operations += self.bursts(self.in_partition(f"{topic}-0"), self.moments_us(faults, rng.between(3, 6)))
         if rng.chance(1, 6):
             operations += self.bursts(lambda _: self._invalid, self.moments_us(faults, 1))
         return sorted(operations, key=itemgetter("at_us"))
@@ -81,14 +85,16 @@ class Contention:
         return moments_us
 
     def bursts(self, contested: Contested, moments_us: Sequence[int]) -> Operations:
-        """Return a burst around each of these times, as far as it lies in the fault phase."""
+        """Return a burst around each of these times, as far as it lies in the fault phase.
+
+        Often only a few clients take part, so that a producer or a member meets the changes since its last operation.
+        """
         rng, operations = self._rng, []
+        clients = rng.sample(range(self._clients), min(self._clients, rng.choice((2, 3, self._clients))))
         for moment_us in moments_us:
             length_us = log_uniform(rng, *_LENGTH_US)
             for _ in range(rng.between(2, 7)):
                 at_us = moment_us - length_us * 3 // 4 + rng.below(length_us)
                 if self._from_us < at_us < self._timing.end_us:
-                    operations.append(
-                        rng.choice(contested(at_us)) | {"at_us": at_us, "client": rng.below(self._clients)}
-                    )
+                    operations.append(rng.choice(contested(at_us)) | {"at_us": at_us, "client": rng.choice(clients)})
         return operations

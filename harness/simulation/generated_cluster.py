@@ -98,7 +98,7 @@ _ASSIGNORS = (("CooperativeSticky", 5), ("Range", 2), ("Sticky", 1), ("RoundRobi
 _COORDINATOR_RANGES: Ranges = {
     "group.consumer.session.timeout.ms": (1200, 4500),
     "group.consumer.heartbeat.interval.ms": (150, 500),
-    "group.consumer.assignment.interval.ms": (1, 400),
+    "group.consumer.assignment.interval.ms": (50, 1000),
 }
 #: In Kafka's times, because the profile shortens the settings of clients.
 _MEMBER_RANGES: Ranges = {"max.poll.interval.ms": (15_000, 40_000), "auto.commit.interval.ms": (1000, 20_000)}

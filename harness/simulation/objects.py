@@ -54,7 +54,7 @@ class Objects:
         """Operations on an extra topic and its partitions."""
         rng = self._rng
         index = rng.weighted(((0, 3), (1, 1)))
-        setting, value = rng.choice(self._settings(unique))
+        setting, value = rng.choice(self._settings(name, unique))
         return [
             *(self.creation(name, unique), {"f": "delete-topic", "key": name}) * 2,
             {"f": "create-partitions", "key": name, "count": PARTITIONS},
@@ -69,18 +69,18 @@ class Objects:
         """The creation of an extra topic: with Kafka's defaults, with a size, or with each partition's replicas."""
         rng = self._rng
         partitions, factor = rng.between(1, PARTITIONS), len(self._replicas(_fewest_replicas(name)))
-        configs = dict(rng.sample(self._settings(unique), rng.below(3)))
+        configs = dict(rng.sample(self._settings(name, unique), rng.below(3)))
         if rng.chance(1, 3):
             assignments = [rng.sample(self._shape.broker_ids(), factor) for _ in range(partitions)]
             return new_topic(name, -1, -1, configs) | {"assignments": assignments}
         return new_topic(name, rng.choice((partitions, -1)), rng.choice((factor, -1)), configs)
 
-    def _settings(self, unique: int) -> list[tuple[str, str]]:
+    def _settings(self, topic: str, unique: int) -> list[tuple[str, str]]:
         rng = self._rng
         return [
             ("retention.ms", str(_DAY_MS + unique)),
             ("min.insync.replicas", str(rng.between(2, 3))),
-            ("unclean.leader.election.enable", "false"),
+            ("unclean.leader.election.enable", "true" if topic == EMPTY_TOPIC else "false"),
             ("cleanup.policy", "delete"),
             ("min.cleanable.dirty.ratio", f"0.{unique}"),
             ("flush.messages", str(rng.between(1, 4))),
@@ -136,7 +136,7 @@ class Objects:
         member: dict[str, Any] = {
             "group": GROUP_WITH_MEMBERS,
             "second_consumer": True,
-            "topics": list(TOPICS[: rng.between(1, 2)]),
+            "topics": sorted(rng.sample(TOPICS, rng.between(1, 2))),
             "instance": rng.choice((None, None, SHARED_ID)),
         }
         if config.client.configures_groups and rng.chance(1, 2):
@@ -187,7 +187,8 @@ class Objects:
             {"f": "init-transactions", **producer, **rng.weighted((({}, 5), ({"timeout_us": too_long_us}, 1)))},
             *(txn | {"end": end} for end in ("commit", "abort", "crash")),
             txn | {"steps": [*steps, offsets], "group": NAME},
-            {"f": rng.choice(("create-acl", "delete-acl")), **denial},
+            txn | {"steps": [send, ["pause", rng.between(1, 100_000)], offsets], "group": NAME},
+            *({"f": f, **denial} for f in ("create-acl", "delete-acl")),
         ]
 
 

@@ -22,11 +22,13 @@ from fencepost.nemesis.generators.steps import (
     cut_controller,
     cut_followers,
     cut_upstream,
+    damage_log,
     depose,
     disconnect_in_step,
     disturb,
     fail_write,
     follow_up,
+    force_election,
     hand_over,
     hinder,
     hit_again,
@@ -47,6 +49,7 @@ from fencepost.nemesis.generators.steps import (
     remove_follower,
     request,
     restart,
+    stall_at_write,
     stop_all,
     stretch,
     timed_fault,
@@ -118,6 +121,8 @@ GENERAL: tuple[Entry, ...] = (
     _general("interrupted-request", 1, 4, chain(sometimes(cut_controller, 1, 2), request, interrupt)),
     _general("impaired-handover", 1, 4, during(impair_leader, chain(sometimes(_BEGINNING, 1, 2), hand_over))),
     _general("missed-changes", 1, 3, chain(request, miss, repeat(change_again, 1, 3))),
+    _general("stalled-write", 4, 2, chain(disturb, stall_at_write, sometimes(follow_up, 1, 2))),
+    _general("damaged-log", 1, 2, damage_log),
 )
 _INTERRUPTED_STEP = chain(interrupt_step, sometimes(interrupt_load, 1, 3))
 #: The episodes for coordinators and their clients. No hand-written sequence knows those groups, so a seed that would
@@ -240,8 +245,9 @@ STRESSED_GROUPS: dict[Stressed, GroupOf] = {
     Stressed.CONTROLLER: groups.controller,
     Stressed.REPLICAS: groups.replicas,
 }
-STRESSING = tuple(
-    Entry(burst.__name__, 1, burst) for burst in (bursts.churn, bursts.backlog, bursts.succession, bursts.attrition)
+STRESSING = (
+    *(Entry(one.__name__, 1, one) for one in (bursts.churn, bursts.backlog, bursts.succession, bursts.attrition)),
+    Entry("forced-elections", 1, repeat(force_election, 1, 3)),
 )
 #: The additional groups of a run with transactions.
 TRANSACTION_GROUPS: tuple[tuple[GroupOf, int], ...] = (

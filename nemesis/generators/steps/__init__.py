@@ -16,6 +16,7 @@ from fencepost.nemesis.generators.steps.failures import (
     react,
     remove_follower,
     restart,
+    stall_at_write,
     stop_all,
     timed_fault,
 )
@@ -38,6 +39,7 @@ from fencepost.nemesis.generators.steps.leaders import (
     reconnect_clients,
 )
 from fencepost.nemesis.generators.steps.messages import hold_request, hold_until_step, overtake_request
+from fencepost.nemesis.generators.steps.repairs import damage_log, force_election
 
 __all__ = [
     "CRASH",
@@ -52,11 +54,13 @@ __all__ = [
     "cut_controller",
     "cut_followers",
     "cut_upstream",
+    "damage_log",
     "depose",
     "disconnect_in_step",
     "disturb",
     "fail_write",
     "follow_up",
+    "force_election",
     "hand_over",
     "hinder",
     "hit_again",
@@ -77,6 +81,7 @@ __all__ = [
     "remove_follower",
     "request",
     "restart",
+    "stall_at_write",
     "stop_all",
     "stretch",
     "timed_fault",

@@ -129,6 +129,14 @@ def crash_at_write(context: Context) -> list[Fault]:
     return [fault_of(context, kind_with(context, (CRASH,)), trigger, HERE, rng.choice((brief_us, any_us))(context))]
 
 
+def stall_at_write(context: Context) -> list[Fault]:
+    """Stall a node's disk at a step of an election, so that its write ends after the others have given up on it."""
+    rng, group = context.rng, context.group
+    point = rng.choice((SYNCING + "state", rng.choice((*group.election, *group.takeover))))
+    trigger = at(context, point, small_count(rng), group.member)
+    return [fault_of(context, "stalled-disk", trigger, HERE, outlasting_us(context))]
+
+
 def stop_all(context: Context) -> list[Fault]:
     """At a step of the group, stop the leader and two followers. They return one by one, in random order."""
     rng, group = context.rng, context.group
