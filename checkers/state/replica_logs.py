@@ -104,6 +104,7 @@ class ReplicaLog:
     absent: the offsets whose records compaction has removed, or that the replica has skipped. `entries` still has them.
     removed: offset -> the entry that was last absent there, or below the start. Followers skip these, perhaps after a
         later truncation.
+    cuts: the end offset after each loss of entries. removals: how often an offset has become absent.
     """
 
     node: int
@@ -116,6 +117,8 @@ class ReplicaLog:
     deleted: bool = False
     faults: list[DiskFault] = field(default_factory=list)
     outstanding: list[DiskFault] = field(default_factory=list)
+    cuts: list[int] = field(default_factory=list)
+    removals: int = 0
 
     @property
     def end(self) -> int:
@@ -132,13 +135,10 @@ class ReplicaLog:
             return not self.entries or other.entries[len(self.entries) - 1] is self.entries[-1]
         return not other.entries or self.entries[len(other.entries) - 1] is other.entries[-1]
 
-    def kept_entries(self) -> list[LogEntry]:
-        """Return the entries that retention and compaction have left."""
-        return [entry for entry in self.entries[self.start :] if entry.offset not in self.absent]
-
     def note_absent(self, offset: int) -> None:
         """Record that compaction has removed the record at this offset, here or on the leader."""
         self.absent.add(offset)
+        self.removals += 1
         self.removed[offset] = self.entries[offset]
 
     def delete_before(self, start: int) -> None:
@@ -155,7 +155,8 @@ class ReplicaLog:
         dropped = self.entries[end:]
         del self.entries[end:]
         self.start = min(self.start, end)
-        if self.absent and dropped:
+        if dropped:
+            self.cuts.append(end)
             self.absent.difference_update(range(end, end + len(dropped)))
         return dropped
 

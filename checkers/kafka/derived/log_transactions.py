@@ -21,12 +21,13 @@ class ProducerBatch:
     producer_id: int
     epoch: int
     sequence: int
+    base_offset: int
     size: int
     marker: tuple[str, int] | None
 
 
 class ProducerBatches:
-    """Finds a batch by its first record. Only the leader that appends a batch reports its producer.
+    """Finds a batch by its records. Only the leader that appends a batch reports its producer.
 
     The key is not the `LogEntry`, because a replica whose log has diverged earlier has another entry for that record.
     """
@@ -42,12 +43,18 @@ class ProducerBatches:
         first, producer = entries[event.base_offset], event.producer
         if producer is None:
             raise ValueError("the batch has no producer")
-        batch = ProducerBatch(*producer, len(entries) - first.offset, event.marker)
-        self._batches[event.key, first.offset, first.epoch, first.record] = batch
+        batch = ProducerBatch(*producer, first.offset, len(entries) - first.offset, event.marker)
+        for entry in entries[first.offset :]:
+            self._batches[event.key, entry.offset, entry.epoch, entry.record] = batch
+
+    def containing(self, key: str | None, entry: LogEntry) -> ProducerBatch | None:
+        """Return the batch of this partition that has the entry, or None."""
+        return self._batches.get((key, entry.offset, entry.epoch, entry.record))
 
     def starting_at(self, key: str | None, entry: LogEntry) -> ProducerBatch | None:
         """Return the batch of this partition that begins with the entry, or None."""
-        return self._batches.get((key, entry.offset, entry.epoch, entry.record))
+        batch = self.containing(key, entry)
+        return batch if batch is not None and batch.base_offset == entry.offset else None
 
 
 #: Above every offset.
