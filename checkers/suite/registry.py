@@ -45,6 +45,7 @@ from fencepost.checkers.kafka.metadata.reads import MetadataReads
 from fencepost.checkers.kafka.metadata.single_controller import SingleController
 from fencepost.checkers.kafka.metadata.stale_authority import StaleAuthority
 from fencepost.checkers.kafka.migration.dual_writes import DualWrites
+from fencepost.checkers.kafka.migration.first_updates import FirstUpdates
 from fencepost.checkers.kafka.migration.handover import Handover
 from fencepost.checkers.kafka.migration.progress import DuringMigration, MigrationProgress
 from fencepost.checkers.kafka.migration.strays import StrayReplicas
@@ -99,6 +100,7 @@ from fencepost.checkers.kafka.zookeeper.failover import Failover
 from fencepost.checkers.kafka.zookeeper.log import ZooKeeperLog
 from fencepost.checkers.kafka.zookeeper.registration import EligibleMembers, ZkRegistration
 from fencepost.checkers.kafka.zookeeper.sessions import ZooKeeperSessions
+from fencepost.checkers.kafka.zookeeper.snapshots import ZooKeeperSnapshots
 from fencepost.checkers.kafka.zookeeper.stats import ZooKeeperStats
 from fencepost.checkers.kafka.zookeeper.write_fencing import ZkWriteFencing
 
@@ -177,6 +179,7 @@ CHECKERS: tuple[type[BaseChecker], ...] = (
     PreferredLeaders,
     ZkRegistration,
     Failover,
+    ZooKeeperSnapshots,
     EligibleMembers,
     ZooKeeperLog,
     ZooKeeperSessions,
@@ -184,6 +187,7 @@ CHECKERS: tuple[type[BaseChecker], ...] = (
     Handover,
     DualWrites,
     MigrationProgress,
+    FirstUpdates,
     StrayReplicas,
     DerivedFromLogs,
     StableOffsets,

@@ -9,8 +9,9 @@ inherits them. `StateMachineDeterminism` misses that, because it compares nodes 
 
 *MetadataMatchesRecords.* A KRaft image is compared at its offset. In ZooKeeper mode, caches have no offset and follow
 the znodes with a delay. So a new controller's context is compared in what has not changed since its election, and all
-caches are compared at the end of the run in what has not changed for a second. The settings and ACLs of a healthy
-broker are also compared at each step of a migration.
+caches are compared at the end of the run in what has not changed for a second. The settings and ACLs of each
+broker are also compared at each step of a migration. During a fault, that covers what it knew at its start or at the
+last step without a fault.
 
 *MetadataMatchesRecords.* After a quorum has forgotten records, each image is compared with the records that its node
 has applied. A broker that has mixed old and new records is counted as not checked, until it reloads its image.
@@ -154,6 +155,18 @@ class ZkCaches(RowChecker):
         #: process -> its open change; resource -> the invocation and completion of its last certain change
         self._open: dict[int, Event] = {}
         self._notified: dict[str | None, tuple[Event, Event]] = {}
+        #: broker -> the time up to which its process must know all changes
+        self._current_us: dict[int, int] = {}
+
+    @handles()
+    def _on_process(self, event: ev.NodeStarted | ev.BrokerState) -> None:
+        """A broker reads the znodes before it runs, from a server that has applied the creation of its session."""
+        if isinstance(event, ev.NodeStarted):
+            self._current_us.pop(event.node, None)
+        elif event.state == "RUNNING" and (
+            start := self.state.timeline.last(event.index, ev.NodeStarted, node=event.node)
+        ):
+            self._current_us.setdefault(event.node, start.time_us)
 
     @handles()
     def _on_applied(self, event: ev.MetadataApplied) -> None:
@@ -189,7 +202,7 @@ class ZkCaches(RowChecker):
                 self.skip(METADATA, NODE_MISSING)
             elif not isinstance(event, ev.MigrationStep):
                 since_us = event.time_us - GRACE_US if is_end else self._claims[event.node].time_us
-                self._check(report, _MIRRORED[report.what], self._changed_since(since_us))
+                self._check(report, _MIRRORED[report.what], self._changed_since(since_us), since_us)
             elif report.what == _CACHE:
                 self._check_notified(report)
 
@@ -198,19 +211,21 @@ class ZkCaches(RowChecker):
         controllers, faults = self.header.controllers, self.state.faults
         claims = [claim for claim in self.state.timeline.all(ev.ControllerClaimed) if claim.node in controllers]
         nodes = (report.node, *self.header.zookeepers, *(claim.node for claim in claims[-1:]))
-        if faults.ready_since(Needs(nodes, settle_us=self.header.recovery_us["connections"])) > report.time_us:
+        if faults.ready_since(Needs(nodes, settle_us=self.header.recovery_us["connections"])) <= report.time_us:
+            self._current_us[report.node] = report.time_us - GRACE_US
+        if (current_us := self._current_us.get(report.node, 0)) <= 0:
             self.skip(METADATA, POSTPONED)
             return
-        changed = self._changed_since(report.time_us - GRACE_US)
+        changed = self._changed_since(current_us)
         if claims:
             since, until = claims[0].index, claims[-1].index
             changed.update(one.name for one in self._replay.changes if since < one.event.index < until)
         for name in self.state.metadata.partitions:  # A broker reads a topic's settings when it gets a role for it.
             replica = self.state.timeline.replicas(key_of(name)).now.get(report.node)
             role_start = replica.start if replica and replica.role else None
-            if role_start is None or role_start.time_us >= report.time_us - GRACE_US:
+            if role_start is None or role_start.time_us >= current_us:
                 changed.add(f"replicas/{name}")
-        self._check(report, _NOTIFIED, changed)
+        self._check(report, _NOTIFIED, changed, current_us)
 
     def _changed_since(self, since_us: int) -> set[str]:
         changed = set()
@@ -220,8 +235,11 @@ class ZkCaches(RowChecker):
             changed.add(change.name)
         return changed
 
-    def _check(self, report: ev.DerivedState, prefixes: tuple[str, ...], changed: Collection[str]) -> None:
-        """Compare the rows with these prefixes that have not changed. A report that passes only in part is skipped."""
+    def _check(self, report: ev.DerivedState, prefixes: tuple[str, ...], changed: Collection[str], due_us: int) -> None:
+        """Compare the rows with these prefixes that have not changed. A report that passes only in part is skipped.
+
+        due_us: a notification from before this time must have had its effect.
+        """
         being_deleted = self._rows_being_deleted()
         if report.what == _CACHE:
             hosted = self._hosted_topics(report.node, {*changed, *being_deleted})
@@ -231,7 +249,7 @@ class ZkCaches(RowChecker):
             expected |= {name: _UNKNOWN_EPOCH for name in expected if name.startswith("broker/")}
         reason = None
         for name in sorted(name for name in {*rows, *expected} if rows.get(name) != expected.get(name)):
-            if name in being_deleted or (report.what == _CACHE and self._may_be_unnotified(name, report)):
+            if name in being_deleted or (report.what == _CACHE and self._may_be_unnotified(name, report, due_us)):
                 reason = DELETED_TOPIC if name in being_deleted else NOT_OBSERVED
                 rows[name] = expected[name] = None
         if reason is not None and rows == expected:
@@ -239,31 +257,31 @@ class ZkCaches(RowChecker):
         else:
             self.compare(METADATA, report, rows, expected, "the znodes")
 
-    def _may_be_unnotified(self, row: str, report: ev.DerivedState) -> bool:
+    def _may_be_unnotified(self, row: str, report: ev.DerivedState, due_us: int) -> bool:
         """Whether the broker may have had no reason to read the row's znode since its last change."""
         resource = _resource_of(row)
         change = next((one.event for one in reversed(self._replay.changes) if one.name == row), None)
         if change is None:
             return False
-        if resource not in self._unnotified and not self._is_writer_at_work(resource, change, report):
+        if resource not in self._unnotified and not self._is_writer_at_work(resource, change, due_us):
             return False
         if resource in self._notified:
             invocation, completion = self._notified[resource]
-            if change.index < invocation.index and completion.time_us < report.time_us - GRACE_US:
+            if change.index < invocation.index and completion.time_us < due_us:
                 return False
         # A broker that starts may read from a ZooKeeper server that lags, until the ensemble drops that server.
         lag_us = self.header.recovery_us.get("quorum", 0)
         start = self.state.timeline.last(report.index, ev.NodeStarted, node=report.node)
         return start is None or start.time_us <= change.time_us + lag_us
 
-    def _is_writer_at_work(self, resource: str | None, change: Event, report: ev.DerivedState) -> bool:
+    def _is_writer_at_work(self, resource: str | None, change: Event, due_us: int) -> bool:
         """Whether the request that made a change is still open, or has only just ended. It notifies last."""
         if any(one.key == resource and one.index < change.index for one in self._open.values()):
             return True
         if resource not in self._notified:
             return False
         invocation, completion = self._notified[resource]
-        return invocation.index < change.index and completion.time_us >= report.time_us - GRACE_US
+        return invocation.index < change.index and completion.time_us >= due_us
 
     def _rows_being_deleted(self) -> set[str]:
         """A topic's znodes are deleted one by one, and only the last deletion has a record."""

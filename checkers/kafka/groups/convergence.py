@@ -43,6 +43,7 @@ from fencepost.checkers.core.rule import ZK
 from fencepost.checkers.kafka.groups.consumers import ConsumerChecker
 from fencepost.checkers.kafka.groups.rules import CONVERGES
 from fencepost.checkers.kafka.offsets.loaded_groups import loaded_groups
+from fencepost.checkers.kafka.recovery.accepted_operations import DELETIONS_ZNODE
 from fencepost.checkers.policy.causes import (
     BUSY_APPLICATION,
     DELETED_TOPIC,
@@ -53,6 +54,7 @@ from fencepost.checkers.policy.causes import (
     Reason,
 )
 from fencepost.checkers.state.group_losses import loss_of_member
+from fencepost.checkers.state.metadata_view import identity
 from fencepost.checkers.state.roles import Consumer
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.survivors import Survivors, first_expected
@@ -61,7 +63,7 @@ from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.header import Header
-from fencepost.histories.partition_names import key_of, split_partition, topic_of
+from fencepost.histories.partition_names import key_of, split_partition, topic_id_of, topic_of
 
 #: An operation that takes longer than this keeps its application from polling.
 _SLOW_US = 500_000
@@ -140,6 +142,8 @@ class Convergence(ConsumerChecker):
         self._workers: set[tuple[str | None, int]] = set()
         #: process -> its open operation
         self._open: dict[int, ev.KafkaOperation] = {}
+        #: ZooKeeper mode: the ids of the topics whose deletion has begun
+        self._half_deleted: set[str] = set()
         #: Why the last call of `_problem` has left something out.
         self._left_out: Reason | None = None
 
@@ -300,6 +304,23 @@ class Convergence(ConsumerChecker):
             self._topic_changed_us[topic] = event.time_us
             self._fewest[topic] = min(count, self._fewest.get(topic, count))
 
+    @handles()
+    def _on_znode(self, event: ev.ZkAnswered) -> None:
+        """A deletion begins with its znode."""
+        if event.operation == "Create" and event.error in (None, "NODEEXISTS"):
+            parent, _, topic = (event.path or "").rpartition("/")
+            if parent == DELETIONS_ZNODE:
+                self._half_deleted.update(
+                    topic_id_of(one) for one in self.state.metadata.partitions if topic_of(one) == topic
+                )
+
+    @handles()
+    def _on_replica_stopped(self, event: ev.ReplicaStopped) -> None:
+        """The znode's writer may get no response. Only a deletion takes a replica that the partition is to keep."""
+        state = self.state.metadata.partitions.get(identity(event.key, event.topic_id))
+        if event.deleted and state is not None and event.node in state.replicas and event.node not in state.removing:
+            self._half_deleted.add(event.topic_id)
+
     def _partitions_of(self, topic: str) -> list[str]:
         return sorted(key_of(name) for name in self.state.metadata.partitions if topic_of(name) == topic)
 
@@ -337,7 +358,8 @@ class Convergence(ConsumerChecker):
         """In ZooKeeper mode, brokers no longer list a topic whose deletion has begun."""
         name = next(name for name in self.state.metadata.partitions if key_of(name) == key)
         reason = Survivors(self.header, self.state).not_deleted(name).reason if self.state.faults.failed else None
-        if reason is None and self.header.mode == ZK and self.state.is_deletion_requested(name):
+        has_begun = self.header.mode == ZK and topic_id_of(name) in self._half_deleted
+        if reason is None and has_begun and self.state.is_deletion_requested(name):
             reason = DELETED_TOPIC
         if reason is not None and self.is_new(group, key):
             self.skip(CONVERGES, reason)

@@ -27,7 +27,7 @@ ENDS = timed_rule(
     "After the faults, the controller has completed each accepted creation, deletion and reassignment.",
     modes=(ZK,),
 )
-_TOPICS, _DELETIONS = "/brokers/topics", "/admin/delete_topics"
+_TOPICS, DELETIONS_ZNODE = "/brokers/topics", "/admin/delete_topics"
 
 
 class AcceptedOperations(RecoveryChecker):
@@ -53,7 +53,7 @@ class AcceptedOperations(RecoveryChecker):
             parent, _, topic = (event.path or "").rpartition("/")
             if parent == _TOPICS:
                 self._creations[topic] = event
-            elif parent == _DELETIONS:
+            elif parent == DELETIONS_ZNODE:
                 self._deletions = dict.fromkeys(self._partitions_of(topic), event) | self._deletions
 
     @handles()

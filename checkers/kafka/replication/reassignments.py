@@ -2,6 +2,9 @@
 
 *ReassignmentKeepsCopies.* Example: orders-0 moves from [1, 2, 3] to [1, 4, 5]. Brokers 2 and 3 stop being replicas
 while the ISR is [1]. No other rule notices the missing copies, unless a fault hits just then.
+
+*ReassignmentKeepsCopies.* A replica also leaves the ISR before it is removed, unless it is the last member. If the
+controller failed between the two, its successor would no longer know the replica, and never stop it.
 """
 
 from types import MappingProxyType
@@ -43,13 +46,15 @@ class Reassignments(BaseChecker):
             original = {*before.replicas}.difference(before.adding)
             removed = original.difference(after.replicas)
             lagging = {*after.replicas}.difference(original, before.isr, after.isr)
-            if removed and lagging:
+            listed = removed.intersection(after.isr) if len(after.isr) > 1 else set()
+            if (removed and lagging) or listed:
+                why = f"{sorted(lagging)} had not joined" if lagging else f"{sorted(listed)} had not left"
                 key = key_of(change.partition)
                 self.report(
                     KEEPS_COPIES,
                     f"At {seconds(event.time_us)} the replicas of {key} went from "
                     f"{list(before.replicas)} to {list(after.replicas)}. That removed {sorted(removed)}, although "
-                    f"{sorted(lagging)} had not joined the ISR {list(after.isr)}",
+                    f"{why} the ISR {list(after.isr)}",
                     event,
                     key=key,
                     against=self.state.last_committed(key, event.index),

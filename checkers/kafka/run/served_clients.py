@@ -6,7 +6,7 @@ client a super user, and every request fails with TOPIC_AUTHORIZATION_FAILED.
 
 The verdict is also UNKNOWN if no write succeeded, if hand-written operations tested nothing (`asked_operations`), or if
 the clients were stuck until the end, and began none of the workload's final reads. If only other kinds of operation
-never succeeded, they are listed in the notes.
+never succeeded, they are listed in the notes, except for those that a generated workload tries only in passing.
 """
 
 from fencepost.checkers.core.claims import ClaimId
@@ -22,6 +22,8 @@ from fencepost.histories.plurals import count
 from fencepost.histories.vocabulary import ENSEMBLE_OPERATIONS, OPERATIONS
 
 _NO_RESPONSE = "no response"
+#: A kind of operation is incidental if it has fewer attempts than this, and less than this share of all.
+_FEW_ATTEMPTS, _SMALL_SHARE = 20, 0.03
 
 
 class ServedClients(BaseChecker):
@@ -63,7 +65,7 @@ class ServedClients(BaseChecker):
                 self.notes.append("no client sent a request")
             return self.not_applicable()
         for f, tried in self._tried.items():
-            if f not in self._done:
+            if f not in self._done and not self._is_incidental(f):
                 errors = self._errors.get(f, {})
                 most = max(errors, key=lambda error: errors[error], default=_NO_RESPONSE)
                 self.notes.append(
@@ -84,6 +86,11 @@ class ServedClients(BaseChecker):
         else:
             self._check_writes()
         return super().finish()
+
+    def _is_incidental(self, f: str) -> bool:
+        """Bursts ignore the state of their object, so the cluster must refuse many of their operations."""
+        is_rare = self._tried[f] < min(_FEW_ATTEMPTS, _SMALL_SHARE * sum(self._tried.values()))
+        return is_rare and not self._asked.asked and bool(self._done) and f not in ("final-read", "final-offsets")
 
     def _check_writes(self) -> None:
         gaps = self._asked.gaps()

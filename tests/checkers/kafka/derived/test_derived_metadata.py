@@ -179,3 +179,17 @@ def test_a_stalled_writer_has_not_notified_yet(key: str, answered_us: int | None
     history.observe("derived-state", 11, {"what": "metadata cache", "rows": IMAGE}, at_us=9_000_000)
     history.observe("migration-step", 11, {"step": "kraft", "node": 11})
     assert broken(history) == ["MetadataMatchesRecords"] * is_wrong
+
+
+@pytest.mark.parametrize(("before", "is_wrong"), [("step", True), ("RUNNING", True), ("STARTING", False)])
+def test_a_fault_does_not_excuse_what_a_broker_knew_before(before: str, is_wrong: bool) -> None:
+    history = with_topic(mode="zk", zookeepers=[201], recovery_us={"connections": 1})
+    history.observe("derived-state", 11, {"what": "metadata cache", "rows": IMAGE}, at_us=5_000_000)
+    history.observe("migration-step", 11, {"step": "hybrid", "node": 11})
+    if before != "step":
+        history.start(11)
+        history.observe("broker-state", 11, {"state": before, "incarnation_id": "a"})
+    history.observe("node-paused", 201)
+    history.observe("derived-state", 11, {"what": "metadata cache", "rows": WITHOUT_ACL}, at_us=9_000_000)
+    history.observe("migration-step", 11, {"step": "kraft", "node": 11})
+    assert broken(history) == ["MetadataMatchesRecords"] * is_wrong

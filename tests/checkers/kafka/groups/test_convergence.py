@@ -88,3 +88,22 @@ def test_consumers_that_report_nothing_own_what_they_were_told(told, seconds, is
     for member in "ab":
         exchange(10 + seconds, "heartbeat", member, {}, {})
     assert broken_rules(history.header, history.recorder.events, ToldAssignments) == [RULE] * is_broken
+
+
+@pytest.mark.parametrize(("effect", "expected"), [(None, [RULE]), ("other", [RULE]), ("t", []), ("replica", [])])
+def test_a_partition_needs_an_owner_until_its_deletion_has_begun(effect, expected):
+    history = with_consumer("joined")
+    history.header.mode = "zk"
+    partition = {"topic_id": "i", "partition": 0, "replicas": [11], "isr": [11], "leader": 11, "leader_epoch": 0}
+    topic = (2, "TopicRecord", {"name": "t", "topic_id": "i"})
+    history.applied(1, 4, "four", topic, (3, "PartitionRecord", partition | {"partition_epoch": 0}))
+    history.observe("consumer-state", 1001, consumer_state("joined") | {"topics": ["t"]}, "g")
+    for type_ in ("invoke", "info"):
+        history.client(type_, "delete-topic", "t", {})
+    if effect == "replica":
+        history.observe("replica-stopped", 11, {"topic_id": "i", "deleted": True}, "t-0")
+    elif effect:
+        answer = {"session": 1, "xid": 1, "zxid": 1, "operation": "Create", "path": f"/admin/delete_topics/{effect}"}
+        history.observe("zk-answered", 11, answer)
+    heal(history)
+    assert rules_at(history, 20) == expected

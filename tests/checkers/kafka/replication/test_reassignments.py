@@ -9,7 +9,12 @@ from fencepost.checkers.kafka.replication.reassignments import Reassignments
 
 @pytest.mark.parametrize(
     ("replicas", "isr", "broken"),
-    [([1, 3], (1, 3), []), ([1, 2], (1, 2), []), ([1, 3], (1,), ["ReassignmentKeepsCopies"])],
+    [
+        ([1, 3], (1, 3), []),
+        ([1, 2], (1, 2), []),
+        ([1, 3], (1,), ["ReassignmentKeepsCopies"]),
+        ([1, 3], (1, 2, 3), ["ReassignmentKeepsCopies"]),
+    ],
 )
 def test_a_move_is_completed_in_sync_or_cancelled(replicas: list[int], isr: tuple[int, ...], broken: list[str]) -> None:
     history = PartitionHistory(isr=(1, 2), replicas=(1, 2))

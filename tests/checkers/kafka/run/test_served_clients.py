@@ -60,3 +60,12 @@ def test_clients_that_never_reach_the_final_reads_are_no_evidence() -> None:
     assert checked(history)["evidence"].verdict == UNKNOWN
     history.client("invoke", "final-read", "orders-0", {})
     assert checked(history)["evidence"].verdict == VALID
+
+
+@pytest.mark.parametrize(("attempts", "asked", "is_noted"), [(2, [], False), (9, [], True), (2, ["produce"], True)])
+def test_an_operation_that_was_tried_in_passing_gets_no_note(attempts: int, asked: list[str], is_noted: bool) -> None:
+    history = WrittenHistory(asked_operations=asked)
+    for f, answer in [("list-groups", "ok")] * 100 + [("delete-group", "fail")] * attempts:
+        history.client("invoke", f, "g", {})
+        history.client(answer, f, "g", {})
+    assert any(note.startswith("delete-group never") for note in checked(history)["evidence"].notes) == is_noted
