@@ -9,6 +9,7 @@ from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
+from statistics import fmean
 from typing import Any
 
 from benchmarks.campaigns import outcomes
@@ -42,6 +43,7 @@ class Reach:
 
     entered: for each guard, the number of seeds that entered it, in their own run or in a branch.
     seeds: their number by mode.
+    unbranched_s: by mode, the CPU time of each seed without branches.
     failures: why a seed was not valid, by its name.
     """
 
@@ -51,6 +53,7 @@ class Reach:
     seeds: Counter[str] = field(default_factory=Counter)
     branches: int = 0
     cpu_s: float = 0.0
+    unbranched_s: dict[str, list[float]] = field(default_factory=dict)
     failures: dict[str, str | None] = field(default_factory=dict)
 
     def add(self, mode: str, outcome: SeedOutcome, flags: bytes) -> None:
@@ -59,8 +62,16 @@ class Reach:
         self.seeds[mode] += 1
         self.branches += outcome.branches.tried
         self.cpu_s += outcome.cpu_seconds
+        if not outcome.branches.tried:
+            self.unbranched_s.setdefault(mode, []).append(outcome.cpu_seconds)
         if outcome.violations or (outcome.gaps and not is_by_chance(outcome.gaps, OF_GENERATED_FAULTS)):
             self.failures[f"{mode}-{outcome.seed}"] = outcome.first_rule or outcome.reason
+
+    @property
+    def branch_share(self) -> float:
+        """The branches' share of the CPU time, if the own run of a branched seed takes as long as the others."""
+        own_s = sum(self.seeds[mode] * fmean(times_s) for mode, times_s in self.unbranched_s.items())
+        return max(0.0, 1 - own_s / self.cpu_s)
 
     def reason_for(self, guard: Mutant) -> str | None:
         """Return why the guard is listed as unreachable, or None."""
@@ -73,7 +84,7 @@ class Reach:
             for one in self.guards
         ]
         totals = {"seeds": self.seeds, "branches": self.branches, "cpu_seconds": round(self.cpu_s)}
-        return {**totals, "not_valid": self.failures, "guards": guards}
+        return {**totals, "branch_share": round(self.branch_share, 2), "not_valid": self.failures, "guards": guards}
 
     def lines(self) -> Iterator[str]:
         """Yield the guards that were not entered, and then the totals."""
@@ -84,6 +95,7 @@ class Reach:
             elif reason is not None:
                 yield f"{place}\n    was entered, so remove it from unreachable.toml"
         yield from (f"not valid: {name}: {why}" for name, why in self.failures.items())
+        yield f"branches took {self.branch_share:.0%} of the CPU time"
         yield f"{self.seeds.total()} seeds and {self.branches} branches in {self.cpu_s:.0f} CPU-seconds entered"
         groups = {f"in {path}": [one for one in self.guards if one.file.startswith(path)] for path in SERVERS}
         groups["in all"] = list(self.guards)
