@@ -1,7 +1,7 @@
 """A proxy between a broker and ZooKeeper.
 
 It can lose a response: the write is committed, and both connections close before the response is forwarded. It can also
-keep a session alive after its client has died.
+keep a session alive after its client has died, and delay a write.
 """
 
 import socket
@@ -9,16 +9,26 @@ import struct
 import threading
 from collections.abc import Callable
 from contextlib import suppress
+from dataclasses import dataclass, field
 from functools import partial
 
 from real_side.proxy import LENGTH, Proxy, end, read, send
 
 #: xid and type of a request; xid, zxid and error of an answer.
 _REQUEST, _ANSWER = struct.Struct(">ii"), struct.Struct(">iqi")
-_MULTI = 14
+_SET_DATA, _MULTI = 5, 14
 #: The client's ping: xid -2, type 11.
 _PING = LENGTH.pack(_REQUEST.size) + _REQUEST.pack(-2, 11)
 _PING_S = 0.5
+
+
+@dataclass
+class HeldWrite:
+    """A write that waits in the proxy, with all that follows it on its connection."""
+
+    path: bytes
+    arrived: threading.Event = field(default_factory=threading.Event)
+    released: threading.Event = field(default_factory=threading.Event)
 
 
 class ZkProxy(Proxy):
@@ -26,6 +36,7 @@ class ZkProxy(Proxy):
         super().__init__(server_port)
         #: The path whose next write loses its response, or None.
         self._doomed_path: bytes | None = None
+        self._held: HeldWrite | None = None
         #: Set while sessions end normally with their clients.
         self._let_go = threading.Event()
         self._let_go.set()
@@ -38,6 +49,11 @@ class ZkProxy(Proxy):
         """Keep the sessions of dead clients alive with pings, until the returned function is called."""
         self._let_go.clear()
         return self._let_go.set
+
+    def hold_write(self, path: str) -> HeldWrite:
+        """Hold the next write that names this path, until it is released."""
+        self._held = HeldWrite(path.encode())
+        return self._held
 
     def lose_answer(self, path: str) -> None:
         """Lose the answer to the next successful transaction (multi) that names this path."""
@@ -64,6 +80,13 @@ class ZkProxy(Proxy):
                     xid, kind = _REQUEST.unpack_from(frame)
                     if kind == _MULTI:
                         doomed.append(xid)
+                if (
+                    (held := self._held)
+                    and held.path in frame
+                    and _REQUEST.unpack_from(frame)[1] in (_SET_DATA, _MULTI)
+                ):
+                    held.arrived.set()
+                    held.released.wait()
                 send(server, frame)
         with suppress(OSError):
             while not self._let_go.wait(_PING_S):

@@ -20,6 +20,7 @@ class ZkNodes:
 
     broker_ports: by broker. zookeeper_port, zookeeper_data: the server's port and folder.
     proxies: by broker, the proxy between it and ZooKeeper.
+    own_settings: by broker, further settings for its next start.
     """
 
     def __init__(self, processes: Processes, stack: ExitStack) -> None:
@@ -27,6 +28,7 @@ class ZkNodes:
         self.zookeeper_port, *ports = free_ports(1 + len(BROKERS))
         self.broker_ports = dict(zip(BROKERS, ports, strict=True))
         self.proxies = {broker: stack.enter_context(ZkProxy(self.zookeeper_port)) for broker in BROKERS}
+        self.own_settings: dict[int, dict[str, str]] = {}
         self.zookeeper_data = processes.folder / "zookeeper.data"
 
     def start_all(self) -> None:
@@ -79,6 +81,7 @@ class ZkNodes:
                 "advertised.listeners": listener,
                 "log.dirs": str(self._processes.folder / f"{broker}.data"),
                 "zookeeper.connect": f"127.0.0.1:{self.proxies[broker].port}",
+                **self.own_settings.get(broker, {}),
             },
         )
         self._processes.start(str(broker), java(VERSION, "kafka.Kafka", str(settings), heap_mb=HEAP_MB))
