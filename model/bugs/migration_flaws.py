@@ -108,7 +108,7 @@ class SendsNoFullLeaderAndIsr(MigrationPropagator):
 class KeepsDeletedTopics(RolledBackRequests):
     """After a rollback, a log with another topic id is never replaced."""
 
-    def may_replace_other_topic(self) -> bool:
+    def may_replace_other_topic(self, topic_id: str) -> bool:
         return False
 
 

@@ -67,6 +67,13 @@ class KeepsDeletedTopics(ControlRequests):
         return request.is_kraft_controller and super().must_forget_other_topics(request, reply)
 
 
+class KeepsStrayLogs(ControlRequests):
+    """A log with another topic id is never replaced."""
+
+    def may_replace_other_topic(self, topic_id: str) -> bool:
+        return False
+
+
 class TakesAnyLeaderEpoch(ControlRequests):
     """LeaderAndIsr is applied with any leader epoch; only the controller epoch is checked."""
 
@@ -181,6 +188,16 @@ BUGS: tuple[KnownBug, ...] = (
         (SkipsUnknownPartitions,),
         also=("MarkerEndsItsOwnTxn", "NoHangingTransaction"),
         workload="transactions",
+    ),
+    KnownBug(
+        "ZK-STRAY-TOPIC",
+        "zk",
+        "A broker keeps a log that was moved away while it was down. It then refuses a new topic of that name, even as "
+        "its leader.",
+        "ReplicaManager.becomeLeaderOrFollower of 3.9",
+        ("LeaderBoundedTime", "EventuallyReadable"),
+        (KeepsStrayLogs,),
+        also=("NamedStateExists",),
     ),
     KnownBug(
         "KAFKA-1188",

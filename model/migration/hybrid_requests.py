@@ -21,7 +21,7 @@ from fencepost.model.zk_broker.control_requests import ControlRequests
 class RolledBackRequests(ControlRequests):
     """The control requests of a broker after a rollback."""
 
-    def may_replace_other_topic(self) -> bool:
+    def may_replace_other_topic(self, topic_id: str) -> bool:
         """Yes, because KRaft deletes topics without waiting for their logs. In 3.9 such a log blocks the new topic."""
         return True
 
@@ -32,6 +32,10 @@ class HybridControlRequests(ControlRequests):
     _registration: QuorumRegistration
     _on_metadata: Callable[[], None]
     _is_from_quorum = False
+
+    def may_replace_other_topic(self, topic_id: str) -> bool:
+        """The quorum's controller has its own way to remove such logs, a full LeaderAndIsr."""
+        return not self._is_from_quorum and super().may_replace_other_topic(topic_id)
 
     def follow(self, registration: QuorumRegistration, on_metadata: Callable[[], None]) -> None:
         """Set the broker's registration with the quorum, and a callback to run after each UpdateMetadata."""

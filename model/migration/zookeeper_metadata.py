@@ -22,7 +22,7 @@ PARENTS = (
     znodes.BROKER_CONFIGS,
     znodes.USER_CONFIGS,
     znodes.CLIENT_CONFIGS,
-    *(f"{znodes.ACLS}/{kind}" for kind in ("topic", "group", "cluster")),
+    *znodes.ACL_PARENTS,
 )
 
 #: path -> (data, stat), of znodes that exist

@@ -19,7 +19,6 @@ from fencepost.model.zk_controller.kafka_zk_client import KafkaZkClient, ZkOutco
 OnUnclean = Callable[[str | None], None]
 _UNCLEAN = "unclean.leader.election.enable"
 #: resource types that have ACLs
-_RESOURCE_TYPES = ("topic", "group", "cluster")
 
 
 class ChangeNotifications:
@@ -41,7 +40,7 @@ class ChangeNotifications:
             self._client.child_handlers[parent] = self._on_children
         listings = [zk.GetChildrenOp(parent) for parent in self._seen]
         listings += [zk.GetChildrenOp(znodes.TOPIC_CONFIGS), zk.GetChildrenOp(znodes.BROKER_CONFIGS)]
-        listings += [zk.GetChildrenOp(f"{znodes.ACLS}/{kind}") for kind in _RESOURCE_TYPES]
+        listings += [zk.GetChildrenOp(path) for path in znodes.ACL_PARENTS]
         self._client.request_all(listings, self._read_all, callback, context)
 
     def _read_all(self, outcomes: list[ZkOutcome], callback: Callable[..., None], context: tuple[Any, ...]) -> None:

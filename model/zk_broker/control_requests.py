@@ -254,7 +254,7 @@ class ControlRequests:
             return errors.KAFKA_STORAGE_ERROR
         logged = manager.logged_topic_id(state.topic, state.partition)
         if logged is not None and logged != state.topic_id:
-            if not self.may_replace_other_topic():
+            if not self.may_replace_other_topic(logged):
                 return errors.INCONSISTENT_TOPIC_ID
             self._delete_stray(state.topic, logged, state.partition)
         if self._node.node_id not in state.replicas:
@@ -264,9 +264,12 @@ class ControlRequests:
         manager.take_role(state.topic, state.topic_id, state.partition, registration(state))
         return None
 
-    def may_replace_other_topic(self) -> bool:
-        """Whether to delete a log of an older topic with this name. No: a topic is deleted only after all its logs."""
-        return False
+    def may_replace_other_topic(self, topic_id: str) -> bool:
+        """Whether to delete a log of another topic with this name: if the metadata no longer lists that topic.
+
+        A broker keeps a log that was moved away while it was down. In Kafka 3.9, that blocks the new topic.
+        """
+        return topic_id not in self._cache.topic_names
 
     def _delete_stray(self, topic: str, topic_id: str, index: int) -> None:
         manager = self._replica_manager

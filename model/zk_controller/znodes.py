@@ -25,6 +25,7 @@ CLIENT_CONFIGS = "/config/clients"
 USER_CONFIGS = "/config/users"
 CONFIG_CHANGES = "/config/changes"
 ACLS = "/kafka-acl"
+ACL_PARENTS = tuple(f"{ACLS}/{kind}" for kind in ("topic", "group", "cluster", "transactional-id"))
 ACL_CHANGES = "/kafka-acl-changes"
 PRODUCER_ID_BLOCK = "/latest_producer_id_block"
 FEATURE = "/feature"
@@ -51,9 +52,7 @@ PERSISTENT_PATHS = (
     USER_CONFIGS,
     "/config/ips",
     ACLS,
-    f"{ACLS}/topic",
-    f"{ACLS}/group",
-    f"{ACLS}/cluster",
+    *ACL_PARENTS,
     ACL_CHANGES,
 )
 
