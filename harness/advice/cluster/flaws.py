@@ -232,6 +232,21 @@ _FLAWS = (
         seen=((3, 9),),
     ),
     _Flaw(
+        "ZK-STRAY-TOPIC",
+        "zk",
+        "a log that was moved off a stopped broker blocks a new topic of its name",
+        _is_replicated,
+        first=(2, 8),
+        seen=((3, 9),),
+    ),
+    _Flaw(
+        "ZK-SKIPPED-MARKER",
+        "zk",
+        "a restarted coordinator can leave a committed transaction hanging",
+        first=(0, 11),
+        seen=((3, 9),),
+    ),
+    _Flaw(
         "ZK-EMPTY-CONTROLLER",
         "zk",
         "after a ZooKeeper failover, a controller can briefly refuse valid requests",
