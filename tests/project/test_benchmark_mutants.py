@@ -3,6 +3,7 @@
 import importlib.util
 import json
 import os
+from collections import Counter
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -13,7 +14,7 @@ from benchmarks.mutants.__main__ import main
 from benchmarks.mutants.mutations import GUARD, REACHED, mutants_of, mutated, with_probes
 from benchmarks.mutants.patching import LoadedCode
 from benchmarks.mutants.processes import limit_cpu, run_forked
-from benchmarks.mutants.reach import label, listed_reasons, measure
+from benchmarks.mutants.reach import Reach, label, listed_reasons, measure
 from benchmarks.mutants.search import Outcome, baselines, try_mutants
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.model.broker import partition_log
@@ -158,6 +159,10 @@ def test_each_listed_guard_exists() -> None:
     listed, root = listed_reasons(), Path(__file__).parents[2]
     mutants = (one for file in dict(listed.keys()) for one in mutants_of(file, (root / file).read_text("utf-8")))
     assert listed.keys() - {(one.file, label(one)) for one in mutants if one.operator == GUARD} == set()
+
+
+def test_the_share_of_branches_leaves_out_the_own_runs_of_their_seeds() -> None:
+    assert Reach([], {}, seeds=Counter(zk=3), cpu_s=8, unbranched_s={"zk": [1, 3]}).branch_share == 0.25
 
 
 @pytest.mark.soak

@@ -77,7 +77,7 @@ class ResumedReplay(Generic[S]):
 
 @dataclass
 class Epochs(Summary):
-    """starts: each leader epoch of the records, with its first offset."""
+    """Each leader epoch of the records, with its first offset."""
 
     skips_absent = False
     starts: list[Sequence[int]] = field(default_factory=list)
@@ -94,7 +94,7 @@ class Epochs(Summary):
 
 @dataclass
 class LastRecords(Summary):
-    """by_key: the offset and the value of each key's last record, unless that is a tombstone."""
+    """The offset and the value of each key's last record, unless that is a tombstone."""
 
     by_key: dict[str, tuple[int, str]] = field(default_factory=dict)
 
@@ -123,7 +123,10 @@ class Producer(NamedTuple):
 
 @dataclass
 class Producers(Summary):
-    """expired: the log's end offset at an expiry -> the ids that the replica then forgot."""
+    """The state of the producers.
+
+    expired: the log's end offset at an expiry -> the ids that the replica then forgot.
+    """
 
     partition: str | None
     batches: ProducerBatches

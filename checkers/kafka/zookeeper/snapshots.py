@@ -25,6 +25,7 @@ SNAPSHOTS_TAKEN = timed_rule(
     source="SyncRequestProcessor",
     modes=WITH_ZOOKEEPER,
 )
+_DEFAULT_SNAP_COUNT = 100_000
 #: Upper limits for the znodes of an empty cluster, and for those of a partition with a topic of its own.
 _OF_CLUSTER, _OF_PARTITION = 50, 5
 
@@ -42,11 +43,11 @@ class ZooKeeperSnapshots(DeadlineChecker):
     @classmethod
     def is_wanted(cls, header: Header) -> bool:
         """Real clients of ZooKeeper can create any number of znodes in one transaction."""
-        return "snapCount" in header.zookeeper_properties and has_known_timing(header) and header.application is None
+        return bool(header.zookeepers) and has_known_timing(header) and header.application is None
 
     def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
-        self._snap_count = int(header.zookeeper_properties["snapCount"])
+        self._snap_count = int(header.zookeeper_properties.get("snapCount", _DEFAULT_SNAP_COUNT))
         self._snapshot = Deadline(
             SNAPSHOTS_TAKEN,
             GRACE_US,
