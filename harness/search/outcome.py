@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any
 from fencepost.checkers.core.claims import Claim, ClaimKind
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.notes import note_from_data, note_to_data
+from fencepost.checkers.suite.layers import lowest_first
 from fencepost.harness.results.analysis.coverage import Coverage
 from fencepost.harness.results.analysis.outages.measurement import Outage
 from fencepost.harness.results.analysis.outages.totals import OutageStats
@@ -95,8 +96,8 @@ class SeedOutcome:
 
     @property
     def first_rule(self) -> str | None:
-        """The rule that it broke first, if any."""
-        return self.violations[0]["rule"] if self.violations else None
+        """The rule that it broke first at the lowest layer, if any."""
+        return lowest_first(self.violations)[0]["rule"] if self.violations else None
 
     @property
     def reason(self) -> str | None:

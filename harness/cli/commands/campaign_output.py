@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import Any
 
 from fencepost.checkers.core.gaps import GapKind
+from fencepost.checkers.suite.layers import lowest_first
 from fencepost.harness.cli import options as shared
 from fencepost.harness.cli.commands import shrink_output
 from fencepost.harness.cli.option_effects import missing_faults, with_missing_faults
@@ -199,7 +200,9 @@ def add_last_details(screen: Screen, campaign: Campaign) -> None:
 
 def failure_of(campaign: Campaign, outcome: SeedOutcome) -> Failure:
     """Return the failure of a seed as it was found."""
-    return Failure(outcome.violations[0], outcome.details, replay_of(campaign, outcome), outcome.run_directory)
+    return Failure(
+        lowest_first(outcome.violations)[0], outcome.details, replay_of(campaign, outcome), outcome.run_directory
+    )
 
 
 def _add_failures(screen: Screen, campaign: Campaign, smallest: dict[str, Failure]) -> None:
@@ -220,7 +223,7 @@ def _add_failures(screen: Screen, campaign: Campaign, smallest: dict[str, Failur
         failure._replace(replay=failure.replay or replay_of(campaign, first)).add_to(screen)
         screen.listed("failed", [seeds], Rank.NEXT_STEP)
         others = [other for other in rules(first.violations) if other != failure.violation["rule"]]
-        screen.listed("failed", [f"{first.name} also broke {joined(others)}"] if others else [], Rank.VERBOSE)
+        screen.listed("failed", [f"{first.name} also broke {joined(others)}"] if others else [], Rank.NEXT_STEP)
         for outcome in outcomes[:MAX_SEEDS]:
             screen.command(f"seed {outcome.seed}", replay_of(campaign, outcome), Rank.VERBOSE)
 

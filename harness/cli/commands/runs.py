@@ -189,7 +189,7 @@ def report(run_dir: Path | None, store: Path, output: Path | None) -> int:
 
 @click.command(short_help="Find the smallest run that still breaks the rule.")
 @shared.RUN_DIR
-@Option("--rule", Name("rule", completion.broken_rules, "WeakIsr"), "The rule to keep broken.", "the first that was")
+@Option("--rule", Name("rule", completion.broken_rules, "WeakIsr"), "The rule to keep broken.", "the one explained")
 @shared.BUDGET.here("When it is reached, the result is the smallest run so far.", default="2m")
 @shared.JOBS
 @shared.STORE_OF_RUN.here(unset="beside the run", default=None)

@@ -22,6 +22,7 @@ from fencepost.checkers.core.gaps import GapKind
 from fencepost.checkers.core.notes import Note, NoteKind
 from fencepost.checkers.core.series import is_by_chance
 from fencepost.checkers.kafka.run.requested_faults import NO_FAULT_INJECTED, injected_faults
+from fencepost.checkers.suite.layers import lowest_first
 from fencepost.harness.property.cluster.failed_runs import store_failed_run
 from fencepost.harness.property.cluster.given_faults import Faults, check_written, read_faults
 from fencepost.harness.property.cluster.marker import read_properties
@@ -200,7 +201,7 @@ class ClusterRun:
         print_verdict(page, data)
         if not data["violations"]:
             page.listed("skipped", [skip_line(skip) for skip in data["skipped"][:_SHOWN]], 2)
-        events = (data["violations"][0]["events"] if data["violations"] else [])[-_SHOWN:]
+        events = (lowest_first(data["violations"])[0]["events"] if data["violations"] else [])[-_SHOWN:]
         page.listed("event", [_short(event_line(self.result.events[index])) for index in events], 2)
         bugs = f", with {', '.join(spec.bugs)}" if spec.bugs else ""
         page.listed(

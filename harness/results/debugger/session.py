@@ -10,6 +10,7 @@ from contextlib import AbstractContextManager
 from functools import partial
 from typing import NamedTuple
 
+from fencepost.checkers.suite.layers import lowest_first
 from fencepost.harness.results.analysis.sentences import event_sentence
 from fencepost.harness.results.debugger.answers import Answers
 from fencepost.harness.results.debugger.cluster_state import ClusterState
@@ -63,9 +64,12 @@ class Session:
         self._positions = Positions(run)
         self._names = self._positions.past.names
         self._answers = Answers(run, printer, self._positions)
+        violations = sorted(lowest_first(run.violations), key=lambda one: "experiments" not in one)
+        #: The violation that the run's result explains.
+        self._explained = violations[0] if violations else {}
         #: index of a violation's last event -> the violation
         self._violations = {
-            violation["events"][-1]: violation for violation in reversed(run.violations) if violation.get("events")
+            violation["events"][-1]: violation for violation in reversed(violations) if violation.get("events")
         }
         self.position: Position = self._positions.at_time(0)
         self._state: ClusterState | None = None
@@ -102,9 +106,9 @@ class Session:
         }
 
     def begin(self) -> None:
-        """Print a summary of the run, and go to its first violation, if any."""
+        """Print a summary of the run, and go to the violation that is explained, if any."""
         run = self.run
-        found = ", ".join(dict.fromkeys(violation["rule"] for violation in run.violations))
+        found = ", ".join(dict.fromkeys(violation["rule"] for violation in lowest_first(run.violations)))
         self._printer.listed("note", run.notes, style="yellow")
         self._printer.line(
             (str(run.run_directory), "bold"),
@@ -201,8 +205,8 @@ class Session:
         events = self.run.events
         if word in ("start", "end"):
             return self._positions.at_time(0 if word == "start" else self.run.end_us)
-        if word == "violation" and self.run.violations and self.run.violations[0].get("events"):
-            return self._positions.at_event(self.run.violations[0]["events"][-1])
+        if word == "violation" and self._explained.get("events"):
+            return self._positions.at_event(self._explained["events"][-1])
         if word.startswith("#"):
             if not word[1:].isdecimal() or int(word[1:]) >= len(events):
                 raise InputError(f"{word:.60}: events are numbered from #0 to #{len(events) - 1}")

@@ -13,6 +13,7 @@ in the whole history.
 from collections.abc import Sequence
 from typing import Any
 
+from fencepost.checkers.suite.layers import lowest_first
 from fencepost.checkers.suite.registry import find_rule
 from fencepost.harness.results.analysis.causes import Causes
 from fencepost.harness.results.analysis.causes.happened_before import inferred_messages
@@ -91,7 +92,7 @@ def explained_violations(
     """
     causes = Causes(header, events)
     shown: list[dict[str, Any]] = []
-    for violation in violations[:_MAX_VIOLATIONS]:
+    for violation in lowest_first(violations)[:_MAX_VIOLATIONS]:
         steps = violation["steps"] if "steps" in violation else [one.to_data() for one in causes.steps(violation)]
         if violation.get("story"):
             steps = [_as_step(one) for one in violation["story"]]

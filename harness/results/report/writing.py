@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from fencepost.checkers.core.findings import INVALID
+from fencepost.checkers.suite.layers import lowest_first
 from fencepost.harness.results.analysis.past import TRAFFIC
 from fencepost.harness.results.report.page import packed, page
 from fencepost.harness.results.report.picture import explained_violations, picture
@@ -118,7 +119,7 @@ def report_page(run: CheckedRun) -> str:
                 {"name": name, "packed": text, "facts": _facts(one, original), "notes": [*_notes(one), *left_out]}
             )
     verdict = run.results.get("verdict", "unknown")
-    rules = dict.fromkeys(violation["rule"] for violation in run.results.get("violations", []))
+    rules = dict.fromkeys(violation["rule"] for violation in lowest_first(run.results.get("violations", [])))
     title = f"{joined(rules)} in {run.directory.name}" if rules else run.directory.name
     return page(f"{title} - Fencepost", {"title": title, "verdict": str(verdict), "pictures": pictures})
 
@@ -154,7 +155,7 @@ def _fitting(run: CheckedRun, room: int) -> tuple[str, list[str]]:
 def _shorter_and_shorter(run: CheckedRun) -> Iterator[Sequence[Event]]:
     """Yield all events; then those that are not routine; then ever fewer around the first violation."""
     yield run.events
-    violations = run.results.get("violations", [])
+    violations = lowest_first(run.results.get("violations", []))
     holders = [holder for violation in violations for holder in (violation, *violation.get("steps", ()))]
     evidence = {index for holder in holders for index in holder.get("events") or ()}
     events = [event for event in run.events if event.f not in TRAFFIC or event.index in evidence]

@@ -7,6 +7,7 @@ begin to differ. A budget of simulation work limits the replay and the experimen
 
 from typing import Any
 
+from fencepost.checkers.suite.layers import lowest_first
 from fencepost.harness.results.analysis.causes import Causes
 from fencepost.harness.results.analysis.causes.contrast import PassingRun
 from fencepost.harness.results.analysis.causes.trace import Trace
@@ -23,9 +24,9 @@ MAX_FAULTS = 8
 
 
 def explain(result: RunResult, rule: str | None = None, watch: ProgressListener = NO_PROGRESS) -> None:
-    """Explain the first violation of `rule`, or the first of all. `report` and `store_run` then include that."""
+    """Explain the first violation of `rule`, or else of the lowest layer. `report` and `store_run` include that."""
     violations = violations_of(result.results)
-    violation = next((one for one in violations if rule in (None, one["rule"])), None)
+    violation = next((one for one in lowest_first(violations) if rule in (None, one["rule"])), None)
     if violation is None or not WORK:
         return
     watch.begin("explaining")

@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any
 
 from fencepost.checkers.core.claims import Claim
 from fencepost.checkers.core.rule import ENSEMBLE
+from fencepost.checkers.suite.layers import lowest_first
 from fencepost.harness.results.analysis.coverage import checked_words
 from fencepost.harness.results.analysis.outages.totals import outage_lines
 from fencepost.harness.results.analysis.skips import skip_line
@@ -22,13 +23,12 @@ from fencepost.harness.results.terminal import guarantees
 from fencepost.harness.results.terminal.layout import Rank
 from fencepost.harness.results.terminal.notes import by_reason_words, notes_of
 from fencepost.harness.results.terminal.screen import Screen
-from fencepost.harness.results.terminal.violations import add_explanation, add_message, rules
+from fencepost.harness.results.terminal.violations import add_explanation, add_message, rules, rules_words
 from fencepost.harness.runtime.text.plain import say
 from fencepost.harness.runtime.text.printer import Printer
 from fencepost.harness.runtime.text.results import COLOURS as COLOURS
 from fencepost.harness.runtime.text.results import MAX_SHOWN as MAX_SHOWN
 from fencepost.harness.runtime.text.results import print_json as print_json
-from fencepost.harness.runtime.text.words import joined
 from fencepost.histories.durations import duration
 from fencepost.histories.plurals import count
 from fencepost.histories.store import REPORT
@@ -207,8 +207,8 @@ def add_verdict(
 
     shown_by: where the user finds all violations.
     """
-    violations, verdict = data["violations"], data["verdict"]
-    broken = f"  {joined(rules(violations))}" if violations else ""
+    violations, verdict = lowest_first(data["violations"]), data["verdict"]
+    broken = f"  {rules_words(violations)}" if violations else ""
     claims = guarantees.claims_in(data)
     shown = f": {guarantees.runs_words(1, guarantees.faults_in(claims))}" if verdict == "valid" and claims else ""
     screen.heading(label, (verdict.upper(), COLOURS[verdict]), broken, shown, hang=9)

@@ -15,6 +15,7 @@ from fencepost.harness.runtime.text.details import Detail, DetailKind
 from fencepost.harness.runtime.text.words import joined
 from fencepost.histories.durations import seconds
 
+_MOST_OTHERS = 3
 #: The label and the rank of each outcome of an experiment.
 _OUTCOMES = {
     "passes": ("passes", Rank.USEFUL),
@@ -26,6 +27,14 @@ _OUTCOMES = {
 def rules(violations: Iterable[Mapping[str, Any]]) -> list[str]:
     """Return the violated rules, each once, in the order of their first violation."""
     return list(dict.fromkeys(violation["rule"] for violation in violations))
+
+
+def rules_words(violations: Sequence[Mapping[str, Any]]) -> str:
+    """Name the rule that is explained, and the others as what followed from it."""
+    first, *others = rules(violations)
+    if len(others) > _MOST_OTHERS + 1:
+        others[_MOST_OTHERS:] = [f"{len(others) - _MOST_OTHERS} more rules"]
+    return f"{first}, then {joined(others)}" if others else first
 
 
 def add_message(screen: Screen, violation: Mapping[str, Any], rank: Rank = Rank.ALWAYS) -> Row:

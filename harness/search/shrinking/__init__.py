@@ -11,6 +11,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
+from fencepost.checkers.suite.layers import lowest_first
 from fencepost.harness.results.report.writing import SHRUNK, report_failure, stored_run, write_report
 from fencepost.harness.results.runs.explanation import explain
 from fencepost.harness.results.runs.replay import SAME, SINCE, model_of, stored_results, stored_spec
@@ -32,7 +33,7 @@ def shrink_run(
 ) -> Shrunk:
     """Shrink a stored failing run and store the result. On Ctrl-C the result is the smallest run so far.
 
-    rule: the rule that must stay broken; None means the first that was broken.
+    rule: the rule that must stay broken; None means the first of the lowest layer.
     jobs: the number of processes.
     Raises InputError if the directory has no failing run, or if the run did not break `rule`.
     """
@@ -143,7 +144,7 @@ def shrink_failures(
 
 def _rule(run_directory: Path, results: dict[str, Any], rule: str | None) -> str:
     """Return the rule to keep broken. Raises InputError if the run did not break it."""
-    broken = list(dict.fromkeys(violation["rule"] for violation in results.get("violations", [])))
+    broken = list(dict.fromkeys(violation["rule"] for violation in lowest_first(results.get("violations", []))))
     if not broken:
         raise InputError(f"{run_directory}: the run broke no rule; there is nothing to shrink")
     if rule is not None and rule not in broken:

@@ -1,0 +1,25 @@
+from fencepost.checkers.suite.layers import RULE_NAMES, Layer, layer_of, lowest_first
+from fencepost.checkers.suite.registry import CHECKERS, RULES, ZOOKEEPER_SIDE
+
+
+def _checkers_of(rule: str) -> list[str]:
+    return [one.name for one in CHECKERS if any(each.name == rule for each in one.rules)]
+
+
+def test_a_hanging_deletion_leads_although_its_group_was_noticed_first() -> None:
+    rules = ["GroupEventuallyConverges", "EventuallyWriteAcked", "AcceptedOperationEnds", "EpochFencing"]
+    ordered = lowest_first({"rule": rule, "checker": _checkers_of(rule)[0]} for rule in rules)
+    assert [one["rule"] for one in ordered] == [*rules[2:], *rules[:2]]
+
+
+def test_the_checker_tells_rules_of_one_name_apart() -> None:
+    layers = [layer_of("LogMatching", checker + ZOOKEEPER_SIDE) for checker in _checkers_of("LogMatching")]
+    assert layers == [Layer.CONSENSUS, Layer.REPLICATION]
+
+
+def test_a_rule_of_another_version_has_a_layer() -> None:
+    assert layer_of("Unheard", "of") is Layer.CLIENTS
+
+
+def test_every_listed_rule_exists() -> None:
+    assert {name for names in RULE_NAMES.values() for name in names} <= {rule.name for rule in RULES}
