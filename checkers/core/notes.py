@@ -38,6 +38,8 @@ class NoteKind(StrEnum):
     EXPIRED = "expired"
     #: An instance exited with an error at a record that is too large.
     HALTED = "halted"
+    #: Outputs have lost their key, and with it their order.
+    KEYLESS = "keyless"
     #: A group had records left when the application ended.
     WORK_LEFT = "work-left"
 

@@ -27,7 +27,7 @@ def story_of(reader: ApplicationReader, damage: Damage) -> tuple[StoryStep, ...]
     """Return the steps in their order. Without a record, they are the faults and the first requests that failed."""
     teller = _Teller(reader, damage)
     own = sorted(teller.steps())
-    steps = list(_merged(sorted([*own, *teller.context(own)])))
+    steps = without_cycles(list(_merged(sorted([*own, *teller.context(own)]))))
     if len(steps) > _MOST_STEPS + 1:
         left = steps[(middle := slice(_MOST_STEPS // 2, -_MOST_STEPS // 2))]
         steps[middle] = [StoryStep(left[0].first, left[-1].last, Act.OTHER, f"({len(left):,} more steps)")]
@@ -38,6 +38,23 @@ def _merged(steps: Iterable[StoryStep]) -> Iterator[StoryStep]:
     for words, alike in groupby(steps, key=lambda step: step.words):
         first, *more = alike
         yield first._replace(last=more[-1].last, words=f"{words} ({count(1 + len(more), 'time')})") if more else first
+
+
+def without_cycles(steps: list[StoryStep]) -> list[StoryStep]:
+    """Tell steps that come again and again only once, as in a loop of crashes."""
+    for start in range(min(len(steps), _MOST_STEPS)):
+        for period in range(2, _MOST_STEPS // 2):
+            end = repeat = start + period
+            while end < len(steps) and steps[end].words == steps[end - period].words:
+                end += 1
+            if (rounds := (end - repeat) // period) > 1:
+                words = f"(the last {period} steps came {rounds} more times)"
+                return [
+                    *steps[:repeat],
+                    StoryStep(steps[repeat].first, steps[end - 1].last, Act.OTHER, words),
+                    *steps[end:],
+                ]
+    return steps
 
 
 def _step(event: Event, act: Act, words: str, instance: int | None = None, has_failed: bool = False) -> StoryStep:
@@ -64,8 +81,24 @@ class _Teller:
         # With a baseline, many inputs can have one id, which then relates nothing.
         is_related = len(same) < 2 or reader.facts.expect == "each"
         self._input = record if is_input else next(iter(same), None) if is_related else None
+        if self._output is not None and is_related:
+            self._input = self._aborted_input(sources, self._output) or self._input
         self._sinks = [sink for one in pipelines for sink in one.outputs] if is_related else []
         self._instances = [number for one in pipelines for number in one.instances]
+
+    def _aborted_input(self, sources: Sequence[str], output: Stored) -> Stored | None:
+        """Return a record of an aborted transaction with the output's id, if that was fetched before the output."""
+        for partition in [one for one in self._reader.finish() if one.topic in sources]:
+            reads = [one for one in partition.reads if one.answer.index < output.send.sent.index]
+            for offset, send in self._reader.aborted.get(partition.key, ()):
+                for record in (Stored(offset + place, send, place) for place in range(len(send.records))):
+                    if (
+                        self._name
+                        and self._id_of(record) == self._name
+                        and any(record.offset in one.offsets for one in reads)
+                    ):
+                        return record
+        return None
 
     def _id_of(self, record: Stored) -> str | None:
         contents = self._reader.contents.get(record.send)
@@ -87,29 +120,48 @@ class _Teller:
             partition = next(each for each in self._reader.finish() if self._input.send in each.sends)
             yield from self._consumption(partition, self._input.offset)
         elif not writes:
-            for answer in self._reader.errors[: _MOST_STEPS // 2]:
-                act = Act.WRITE if isinstance(answer, ev.AppProduce) else Act.COMMIT
-                words = f"a {act} of {self._who(answer.instance)} to {answer.key} {_result(answer)}"
-                yield _step(answer, act, words, answer.instance, has_failed=True)
-        if self._damage.stalled:
-            yield _step(
-                self._damage.event, Act.OTHER, f"group {self._damage.key} had not got past the record at the end"
-            )
+            yield from self._errors()
+
+    def _errors(self) -> Iterator[StoryStep]:
+        """Yield the first requests that failed, and say so if their instance never wrote again."""
+        errors = self._reader.errors
+        for answer in errors[: _MOST_STEPS // 2]:
+            act, who = Act.WRITE if isinstance(answer, ev.AppProduce) else Act.COMMIT, self._who(answer.instance)
+            what = "end its transaction" if isinstance(answer, ev.AppEndTransaction) else f"{act} to {answer.key}"
+            yield _step(answer, act, f"{who} tried to {what}, and {_result(answer)}", answer.instance, True)
+        for last in errors[-1:]:
+            sends = [one for each in self._reader.finish() for one in each.sends if one.owner == last.instance]
+            if sends and all(one.sent.index < last.index for one in sends):
+                yield _step(self._damage.event, Act.OTHER, f"{self._who(last.instance)} never wrote again")
 
     def context(self, own: Sequence[StoryStep]) -> Iterator[StoryStep]:
         """Yield the faults, exits and rebalances among these steps, and the last of each kind before them."""
         first, last = (own[0].first, own[-1].last) if own else (0, NEVER)
+        last = self._damage.event.index if self._damage.stalled else last
         exits = [
             StoryStep(index - 1, index, Act.OTHER, f"{self._who(one)} exited", one, "", True)
             for one, index in self._reader.facts.exits
         ]
         faults = [_step(one.event, Act.FAULT, self._fault_words(one.event)) for one in self._reader.faults.values()]
-        for steps in (faults, sorted(exits), sorted(self._assignments(own))):
+        moves = sorted(self._assignments(own))
+        for steps in (faults, sorted(exits), moves):
             yield from [one for one in steps if one.first < first][-1:]
             yield from (one for one in steps if first <= one.first <= last)
+        if self._damage.stalled:
+            yield self._stall(own, moves)
         if own and (own[-1].act is not Act.COMMIT or all(one.act is not Act.WRITE for one in own)):
             # What ended its work may come after its last step, as a kill does after an early commit.
             yield from [one for one in faults if one.first > last][:1]
+
+    def _stall(self, own: Sequence[StoryStep], moves: Sequence[StoryStep]) -> StoryStep:
+        group, fetches = f"group {self._damage.key}", [one for one in own if one.act is Act.FETCH]
+        if self._input is None:
+            words = f"{group} had records left at the end"
+        elif len(fetches) == 1 and moves and moves[-1].first > fetches[-1].last:
+            words = f"{group} never fetched it again, and never committed past it"
+        else:
+            words = f"{group} never committed past it"
+        return _step(self._damage.event, Act.OTHER, words)
 
     def _writes(self) -> Iterator[StoryStep]:
         reader, output = self._reader, self._output

@@ -69,14 +69,15 @@ class Grid:
         return ", ".join(f"{totals[state]} {state.words}" for state in State if totals[state])
 
     def notes(self) -> list[str]:
-        """Return what qualifies the cases that have passed by an exit."""
-        return [
-            f"{cell.case.name}: {note}"
+        """Return what qualifies the cases that have passed: an exit, or output that has no order."""
+        notes = [
+            f"{cell.case.name}: {note}" if note.kind is NoteKind.HALTED else note
             for cell in self.having(State.PASSED)
             if cell.outcome is not None
             for note in cell.outcome.notes
-            if isinstance(note, Note) and note.kind is NoteKind.HALTED
+            if isinstance(note, Note) and note.kind in (NoteKind.HALTED, NoteKind.KEYLESS)
         ]
+        return list(dict.fromkeys(notes))
 
     def left_words(self) -> list[str]:
         """Return the sentence that says what `--quick` has not tried; none for any other sweep."""

@@ -122,8 +122,12 @@ def _add_rows(done: Campaign, grid: Grid, conclusion: Conclusion, page: Path | N
     several = f" The failures have {len(causes)} causes." if len(causes) > 1 else ""
     screen.heading((verdict.upper(), output.COLOURS[verdict]), totals, several)
     most_rows = None if screen.verbose else _rows_that_fit(len(causes), verdict)
-    for line in words.grid_lines(grid.rows(), most_rows):
-        screen.table_row(line, hang=4)
+    lines = words.grid_lines(grid.rows(), most_rows)
+    if causes:  # what went wrong needs the room first, and the page has the grid too
+        screen.block(lines, Rank.IMPORTANT)
+    else:
+        for line in lines:
+            screen.table_row(line, hang=4)
     for place, (cause, cells) in enumerate(causes.items()):
         _add_cause(screen, cause, cells, place)
     _add_open_cases(screen, grid, conclusion)
@@ -160,7 +164,7 @@ def _add_cause(screen: Screen, cause: Cause, cells: Sequence[Cell], place: int) 
     rank = Rank.CAVEAT if place else Rank.ALWAYS
     row = screen.heading((str(cause), "bold"), f", in {count(len(cells), 'case')}", rank=rank)
     message = next(one["message"] for one in outcome.violations if one["rule"] == cause.rule)
-    screen.heading(f"  When {case.what}: {message}", rank=Rank.IMPORTANT if place else Rank.PROGRAM_OUTPUT, below=row)
+    screen.heading(f"  When {case.what}: {message}", rank=Rank.IMPORTANT if place else Rank.ALWAYS, below=row)
     with screen.verbose_if(place > 0):
         add_details(screen, outcome.details)
     if case.never is not None:

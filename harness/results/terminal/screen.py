@@ -32,6 +32,7 @@ Part = str | tuple[str, str]
 
 class _Form(Enum):
     HEADING = auto()
+    BLOCK = auto()
     PROSE = auto()
     COMMAND = auto()
     QUOTE = auto()
@@ -89,6 +90,10 @@ class Screen:
     def table_row(self, line: str, hang: int) -> None:
         """Add a line of the table that a valid result leads with. It takes no room from the other rows."""
         self._table.append(self.heading(line, hang=hang))
+
+    def block(self, lines: Iterable[str], rank: Rank) -> Row:
+        """Add lines without a label that are shown or left out together, such as a grid."""
+        return self._add(Row(_Form.BLOCK, "", list(lines), rank, hang=2 * _INDENT))
 
     def listed(
         self,
@@ -186,6 +191,9 @@ def _rendered(rows: Sequence[Row], width: int | None) -> Iterator[Text]:
         if row.form is _Form.HEADING:
             parts = [printable(one) if isinstance(one, str) else (printable(one[0]), one[1]) for one in row.lines]
             yield from _wrapped(Text.assemble(*parts, style=row.style), width, row.hang)
+        elif row.form is _Form.BLOCK:
+            for line in _lines(row, lead, width):
+                yield from _wrapped(Text(line), width, row.hang)
         else:
             for number, line in enumerate(_lines(row, lead, width)):
                 label = row.label if number == 0 and row.label != previous else ""

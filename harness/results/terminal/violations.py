@@ -16,6 +16,8 @@ from fencepost.harness.runtime.text.words import joined
 from fencepost.histories.durations import seconds
 
 _MOST_OTHERS = 3
+#: A logged error of at most so many lines is shown whole, even if the screen is full.
+_ALWAYS_WHOLE_LINES = 12
 #: The label and the rank of each outcome of an experiment.
 _OUTCOMES = {
     "passes": ("passes", Rank.USEFUL),
@@ -91,20 +93,23 @@ def add_details(screen: Screen, details: Iterable[Detail]) -> None:
     by_label: dict[DetailKind, list[str]] = {}
     for kind, line in details:
         by_label.setdefault(kind, []).append(line)
+    has_story = DetailKind.STORY in by_label
     for label, lines in by_label.items():
         if label is DetailKind.STACK:
             screen.listed(label, lines[:1], Rank.PROGRAM_OUTPUT)
             screen.listed(label, lines[1:], Rank.OTHER_STACKS)
         elif label is DetailKind.STORY:
-            screen.listed(label, lines, Rank.IMPORTANT, hang=3)
-        elif label is DetailKind.LOGGED:
+            screen.listed(label, lines, hang=3)
+        elif label is DetailKind.LOGGED and len(lines) > _ALWAYS_WHOLE_LINES:
             # If room is short, the last line that is no frame stays: it names the exception.
-            kept = [line for line in lines if not line[:1].isspace()][-1:]
-            for line in lines:
-                screen.listed(label, [line], Rank.PROGRAM_OUTPUT if line in kept else Rank.OTHER_STACKS)
-        elif label is DetailKind.CONFIRMED:
+            kept = max((place for place, line in enumerate(lines) if not line[:1].isspace()), default=0)
+            screen.listed(label, lines[:kept], Rank.OTHER_STACKS)
+            screen.listed(label, lines[kept : kept + 1], Rank.PROGRAM_OUTPUT)
+            screen.listed(label, lines[kept + 1 :], Rank.OTHER_STACKS)
+        elif label in (DetailKind.CONFIRMED, DetailKind.LOGGED):
             screen.listed(label, lines)
         elif label is DetailKind.KEYS:
-            screen.listed(label, lines, Rank.PROGRAM_OUTPUT)
+            screen.listed(label, lines, Rank.IMPORTANT if has_story else Rank.PROGRAM_OUTPUT)
         else:
-            screen.quote(label, lines, Rank.PROGRAM_OUTPUT)
+            is_aside = has_story and label is DetailKind.OUTPUT
+            screen.quote(label, lines, Rank.IMPORTANT if is_aside else Rank.PROGRAM_OUTPUT)

@@ -13,6 +13,7 @@ from collections import Counter
 from collections.abc import Hashable, Iterable, Iterator, Sequence
 from typing import TypeVar
 
+from fencepost.checkers.core.observations import NEVER
 from fencepost.checkers.kafka.application.groups import Standing
 from fencepost.checkers.kafka.application.pipelines.account import Account
 from fencepost.checkers.kafka.application.pipelines.findings import Finding
@@ -20,6 +21,7 @@ from fencepost.checkers.kafka.application.pipelines.sides import IDS, incomplete
 from fencepost.checkers.kafka.application.rules import KEY_ORDER, REPEATED, SAME_OUTPUT, SKIPPED
 from fencepost.checkers.kafka.guarantees.damage import NAMED_RECORDS, Damage, Party
 from fencepost.checkers.kafka.guarantees.traffic import Stored
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.plurals import count
 
 T = TypeVar("T", bound=Hashable)
@@ -61,7 +63,8 @@ class Comparison:
         #: Without commits, an application that was stopped only seemed to be done.
         self._is_sure = has_committed_all or not facts.was_stopped
         if not self._is_done:
-            self.gaps.append("the application had not processed all input when it ended; use --until-caught-up")
+            advice = "" if progress.stalls else "; use --until-caught-up"
+            self.gaps.append(f"the application had not processed all input when it ended{advice}")
         if facts.baseline is None:
             self._require_output()
         if facts.expect != "final" and (why := incomplete_output(reader, sinks)) is not None:
@@ -168,26 +171,34 @@ class Comparison:
             elif due[pair]:
                 due[pair] -= 1
         first = min(surplus, key=lambda one: (one[0], one[1].send.number), default=None)
-        return self._damage(what, keys)._replace(first=first and first[1])
+        return self._damage(what, keys, first and first[1])
 
-    def _damage(self, what: str, keys: Sequence[str | None]) -> Damage:
-        """Describe a difference, and name its likely trigger: a restart, or else a failed write."""
-        reader = self._reader
-        stops = [stop for listed in reader.stops.values() for stop in listed]
-        own_sends = (send for partition in reader.finish() for send in partition.sends if send.owner is not None)
-        failed = [send for send in own_sends if not send.is_acknowledged]
-        if stops:
-            evidence, events = "its output depends on whether an instance is restarted", [stops[0].index]
-        elif failed:
-            evidence, events = "its output depends on whether a write fails", list(failed[0].events)
-        else:
-            evidence, events = "", []
+    def _trigger(self, first: Stored | None) -> tuple[str, list[int]]:
+        """Say what had happened to the instance that wrote the first wrong record, or else to any, with its events."""
+        reader, owner = self._reader, first and first.send.owner
+        before = NEVER if first is None else first.send.sent.index
+        ends = [*((one, stop.index) for one, stops in reader.stops.items() for stop in stops), *reader.facts.exits]
+        sends = (send for partition in reader.finish() for send in partition.sends if send.owner is not None)
+        moves = [
+            (one.instance, one.index)
+            for group in reader.groups.values()
+            for one in [each for each in group.membership if isinstance(each, ev.AppAssignment)][1:]
+        ]
+        failed = [(send.owner, send.sent.index) for send in sends if not send.is_acknowledged]
+        for what, happened in (("a restart", ends), ("a failed write", failed), ("a rebalance", moves)):
+            if indexes := [index for instance, index in happened if owner in (None, instance) and index < before]:
+                return f"its output differs after {what}", [min(*indexes, self._account.end.index)]
+        return "", []
+
+    def _damage(self, what: str, keys: Sequence[str | None], first: Stored | None = None) -> Damage:
+        evidence, events = self._trigger(first)
         return Damage(
             f"{what} of the runs without faults",
             Party.APPLICATION.blamed(evidence),
             self._account.end,
             events,
             records=[key for key in dict.fromkeys(keys) if key is not None][:NAMED_RECORDS],
+            first=first,
         )
 
 

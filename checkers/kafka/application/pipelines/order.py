@@ -7,6 +7,7 @@ order across partitions. That does not hold for a null key, for dead letters, or
 
 from collections.abc import Iterator
 
+from fencepost.checkers.core.notes import Note, NoteKind
 from fencepost.checkers.core.observations import NEVER
 from fencepost.checkers.kafka.application.pipelines import blame
 from fencepost.checkers.kafka.application.pipelines.account import Account, Entry
@@ -46,7 +47,12 @@ def keyless_notes(account: Account) -> list[str]:
         if sides.key_of(outputs[0]) is None and (topic := stored_topic(outputs[0])) not in sides.pipeline.dead_letters:
             partitions.setdefault((topic, key), set()).add(outputs[0].send.sent.key)
     return [
-        f"the records of {topic} have no key, so those of one input key are in several partitions, without an order"
+        Note.of(
+            NoteKind.KEYLESS,
+            topic,
+            f"the records of {topic} have no key, so those of one input key are in several partitions, "
+            "without an order",
+        )
         for topic in dict.fromkeys(topic for (topic, _), used in partitions.items() if len(used) > 1)
     ]
 

@@ -12,7 +12,7 @@ import sys
 from typing import Any
 
 _CONSUMER = {"fetch": "poll consume getone getmany __next__", "commit": "commit commit_async store_offsets"}
-_PRODUCER = {"write": "produce send", "commit": "send_offsets_to_transaction"}
+_PRODUCER = {"write": "produce send", "commit": "send_offsets_to_transaction commit_transaction"}
 _CURSOR = {"call": "execute executemany commit fetch fetchrow fetchval"}
 #: Module -> class -> what its methods do.
 _OF_KAFKA = {
