@@ -122,7 +122,8 @@ class PartitionReassignment:
             if dropped and self.must_fence_before_drop():
                 self._raise_epoch_and_send(partition, assignment.replicas)
             self._stop_replicas(partition, dropped)
-            self._events.do(self.replace_stopped_leader, partition)
+            if dropped:
+                self._events.do(self.replace_stopped_leader, partition)
         if self._isr_watch is not None:
             self._client.change_handlers[znodes.state_path(*partition)] = self._isr_watch
         context.being_reassigned[partition] = None
@@ -141,6 +142,8 @@ class PartitionReassignment:
         """
         state = self._context.leadership.get(partition)
         if state is not None and state.leader == NO_LEADER:
+            # An unclean election can choose a new replica. Without a state, that could never be stopped.
+            self._replicas.change([(partition, one) for one in self._context.assignment(partition).adding], NEW_REPLICA)
             self._partitions.change([partition], ONLINE_PARTITION, elect_offline)
 
     def _decide(

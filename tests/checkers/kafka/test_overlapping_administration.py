@@ -19,6 +19,16 @@ CASES = {
         ],
         [],
     ),
+    "moves of a partition that needs an unclean election": (
+        [
+            operation_at(800_000, 0, "alter-config", key="t", name="unclean.leader.election.enable", value="true"),
+            *(
+                operation_at(at_us, 0, "reassign", key="t-0", replicas=[broker])
+                for at_us, broker in ((1_000_000, 3), (4_000_000, 1), (4_500_000, 2))
+            ),
+        ],
+        [LOSS],
+    ),
     "a transaction in a half-deleted topic": (
         [
             operation_at(1_000_000, 1, "txn", key="app", steps=[["send", "t", 0], ["flush"]], end="crash"),
