@@ -115,6 +115,8 @@ class Sessions(ExchangeChecker, DeadlineChecker):
     @handles()
     def _on_members(self, event: ev.GroupGeneration | ev.ConsumerGroupChanged) -> None:
         renews = isinstance(event, ev.GroupGeneration) or event.why in ("load", "upgrade", "downgrade")
+        if isinstance(event, ev.ConsumerGroupChanged) and event.why == "upgrade":
+            self._check_upgrade(event)
         self._set_members(event, event.key, event.members, renews)
 
     @handles()
@@ -156,6 +158,14 @@ class Sessions(ExchangeChecker, DeadlineChecker):
         if event.why in ("left", "replaced") and not _asks_for(request, event):
             did = f"removed member {event.member} ({event.why}), but no request had asked for that"
             self.report_coordinator(FOLLOWS, did, event)
+
+    def _check_upgrade(self, event: ev.ConsumerGroupChanged) -> None:
+        """The member that causes an upgrade may replace a static one. All others stay."""
+        self.compared(FOLLOWS)
+        before = self._members.get((event.node, event.key), set())
+        if len(event.members) < len(before):
+            lost = ", ".join(sorted(before.difference(event.members)))
+            self.report_coordinator(FOLLOWS, f"upgraded the group without its members {lost}", event)
 
     @handles()
     def _check_expiry(self, event: ev.GroupMemberExpired) -> None:

@@ -9,13 +9,16 @@ deposed controller too.
 *ShutdownIsControlled.* Example: broker 2 gets SIGTERM and exits at once. Its partitions have no leader until the
 controller notices. A ZooKeeper-mode broker that has joined a migration may exit like that, because the quorum can
 refuse it.
+
+*ShutdownIsControlled.* A running broker that ignores SIGTERM until it is killed also breaks it, unless it was paused.
+That is not checked in a migration.
 """
 
 from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import Rule
+from fencepost.checkers.core.rule import MIGRATION, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.kafka.metadata.epoch_fencing import EPOCH_FENCING
 from fencepost.checkers.state.shared import SharedState
@@ -83,6 +86,21 @@ class BrokerProcess(BaseChecker):
                 event,
                 (before.index,),
             )
+
+    @handles()
+    def _on_stopped(self, stop: ev.NodeStopped) -> None:
+        timeline = self.state.timeline
+        state = timeline.last_of_process(stop.index, ev.BrokerState, node=stop.node)
+        if state is None or state.state != "RUNNING" or self.header.mode == MIGRATION:
+            return
+        for signal in timeline.later(state.index, ev.Injected, node=stop.node):
+            if signal.f == "shutdown" and signal.error is None and signal.time_us < stop.time_us:
+                pause = timeline.last_of_process(signal.index, ev.NodePaused, ev.NodeResumed, node=stop.node)
+                if not isinstance(pause, ev.NodePaused):
+                    message = (
+                        f"Broker {stop.node} got SIGTERM at {seconds(signal.time_us)}, and never began to shut down"
+                    )
+                    self.report(CONTROLLED, message, stop, (signal.index,))
 
     def _is_hybrid(self, event: ev.BrokerState) -> bool:
         """Whether the process is registered in ZooKeeper and follows the quorum, which may refuse it."""

@@ -159,8 +159,9 @@ class PreferredLeaders(DeadlineChecker):
         timing = header.timing
         self._zookeepers: tuple[int, ...] = tuple(header.zookeepers)
         within_us = timing["leader_imbalance_check_interval_us"] + _MARGIN_US
-        if self._zookeepers:
-            # The controller learns of an ISR change from a notification, which the leader may hold back.
+        version = str(header.properties.get("inter.broker.protocol.version", "3.9"))
+        if self._zookeepers and not version.startswith(("2.8", "3.")):
+            # Before AlterPartition, the controller learns of an ISR change from a notification, which may be late.
             within_us += timing.get("isr_change_max_delay_us", 0) + timing.get("isr_change_check_interval_us", 0)
         self._election = Deadline(
             PREFERRED,

@@ -1,0 +1,45 @@
+"""A server that leaves out one step of its work breaks a rule, and the correct one does not."""
+
+import pytest
+
+from fencepost.checkers.suite.checker_set import run_checkers
+from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.workload import operation_at, topic_creations
+
+TOPIC = topic_creations("t", 500_000, 3, {})
+RESTART = [{"kind": "shutdown", "at": "1500ms", "duration": "500ms", "target": "leader t-0"}]
+JOINS = [
+    operation_at(at_us, client, "subscribe", group="g", topics=["t"], protocol=protocol)
+    for client, (at_us, protocol) in enumerate([(1_000_000, "classic")] * 2 + [(3_000_000, "consumer")])
+]
+BALANCING = {"leader.imbalance.check.interval.seconds": "1"}
+#: rule -> the omitted function, and a run that needs it
+CASES = {
+    "ShutdownIsControlled": (
+        "broker.lifecycle.BrokerLifecycle.begin_controlled_shutdown",
+        RunSpec(1, faults=RESTART, workload=TOPIC),
+    ),
+    "GroupFollowsRequests": (
+        "broker.groups.consumer.heartbeats.upgraded_rows",
+        RunSpec(1, faults=[], workload=[*TOPIC, *JOINS]),
+    ),
+    "PreferredLeaderRestored": (
+        "zk_controller.election_events.ElectionEvents._balance",
+        RunSpec(
+            1, "zk", properties=BALANCING, faults=RESTART, workload=[*TOPIC, *topic_creations("u", 8_000_000, 3, {})]
+        ),
+    ),
+}
+
+
+@pytest.mark.parametrize("is_omitted", [False, True])
+@pytest.mark.parametrize("rule", CASES)
+def test_the_rule_needs_the_step(monkeypatch, rule: str, is_omitted: bool) -> None:
+    function, spec = CASES[rule]
+    if is_omitted:
+        monkeypatch.setattr(f"fencepost.model.{function}", lambda *_: ())
+    execution = Execution(spec)
+    execution.run_until(9_000_000)
+    broken = {one.rule for each in run_checkers(execution.header, execution.recorder.events) for one in each.violations}
+    assert rule in broken if is_omitted else not broken
