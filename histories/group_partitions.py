@@ -4,6 +4,10 @@ from functools import lru_cache
 
 OFFSETS_TOPIC = "__consumer_offsets"
 TRANSACTIONS_TOPIC = "__transaction_state"
+SHARE_TOPIC = "__share_group_state"
+INTERNAL_TOPICS = (OFFSETS_TOPIC, TRANSACTIONS_TOPIC, SHARE_TOPIC)
+#: In a history, the key of a share group's record in __consumer_offsets begins with this.
+SHARE_GROUP_PREFIX = "share:"
 
 
 def java_hash(text: str) -> int:

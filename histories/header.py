@@ -175,7 +175,7 @@ class Header(_TypedObject):
     release: str = ""
     #: The release to which the run was to upgrade the cluster.
     upgrade_to: str | None = None
-    #: `plain` or `transactions`.
+    #: `plain`, `transactions` or `share`.
     workload: str | None = None
     consumer_properties: Mapping[str, str] = _NOTHING
     #: The extra load: its `rate` per second, `begin_us` and `end_us`.
@@ -199,6 +199,11 @@ class Header(_TypedObject):
     def has_transactions(self) -> bool:
         """Whether clients use transactions."""
         return self.transactions or self.workload == "transactions"
+
+    @property
+    def has_share_groups(self) -> bool:
+        """Whether the workload has members of share groups."""
+        return self.workload == "share" or "share-poll" in self.operations
 
     @property
     def is_before_claims(self) -> bool:

@@ -29,6 +29,7 @@ class ClaimKind(StrEnum):
     REPLICATED_LOGS = "replicated-logs"
     TRANSACTIONS = "transactions"
     CONSUMER_GROUPS = "consumer-groups"
+    SHARE_GROUPS = "share-groups"
     PIPELINE = "pipeline"
     RECOVERY = "recovery"
     VERIFY = "verify"

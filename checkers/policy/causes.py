@@ -55,6 +55,11 @@ UNANSWERED_ATTEMPT = Reason(
     "A client repeated a deletion, and its first attempt deleted the next topic of that name.",
     True,
 )
+DEPOSED_LEADER = Reason("deposed-leader", "A leader that did not know of its successor may have delivered the record.")
+UNSEEN_ATTEMPTS = Reason("unseen-attempts", "Lost responses may have used up the record's attempts in a share group.")
+FIRST_START_OFFSET = Reason(
+    "unstored-start-offset", "A share group was loaded again before its first start offset was stored.", True
+)
 LOST_WITH_LOG = Reason("lost-with-log", "An expected loss took the records, markers or state that the rule rests on.")
 UNCLEAN_ELECTION = Reason("unclean-election-asked-for", "An administrator requested an unclean election.")
 QUORUM_WIPED = Reason("quorum-lost-its-disks", "So many voters lost their disks that a majority lacks the metadata.")
@@ -108,6 +113,9 @@ REASONS = (
     OVERTAKEN_BATCH,
     UNANSWERED_ATTEMPT,
     DELAYED_END,
+    DEPOSED_LEADER,
+    UNSEEN_ATTEMPTS,
+    FIRST_START_OFFSET,
 )
 
 

@@ -249,7 +249,8 @@ class Ledger(ReplicaState):
             return
         records = invocation.records
         if event.offsets is not None:
-            for record, offset, epoch in zip(records, event.offsets, event.leader_epochs, strict=True):
+            epochs = event.leader_epochs if event.epochs else [0] * len(records)  # real clients are told none
+            for record, offset, epoch in zip(records, event.offsets, epochs, strict=True):
                 self._acknowledge_client([record], offset, epoch, event)
         elif records and event.base_offset is not None:
             self._acknowledge_client(records, event.base_offset, max(event.leader_epoch, 0), event)

@@ -215,6 +215,8 @@ class MetadataView(Consumer):
         self._topic_partitions: dict[str, dict[str, None]] = {}
         self._known_brokers: dict[int, None] = {}
         self._listed: dict[int, dict[str, None]] = {}
+        #: (group, setting) -> each value that the group has had for itself
+        self._of_groups: dict[tuple[str, str], list[str]] = {}
         self._configs: dict[tuple[str, str, str], str | None] = {}
         self._records: dict[int, Any] = {}
         #: partition -> (the last partition epoch with it, a former number of replicas) for each change of that number
@@ -286,6 +288,10 @@ class MetadataView(Consumer):
             if fields["resource_name"] in ("", topic_of(name))
         ]
 
+    def group_times_us(self, group: str, name: str) -> list[int]:
+        """Return each time that a group has set for itself. A coordinator may still use an earlier one."""
+        return [int(value) * 1_000 for value in self._of_groups.get((group, name), ())]
+
     def is_on(self, topic: str, name: str) -> bool:
         """Whether a boolean setting, false by default, is true for the topic."""
         return self.setting(topic, name, "false").lower() == "true"
@@ -341,6 +347,8 @@ class MetadataView(Consumer):
                 self._remove_topic(offset, fields["topic_id"], event, changes)
             case "ConfigRecord":
                 self._configs[fields["resource_type"], fields["resource_name"], fields["name"]] = fields["value"]
+                if fields["resource_type"] == "group" and fields["value"] is not None:
+                    self._of_groups.setdefault((fields["resource_name"], fields["name"]), []).append(fields["value"])
             case "ZkMigrationStateRecord":
                 self.is_migrated = fields["zk_migration_state"] != PRE_MIGRATION
             case "ZkBrokerRecord":

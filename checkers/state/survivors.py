@@ -18,7 +18,7 @@ from fencepost.checkers.state.event_index import NOW
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAIL, INFO, OK, Event
-from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC, group_partition
+from fencepost.histories.group_partitions import OFFSETS_TOPIC, SHARE_TOPIC, TRANSACTIONS_TOPIC, group_partition
 from fencepost.histories.header import Header
 from fencepost.histories.partition_names import key_of, topic_id_of, topic_of
 
@@ -26,6 +26,7 @@ from fencepost.histories.partition_names import key_of, topic_id_of, topic_of
 _FACTORS = {
     OFFSETS_TOPIC: "offsets.topic.replication.factor",
     TRANSACTIONS_TOPIC: "transaction.state.log.replication.factor",
+    SHARE_TOPIC: "share.coordinator.state.topic.replication.factor",
 }
 
 

@@ -110,6 +110,7 @@ def count_challenges(header: Header, events: ByKind, claims: Claims) -> None:
         (ClaimKind.COMMITTED_OFFSETS, coordinators),
         (ClaimKind.TRANSACTIONS, disturbed),
         (ClaimKind.CONSUMER_GROUPS, coordinators + expired),
+        (ClaimKind.SHARE_GROUPS, len(leaders) + restarts),
     ):
         _add(claim(ClaimId(kind)), Count.CHALLENGES, challenges)
 

@@ -81,6 +81,10 @@ from fencepost.checkers.kafka.run.paired_operations import PairedOperations
 from fencepost.checkers.kafka.run.requested_faults import RequestedFaults
 from fencepost.checkers.kafka.run.served_clients import ServedClients
 from fencepost.checkers.kafka.run.unanswered_operations import UnansweredOperations
+from fencepost.checkers.kafka.share_groups.clients import ShareClients
+from fencepost.checkers.kafka.share_groups.coordinators import ShareCoordinators
+from fencepost.checkers.kafka.share_groups.locks import ShareLocks
+from fencepost.checkers.kafka.share_groups.records import ShareRecords
 from fencepost.checkers.kafka.stability.disruptions import Disruptions
 from fencepost.checkers.kafka.stability.timeouts import Timeouts
 from fencepost.checkers.kafka.transactions.exactly_once import ExactlyOnce
@@ -155,6 +159,10 @@ CHECKERS: tuple[type[BaseChecker], ...] = (
     Delivery,
     Convergence,
     ToldAssignments,
+    ShareLocks,
+    ShareRecords,
+    ShareCoordinators,
+    ShareClients,
     Refusals,
     KeptWrites,
     ReportedLeaders,

@@ -68,6 +68,8 @@ def _of_cluster(header: Header) -> list[ClaimKind]:
         kinds += [kind for kind, names in _OF_OPERATIONS.items() if any(name in header.operations for name in names)]
     if header.has_transactions:
         kinds.append(ClaimKind.TRANSACTIONS)
+    if header.has_share_groups:
+        kinds.append(ClaimKind.SHARE_GROUPS)
     return kinds
 
 

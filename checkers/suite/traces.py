@@ -137,7 +137,13 @@ _OF_PROGRAMS = (
     Trace(ev.OffsetCommitAccepted, (ev.AppAssignment,), lambda commit: commit.member and commit.generation > 0),
     Trace(ev.DriverRecord, (ev.DriverStart, ev.AppFetch)),
     Trace(ev.AppFetch, (ev.StableRead,), lambda fetch: fetch.aborted),
-    Trace(ev.AppAssignment, (ev.AppJoin, ev.GroupResponse)),
+    Trace(ev.AppAssignment, (ev.AppJoin,)),
+    Trace(ev.AppAssignment, (ev.GroupResponse,), unless=lambda events: bool(all_of(events, ev.ShareGroupChanged))),
+    Trace(ev.AppFetch, (ev.ShareAcquired,), lambda fetch: fetch.share_group),
+    Trace(ev.AppAcknowledge, (ev.ShareAcknowledging,)),
+    Trace(ev.SharePoll, (ev.ShareAcquired,), lambda poll: poll.records),
+    Trace(ev.ShareAcquired, (ev.ShareLoaded,)),
+    Trace(ev.ShareLoaded, (ev.ShareStatesLoaded, ev.ShareStateChanged, ev.ShareGroupChanged)),
     Trace(ev.AppEndTransaction, (ev.AppInitProducer, ev.TxnResponse, ev.TxnStateWritten)),
 )
 

@@ -23,8 +23,9 @@ Another release is refused. Only `advise` takes any, and simulates the nearest. 
 from 2.4 on. Without a patch number, they take the first, or 3.9.1."""
 _LIMITS = """\
 A release decides the defaults and features above, the [versions of requests](requests.md), and which settings of topics
-and groups are valid. It does not bring back that release's bugs; `--bug` does. Share groups and Streams groups are not
-modelled. `make conformance` compares the table with the jars of each release."""
+and groups are valid. It does not bring back that release's bugs; `--bug` does. Share groups work from 4.1 on,
+where a real cluster has them only as a preview. Streams groups are not modelled.
+`make conformance` compares the table with the jars of each release."""
 
 
 def render() -> str:

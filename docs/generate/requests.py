@@ -2,8 +2,7 @@
 
 from docs.generate.markdown import names_in_code, page, table
 from fencepost.harness.wire.broker.api import Api
-from fencepost.harness.wire.requests import APIS
-from fencepost.harness.wire.requests.missing_groups import FEATURES
+from fencepost.harness.wire.requests import APIS, missing_groups
 from fencepost.model.configuration.releases import TABLE, Release
 
 _REQUESTS = """\
@@ -21,7 +20,7 @@ one. An error in both columns is abortable in a transaction. Random schedules ha
 
 
 def render() -> str:
-    apis = [APIS[key] for key in sorted(APIS) if key not in FEATURES]
+    apis = [APIS[key] for key in sorted(APIS) if APIS[key].handle.__module__ != missing_groups.__name__]
     failing = [api for api in apis if api.errors.before]
     errors = [(api.title, names_in_code(api.errors.before), names_in_code(api.errors.after)) for api in failing]
     lasting = [(api.title, names_in_code(api.errors.abortable), names_in_code(api.errors.final)) for api in failing]

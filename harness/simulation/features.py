@@ -23,6 +23,7 @@ class Feature(Enum):
     #: Stalled threads, an exception in the controller, and the failure of one log directory of several.
     PARTIAL_FAILURES = auto()
     TRANSACTIONS = auto()
+    SHARE_GROUPS = auto()
     OFFSETS_IN_ZOOKEEPER = auto()
     #: So short, by time or by size, that records expire many times in a run.
     RETENTION = auto()
@@ -46,7 +47,8 @@ _IN_EVERY_MODE = {
 }
 #: By mode, one in how many seeds has each feature.
 _ONE_IN: dict[str, dict[Feature, int]] = {
-    "kraft": _IN_EVERY_MODE | {Feature.VOTER_CHANGES: 4, Feature.TRANSACTIONS: 2, Feature.ELIGIBLE_LEADERS: 4},
+    "kraft": _IN_EVERY_MODE
+    | {Feature.VOTER_CHANGES: 4, Feature.TRANSACTIONS: 2, Feature.SHARE_GROUPS: 8, Feature.ELIGIBLE_LEADERS: 4},
     "zk": _IN_EVERY_MODE | {Feature.TRANSACTIONS: 4, Feature.OFFSETS_IN_ZOOKEEPER: 8, Feature.OLD_FETCHERS: 4},
     "migration": _IN_EVERY_MODE | {Feature.TRANSACTIONS: 6, Feature.ROLLBACK: 3},
 }

@@ -22,9 +22,12 @@ from fencepost.harness.simulation.generated_cluster import GENERATED, given_prod
 from fencepost.harness.simulation.group_workload import with_member_lives
 from fencepost.harness.simulation.life_workload import generate_client_settings, with_life_cycles
 from fencepost.harness.simulation.quiet_workload import falling_quiet
+from fencepost.harness.simulation.share_workload import ShareOperations
 from fencepost.harness.simulation.spec import (
+    SHARE,
     TRANSACTIONS,
     RunSpec,
+    uses_share_groups,
     uses_transactions,
 )
 from fencepost.harness.simulation.timing import Phases
@@ -38,7 +41,7 @@ from fencepost.harness.simulation.workload import (
     keeping_placement,
     sent_as_configured,
 )
-from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC, group_partition
+from fencepost.histories.group_partitions import OFFSETS_TOPIC, SHARE_TOPIC, TRANSACTIONS_TOPIC, group_partition
 from fencepost.model.configuration.effective import EffectiveConfig
 from fencepost.model.configuration.known import TRANSACTION_VERSION
 from fencepost.model.kernel.randomness import Stream
@@ -125,6 +128,11 @@ def _generated_workload(spec: RunSpec, config: EffectiveConfig, times: Phases, f
         early_stop_us = plan_of(stream, fault_timing_of(spec, config, times), spec.draw_from, spec.seed).quiet_us
         if early_stop_us is not None:
             workload = falling_quiet(workload, stream("quiet"), early_stop_us, config.client, times)
+    if uses_share_groups(spec):
+        replicas = _replication_factor(spec, config)
+        workload = ShareOperations(stream("share"), spec.shape.clients, replicas, config.kafka, times).added_to(
+            workload
+        )
     return suited_to_settings(workload, spec, config)
 
 
@@ -202,6 +210,8 @@ def _targeted_partitions(spec: RunSpec, config: EffectiveConfig) -> tuple[str, .
     if uses_transactions(spec):
         indexes = range(min(_TARGETED_TRANSACTION_PARTITIONS, kafka.transaction_state_log_num_partitions))
         names += [f"{TRANSACTIONS_TOPIC}-{index}" for index in indexes]
+    if uses_share_groups(spec):
+        names += [f"{SHARE_TOPIC}-{index}" for index in range(min(PARTITIONS, kafka.share_num_partitions))]
     return tuple(names)
 
 
@@ -238,7 +248,7 @@ def _coordinators_percent(spec: RunSpec, config: EffectiveConfig) -> int:
         _is_chosen_by_seed(spec, name) for name in ("group.protocol", "partition.assignment.strategy")
     )
     are_rebalances_asked = _tests_rebalances(config) and not is_rebalancing_random
-    if are_transactions_asked or are_rebalances_asked:
+    if are_transactions_asked or are_rebalances_asked or spec.workload_kind == SHARE:
         return _ASKED_PERCENT
     return _TRANSACTIONS_PERCENT if uses_transactions(spec) else _GROUPS_PERCENT
 

@@ -12,7 +12,7 @@ from typing import Any
 
 from fencepost.harness.runtime.text.words import shape_words
 from fencepost.harness.simulation.features import Feature, features_of
-from fencepost.harness.simulation.operations.kinds import TRANSACTIONAL
+from fencepost.harness.simulation.operations.kinds import OF_SHARE_GROUPS, TRANSACTIONAL
 from fencepost.harness.simulation.spec_checks import RACK_FIELDS, check_groups
 from fencepost.histories.errors import InputError
 from fencepost.histories.fault_traits import Trait, has_trait
@@ -39,8 +39,8 @@ from fencepost.nemesis.generators.selection import ALL, use_of
 VERSION = 1
 MODES = ("kraft", "zk", "migration")
 #: The kinds of generated workload.
-PLAIN, TRANSACTIONS = "plain", "transactions"
-WORKLOADS = (PLAIN, TRANSACTIONS)
+PLAIN, TRANSACTIONS, SHARE = "plain", "transactions", "share"
+WORKLOADS = (PLAIN, TRANSACTIONS, SHARE)
 #: The modes that have ZooKeeper servers.
 ON_ZOOKEEPER = ("zk", "migration")
 #: The default length of the fault phase. A generated schedule has the same number of faults at any length, so it is
@@ -170,13 +170,23 @@ def uses_transactions(spec: RunSpec) -> bool:
     """Return whether the spec's workload has transactions, or will have them when it is generated."""
     if spec.workload is not None:
         return any(operation.get("f") in TRANSACTIONAL for operation in spec.workload)
-    if spec.workload_kind:
+    if spec.workload_kind not in ("", SHARE):
         return spec.workload_kind == TRANSACTIONS
     if spec.producer_properties.get("transactional.id"):
         return True
     # Nobody has asked for transactions, so the seed decides. The consumers before Kafka 0.9 cannot have any.
     is_chosen = spec.draws_cluster and Feature.TRANSACTIONS in features_of(spec.mode, spec.seed)
     return is_chosen and not consumer_config_with(spec.bugs, spec.mode, spec.consumer_config)
+
+
+def uses_share_groups(spec: RunSpec) -> bool:
+    """Return whether the spec's workload has share groups, or will have them when it is generated."""
+    if spec.workload is not None:
+        return any(operation.get("f") in OF_SHARE_GROUPS for operation in spec.workload)
+    if spec.workload_kind:
+        return spec.workload_kind == SHARE
+    is_chosen = spec.draws_cluster and Feature.SHARE_GROUPS in features_of(spec.mode, spec.seed)
+    return is_chosen and (spec.release is None or spec.release.has_share_groups)
 
 
 def varies_clients(seed: int) -> bool:
@@ -192,6 +202,8 @@ def config_of(spec: RunSpec) -> EffectiveConfig:
     if spec.mode != "zk" and spec.consumer_config:
         name, value = next(iter(spec.consumer_config.items()))
         raise InputError(f"{name}={value}: this consumer needs ZooKeeper; use it with --mode zk")
+    if (spec.mode != "kraft" or (spec.release and not spec.release.has_share_groups)) and uses_share_groups(spec):
+        raise InputError("share groups need KRaft and Kafka 4.1 or later; use --mode kraft and such a --kafka-version")
     # The `..._with` functions add the settings that the enabled bugs need.
     consumer = consumer_config_with(spec.bugs, spec.mode, spec.consumer_config)
     servers = kafka_config_with(spec.bugs, spec.mode, spec.properties)

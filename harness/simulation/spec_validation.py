@@ -21,7 +21,7 @@ from fencepost.harness.simulation.timing import phases
 from fencepost.harness.simulation.workload import EXTRA_TOPICS, PARTITIONS, TOPICS
 from fencepost.histories.durations import seconds
 from fencepost.histories.errors import InputError
-from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
+from fencepost.histories.group_partitions import OFFSETS_TOPIC, SHARE_TOPIC, TRANSACTIONS_TOPIC
 from fencepost.model.configuration.checked import (
     read_old_consumer_properties,
     read_server_properties,
@@ -169,6 +169,7 @@ def _check_schedule(spec: RunSpec, config: EffectiveConfig, where: str, hand_wri
                 **dict.fromkeys((*TOPICS, *EXTRA_TOPICS), PARTITIONS),
                 OFFSETS_TOPIC: config.kafka.offsets_topic_num_partitions,
                 TRANSACTIONS_TOPIC: config.kafka.transaction_state_log_num_partitions,
+                SHARE_TOPIC: config.kafka.share_num_partitions,
             }
             check_hand_written(faults, topology, partitions, spec.duration_us, where)
     except FaultError as error:

@@ -36,6 +36,7 @@ from fencepost.harness.wire.dependency_calls import DependencyCalls
 from fencepost.harness.wire.gateway import ApplicationHost, Gateway
 from fencepost.harness.wire.payloads.schemas import KnownSchemas
 from fencepost.harness.wire.recording import INPUT_BYTES, Input, Kind, Recording
+from fencepost.harness.wire.requests.missing_groups import missing_features
 from fencepost.harness.wire.spec import WireSpec
 from fencepost.harness.wire.start import start_services
 from fencepost.histories.errors import InputError
@@ -172,6 +173,11 @@ class WireExecution(Execution):
         if not self.is_accepting:
             raise InputError("the cluster has stopped, so it takes no more faults")
         self.take(Kind.FAULTS, data=list(faults))
+
+    def missing_features(self) -> dict[str, str]:
+        """Return the gap for each feature that clients have asked for, and that this run cannot check."""
+        has_share_groups = self.context.release.has_share_groups and self.header.target is None
+        return missing_features(self.gateway.application_requests(), has_share_groups)
 
     def finish(self) -> None:
         """Close all connections, heal the cluster, and run until it has recovered."""

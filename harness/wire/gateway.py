@@ -26,6 +26,7 @@ from fencepost.harness.wire.codec.reader import MalformedError, Message, Reader,
 from fencepost.harness.wire.codec.schemas import request_title
 from fencepost.harness.wire.codec.writer import response_frame
 from fencepost.harness.wire.requests.offsets import COMMITS
+from fencepost.harness.wire.requests.share_fetch import ACKNOWLEDGES, has_acknowledgements
 from fencepost.harness.wire.security.vault import API_VERSIONS
 from fencepost.histories.plurals import count
 from fencepost.histories.vocabulary import OWN_CLIENT_ID
@@ -278,7 +279,7 @@ def _report_sending(connection: ClientConnection, frame: RequestFrame) -> bool:
     if probes is None or frame.is_own:
         return False
     report_point(connection.stream, "sending", frame.names)
-    if COMMITS in frame.api.records:
+    if COMMITS in frame.api.records or (ACKNOWLEDGES in frame.api.records and has_acknowledgements(frame.message)):
         report_point(connection.stream, "sending-commit", [frame.message.group_id])
         return True
     return probes.has(SENDING) or any(probes.has(f"{SENDING}:{name}") for name in frame.names)

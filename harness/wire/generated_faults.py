@@ -19,7 +19,7 @@ _THROTTLES_US = (1_000, 5_000, 50_000, 300_000, 1_000_000)
 _IDLE_TIMES_US = (20_000, 100_000, 600_000)
 _LIFETIMES_US = (2_000_000, 5_000_000)
 #: The requests that carry records get most errors, because their handling has the most state.
-_WEIGHTS = {"Produce": 4, "Fetch": 2}
+_WEIGHTS = {"Produce": 4, "Fetch": 2, "ShareFetch": 2}
 #: After another fault, so do those with which a client finds its brokers and its position again.
 _RECOVERY_WEIGHTS = {"Produce": 4, "Metadata": 4, "FindCoordinator": 4, "OffsetForLeaderEpoch": 2, "OffsetFetch": 2}
 #: An error that is given only a few times waits so long for its request, which may be a rare one.

@@ -17,7 +17,7 @@ from fencepost.harness.simulation.spec_validation import check_spec
 from fencepost.harness.wire.contents import ContentSpec
 from fencepost.harness.wire.payloads.schemas import PayloadSchema
 from fencepost.histories.errors import InputError
-from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
+from fencepost.histories.group_partitions import INTERNAL_TOPICS
 from fencepost.model.configuration.checked import read_server_properties, read_topic_properties
 from fencepost.model.configuration.known import server_fields
 from fencepost.model.configuration.properties_file import Property
@@ -34,6 +34,7 @@ LIVE_PROPERTIES = {
     "min.insync.replicas": "2",
     "offsets.topic.num.partitions": "3",
     "transaction.state.log.num.partitions": "3",
+    "share.coordinator.state.topic.num.partitions": "3",
     "group.initial.rebalance.delay.ms": "0",
     "broker.heartbeat.interval.ms": "500",
     "broker.session.timeout.ms": "2000",
@@ -189,7 +190,7 @@ def check_wire_spec(spec: WireSpec, where: str) -> None:
     for topic in spec.topics:
         if not is_topic(topic.name):
             raise InputError(f"topic {topic.name!r:.60}: a name has 1 to 249 letters, digits, '.', '_' and '-'")
-        if topic.name in (OFFSETS_TOPIC, TRANSACTIONS_TOPIC):
+        if topic.name in INTERNAL_TOPICS:
             raise InputError(f"topic {topic.name}: the cluster creates this internal topic itself; remove it")
         if names.count(topic.name) > 1:
             raise InputError(f"topic {topic.name}: it is given twice")

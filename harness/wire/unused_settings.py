@@ -7,6 +7,7 @@ simulated log (`MODELLED_OF_TOPICS`, `LOG_PROPERTIES`) and of the Produce handle
 
 from collections.abc import Iterable, Mapping
 
+from fencepost.model.broker.groups.settings import ONLY_OF_GROUPS, OVERRIDES
 from fencepost.model.configuration.known import LOG_PROPERTIES, MODELLED_OF_TOPICS
 
 #: The settings of topics that Produce reads -> the broker property that is each one's default.
@@ -40,7 +41,7 @@ OF_BROKERS: Mapping[str, str] = {
 _WITH_EFFECT = {
     "topic": {*MODELLED_OF_TOPICS, *_OF_PRODUCE, "remote.storage.enable"},
     "broker": {*LOG_PROPERTIES.values(), *_OF_PRODUCE.values(), "min.insync.replicas"},
-    "group": set(),
+    "group": {*OVERRIDES, *ONLY_OF_GROUPS},
     "quota": set(),
 }
 _MOST_NAMED = 20

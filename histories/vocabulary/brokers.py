@@ -131,7 +131,7 @@ class LogStart(LogPosition, f="log-start"):
     size of the rest.
     """
 
-    why: Literal["time", "size", "request", "leader", "fault"]
+    why: Literal["time", "size", "request", "leader", "fault", "pruning"]
     log_start_offset: int
     age_us: int | None = None
     kept_bytes: int

@@ -44,6 +44,7 @@ class Section(Enum):
     CONTROLLER = "Controller"
     BROKERS = "Brokers"
     GROUPS = "Group coordinators"
+    SHARE_GROUPS = "Share groups"
     TRANSACTIONS = "Transactions"
     ZOOKEEPER = "ZooKeeper"
     MIGRATION = "Migration"

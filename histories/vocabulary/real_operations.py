@@ -37,12 +37,14 @@ class AppProduce(AppRequest, f="app-produce", key="partition"):
 
 
 class AppFetch(AppRequest, f="app-fetch", key="partition"):
-    """Each batch has its name, base offset and end offset."""
+    """Each batch has its name, base offset and end offset. In a share group it is one range, with its count."""
 
     offset: int
     read_committed: bool
     batches: Sequence[tuple[str | None, int, int]]
     aborted: Sequence[tuple[int, int]]
+    share_group: str | None = None
+    deliveries: int | None = None
 
 
 class AppWait(AppRequest, f="app-wait", key="partition"):
@@ -72,6 +74,12 @@ class AppCommit(AppRequest, f="app-commit"):
     producer: tuple[int, int] | None
     transactional_id: str | None
     refused: Mapping[str, str] = EMPTY
+
+
+class AppAcknowledge(AppCommit, f="app-acknowledge"):
+    """The commit of a share consumer. Each range has its first and last offset, and how it is acknowledged."""
+
+    ranges: Mapping[str, Sequence[tuple[int, int, str]]]
 
 
 class AppFetchOffsets(AppRequest, f="app-fetch-offsets"):

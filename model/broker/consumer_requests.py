@@ -113,9 +113,10 @@ class ConsumerRequests:
         error = partition.epoch_error(request.current_leader_epoch)
         if error is None and partition.role != LEADER:
             error = errors.NOT_LEADER_OR_FOLLOWER
-        reply.send(self._offset_for(partition, request) if error is None else ListOffsetsResponse(error))
+        reply.send(self.offset_for(partition, request) if error is None else ListOffsetsResponse(error))
 
-    def _offset_for(self, partition: Partition, request: ListOffsetsRequest) -> ListOffsetsResponse:
+    def offset_for(self, partition: Partition, request: ListOffsetsRequest) -> ListOffsetsResponse:
+        """Return the offset that the request asks for, in a partition that this broker leads."""
         log = partition.log
         if request.timestamp == EARLIEST:
             return ListOffsetsResponse(None, log.start_offset, log.start_epoch)

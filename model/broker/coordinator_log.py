@@ -142,6 +142,11 @@ class CoordinatorLog:
             position = batches[-1].end_offset
         return None, records, end_offset
 
+    def prune(self, topic: str, partition: int, leader_epoch: int, start_offset: int) -> None:
+        """Delete the committed records below an offset, if this broker still leads in that epoch."""
+        if (hosted := self._led(topic, partition, leader_epoch)) is not None:
+            hosted.delete_before(start_offset, "pruning")
+
     def _led(self, topic: str, partition: int, required_leader_epoch: int | None) -> Partition | None:
         hosted = self._hosted.partitions.get(f"{topic}-{partition}")
         if hosted is None or hosted.role != LEADER or required_leader_epoch not in (None, hosted.leader_epoch):

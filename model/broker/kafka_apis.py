@@ -123,6 +123,10 @@ class KafkaApis:
         """Return the last applied metadata offset; -1 if there is none, or the mode has no offsets."""
         raise NotImplementedError
 
+    def mode_handlers(self) -> dict[type, Callable[[Any, Reply], None]]:
+        """Return the handlers of the requests that only this mode has."""
+        return {}
+
     def administer(self, request: AdminRequest, callback: Callable[..., None], *context: Any) -> None:
         """Run an authorised admin request, then call `callback(response, *context)`; with None if indeterminate."""
         raise NotImplementedError
@@ -163,6 +167,7 @@ class KafkaApis:
             consumer_group.DescribeGroupRequest: self._handle_describe_group,
             AdminRequest: self._handle_admin,
             **self._transaction_apis.handlers(),
+            **self.mode_handlers(),
         }
         self._requests.update(self._recorder.around(self._requests))
         for make in self._node.simulation.shared(ExtraHandlers).makers:
@@ -379,14 +384,14 @@ class KafkaApis:
     def _create_offsets_topic(self) -> None:
         """Auto-create __consumer_offsets, as the first FindCoordinator does."""
         config = self._config
-        self._create_internal_topic(
+        self.create_internal_topic(
             OFFSETS_TOPIC, config.offsets_topic_num_partitions, config.offsets_topic_replication_factor, {}
         )
 
     def _create_transactions_topic(self) -> None:
         """Auto-create __transaction_state, as the first FindCoordinator for a transactional id does."""
         config = self._config
-        self._create_internal_topic(
+        self.create_internal_topic(
             TRANSACTIONS_TOPIC,
             config.transaction_state_log_num_partitions,
             config.transaction_state_log_replication_factor,
@@ -396,7 +401,8 @@ class KafkaApis:
             },
         )
 
-    def _create_internal_topic(self, name: str, partitions: int, replicas: int, configs: dict[str, str]) -> None:
+    def create_internal_topic(self, name: str, partitions: int, replicas: int, configs: dict[str, str]) -> None:
+        """Request a coordinator's topic, unless that is under way. It is compacted unless `configs` say otherwise."""
         if name not in self._creating:
             self._creating.append(name)
             arguments = {
@@ -414,6 +420,8 @@ class KafkaApis:
 
     def _handle_admin(self, request: AdminRequest, reply: Reply) -> None:
         operation, resource_type, argument = _ADMIN_RIGHTS[request.operation]
+        if request.operation == "alter-config" and request.arguments["resource_type"] == "group":
+            operation, resource_type = "ALTER_CONFIGS", "group"
         resource_name = CLUSTER_NAME if argument is None else request.arguments[argument]
         if not self.authorizer.authorise(request.principal, operation, resource_type, resource_name):
             reply.send(

@@ -11,8 +11,10 @@ from fencepost.model.broker.controller_channel import ControllerChannel
 from fencepost.model.broker.kafka_apis import KafkaApis
 from fencepost.model.broker.lifecycle import RECOVERY, RUNNING, STARTING, BrokerLifecycle
 from fencepost.model.broker.metadata_loader import MetadataLoader
+from fencepost.model.broker.share.apis import ShareApis
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.kernel.composition import Composer
+from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.node import Node
 from fencepost.model.metadata.image import MetadataImage
 from fencepost.model.metadata.state_rows import observe_image
@@ -49,6 +51,7 @@ class BrokerServer(KafkaApis):
         #: The topic ids of the last published image. One delta can delete a topic and create it again.
         self._published_topics: dict[str, str] = {}
         self._admin_channel = ControllerChannel(node, config, raft, "forwarding", retry_us)
+        self.share = ShareApis(node, config, composer, self)
         self.loader = composer(MetadataLoader)(node, config, raft, self.image, self)
         self.lifecycle = composer(BrokerLifecycle)(node, config, raft, self, self.metadata_offset)
 
@@ -105,6 +108,10 @@ class BrokerServer(KafkaApis):
     def metadata_offset(self) -> int:
         """The last applied metadata offset, -1 for none."""
         return self.image.next_offset - 1
+
+    def mode_handlers(self) -> dict[type, Callable[[Any, Reply], None]]:
+        """Those of share groups."""
+        return self.share.handlers()
 
     def administer(self, request: AdminRequest, callback: Callable[..., None], *context: Any) -> None:
         """Forward the request to the active controller."""

@@ -23,6 +23,7 @@ AREAS = (
     "metadata_log",
     "eligible_leaders",
     "voter_changes",
+    "share_groups",
     "migration",
     "migration_flaws",
     "transactional_log",

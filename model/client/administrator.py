@@ -37,6 +37,7 @@ class Administrator:
         "create-topic",
         "delete-topic",
         "alter-config",
+        "alter-group-config",
         "describe-config",
         "create-acl",
         "delete-acl",
@@ -92,8 +93,9 @@ class Administrator:
 
     def _send(self, operation: Operation, broker: int) -> None:
         if operation.is_open:
+            name = "alter-config" if operation.f == "alter-group-config" else operation.f
             principal = self._client.principal if operation.data.get("as_client") else self._client.administrator
-            request = AdminRequest(operation.f, _arguments(operation.data), principal)
+            request = AdminRequest(name, _arguments(operation.data), principal)
             if operation.f == "add-controller":  # the tool reads the new controller's properties file
                 request.arguments["address"] = self._client.controller_addresses.get(request.arguments["node_id"], "")
             self._client.attempt(operation, broker, "admin", request, self._on_written)
@@ -154,8 +156,9 @@ def _arguments(data: dict[str, Any]) -> dict[str, Any]:
         return {"name": key}
     if name == "create-partitions":
         return {"name": key, "count": data["count"]}
-    if name == "alter-config":
-        return {"resource_type": "topic", "resource_name": key, "key": data["name"], "value": data["value"]}
+    if name in ("alter-config", "alter-group-config"):
+        scope = "topic" if name == "alter-config" else "group"
+        return {"resource_type": scope, "resource_name": key, "key": data["name"], "value": data["value"]}
     resource_type, _, resource_name = key.partition(":")
     if name == "alter-client":
         return {

@@ -24,6 +24,7 @@ FINAL_READS = ("final-read", "final-offsets")
 #: Operations that change nothing. Without a response they count as `fail`.
 READS = (
     "poll",
+    "share-poll",
     "fetch-offsets",
     "list-offsets",
     "describe-config",

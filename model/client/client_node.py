@@ -11,6 +11,7 @@ from fencepost.model.client.groups.listening_member import ListeningMember
 from fencepost.model.client.log_reader import LogReader
 from fencepost.model.client.operation import Operation
 from fencepost.model.client.producer import Producer
+from fencepost.model.client.share_consumer import ShareConsumer
 from fencepost.model.client.transactions.application import TransactionalApplication
 from fencepost.model.client.transactions.producer import TransactionalProducer
 
@@ -29,6 +30,7 @@ class ClientNode(ClientProcess):
             self, self.consumer, self.transactional_producer, self.make_consumer
         )
         administrator, reader = Administrator(self), LogReader(self)
+        share = ShareConsumer(self)
         self._runners = {
             "produce": self.producer.produce,
             "poll": self._poll,
@@ -44,6 +46,10 @@ class ClientNode(ClientProcess):
             "delete-records": reader.delete_records,
             "list-offsets": reader.list_offsets,
             "final-read": reader.read_all,
+            "share-poll": share.poll,
+            "share-acknowledge": share.acknowledge,
+            "share-close": share.close,
+            "alter-share-offsets": share.alter_offsets,
             "txn": self._transactions.run,
             "init-transactions": self._transactions.init_transactions,
             **dict.fromkeys(administrator.OPERATIONS, administrator.run),

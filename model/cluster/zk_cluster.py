@@ -21,7 +21,7 @@ class ZkCluster(SimulatedCluster):
     """Brokers, each with a controller of which one is active, and a ZooKeeper ensemble."""
 
     ABSENT_OBSERVATIONS = (
-        *(name for name in OBSERVATIONS if name.startswith(("raft-", "migration-"))),
+        *(name for name in OBSERVATIONS if name.startswith(("raft-", "migration-", "share-"))),
         "broker-registration",
         "broker-heartbeat",
         "broker-changed",

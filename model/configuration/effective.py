@@ -41,6 +41,7 @@ NOTHING_GIVEN: Mapping[str, str] = MappingProxyType({})
 _REPLICATION = "default.replication.factor"
 _OFFSETS_REPLICATION = "offsets.topic.replication.factor"
 _MIN_ISR = "min.insync.replicas"
+_SHARE_TOPIC = "share.coordinator.state.topic"
 _TRANSACTIONS_REPLICATION = "transaction.state.log.replication.factor"
 _TRANSACTIONS_MIN_ISR = "transaction.state.log.min.isr"
 _FENCING = "fencepost.offsets.zookeeper.fencing"
@@ -120,7 +121,8 @@ def effective_config(
     _check_brokers(values, given, brokers, (_REPLICATION, _OFFSETS_REPLICATION, *in_tests))
     if not is_own:
         _fit_to_brokers(values, given, brokers)
-        _fit_transaction_log(values, given, brokers)
+        _fit_state_log(values, given, brokers, _TRANSACTIONS_REPLICATION, _TRANSACTIONS_MIN_ISR)
+        _fit_state_log(values, given, brokers, f"{_SHARE_TOPIC}.replication.factor", f"{_SHARE_TOPIC}.min.isr")
     for low, relation, high in _ORDERED_BY_KAFKA if is_own else _ORDERED:
         fits = values[low] < values[high] if relation == "less than" else values[low] <= values[high]
         if not fits:
@@ -216,13 +218,15 @@ def _fit_to_brokers(values: dict[str, Any], given: Mapping[str, str], brokers: i
             values[name] = min(brokers, max(values[name], values[_MIN_ISR]))
 
 
-def _fit_transaction_log(values: dict[str, Any], given: Mapping[str, str], brokers: int) -> None:
-    """Adapt the replication of __transaction_state in the same way. Its minimum ISR is a property of its own."""
-    if _TRANSACTIONS_REPLICATION not in given:
-        least = values[_TRANSACTIONS_MIN_ISR] if _TRANSACTIONS_MIN_ISR in given else 1
-        values[_TRANSACTIONS_REPLICATION] = min(brokers, max(least, values[_TRANSACTIONS_REPLICATION]))
-    if _TRANSACTIONS_MIN_ISR not in given:
-        values[_TRANSACTIONS_MIN_ISR] = min(values[_TRANSACTIONS_MIN_ISR], values[_TRANSACTIONS_REPLICATION])
+def _fit_state_log(
+    values: dict[str, Any], given: Mapping[str, str], brokers: int, replication: str, min_isr: str
+) -> None:
+    """Adapt the replication of a coordinator's topic in the same way. Its minimum ISR is a property of its own."""
+    if replication not in given:
+        least = values[min_isr] if min_isr in given else 1
+        values[replication] = min(brokers, max(least, values[replication]))
+    if min_isr not in given:
+        values[min_isr] = min(values[min_isr], values[replication])
 
 
 def _contradiction(

@@ -173,6 +173,25 @@ class KafkaConfig:
     group_consumer_assignors: str = _text("group.consumer.assignors", "uniform,range")
     group_consumer_max_size: int = _number("group.consumer.max.size", 2**31 - 1, low=1)
     group_consumer_migration_policy: str = _text("group.consumer.migration.policy", "bidirectional")
+    # Share groups
+    group_share_session_timeout_us: int = _ms("group.share.session.timeout.ms", 45_000, 3000, low=1)
+    group_share_heartbeat_interval_us: int = _ms("group.share.heartbeat.interval.ms", 5000, 500, low=1)
+    group_share_assignment_interval_us: int = _ms("group.share.assignment.interval.ms", 1000, 100)
+    group_share_lock_us: int = _ms("group.share.record.lock.duration.ms", 30_000, 1500, low=1)
+    group_share_delivery_limit: int = _number("group.share.delivery.count.limit", 5, low=2)
+    group_share_max_locks: int = _number("group.share.partition.max.record.locks", 2000, 100, low=1)
+    group_share_max_size: int = _number("group.share.max.size", 200, low=1)
+    group_share_max_sessions: int = _number("group.share.max.share.sessions", 2000, low=1)
+    share_num_partitions: int = _number("share.coordinator.state.topic.num.partitions", 50, 2, low=1)
+    share_replication_factor: int = _number("share.coordinator.state.topic.replication.factor", 3, low=1)
+    share_min_isr: int = _number("share.coordinator.state.topic.min.isr", 2, low=1)
+    share_write_timeout_us: int = _ms("share.coordinator.write.timeout.ms", 5000, 500, low=1)
+    share_load_buffer_size: int = _number("share.coordinator.load.buffer.size", 5_242_880, 16 * BYTES_PER_RECORD, low=1)
+    share_snapshot_updates: int = _number("share.coordinator.snapshot.update.records.per.snapshot", 500, 8)
+    share_prune_interval_us: int = _ms("share.coordinator.state.topic.prune.interval.ms", 300_000, 3000, low=1)
+    share_cold_snapshot_interval_us: int = _ms(
+        "share.coordinator.cold.partition.snapshot.interval.ms", 300_000, 5000, low=1
+    )
     # Transactions. transaction.version is a feature, which `kafka-storage format` or `kafka-features` sets.
     transaction_version: int = _number("transaction.version", 2)
     transaction_state_log_num_partitions: int = _number("transaction.state.log.num.partitions", 50, 2, low=1)

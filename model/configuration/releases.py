@@ -13,6 +13,7 @@ from typing import NamedTuple
 from fencepost.histories.errors import InputError
 from fencepost.model.configuration.known import GROUP_PROTOCOLS, KAFKA_VERSION, TRANSACTION_VERSION, version_of
 
+SHARE_FEATURE = "share.version"
 ELR_FEATURE = "eligible.leader.replicas.version"
 _ELR, _PREVOTE = "eligible.leader.replicas.enable", "fencepost.raft.prevote"
 _ASSIGNMENT_INTERVAL = "group.consumer.assignment.interval.ms"
@@ -45,6 +46,11 @@ class Release:
     defaults: Mapping[str, str]
     last_versions: Mapping[str, int]
     demands_equal_nonce: bool
+
+    @property
+    def has_share_groups(self) -> bool:
+        """Whether it can have share groups (KIP-932). In 4.1 they are a preview, which an operator must switch on."""
+        return SHARE_FEATURE in self.features
 
     def with_defaults(self, given: Mapping[str, str]) -> dict[str, str]:
         """Return the properties of servers with this release's defaults. Raises InputError for a feature it lacks."""
@@ -109,21 +115,28 @@ _4_1 = replace(
     _4_0,
     name="4.1",
     metadata_version=27,
-    features={**_4_0.features, ELR_FEATURE: Levels(1, 1), "share.version": Levels(0, 1)},
+    features={**_4_0.features, ELR_FEATURE: Levels(1, 1), SHARE_FEATURE: Levels(0, 1)},
     defaults={**_4_0.defaults, _ELR: "true"},
-    last_versions={"ListOffsets": 10, "OffsetCommit": 9, "OffsetFetch": 9},
+    last_versions={
+        "DescribeShareGroupOffsets": 0,
+        "ListOffsets": 10,
+        "OffsetCommit": 9,
+        "OffsetFetch": 9,
+        "ShareAcknowledge": 1,
+        "ShareFetch": 1,
+    },
 )
-#: Share groups (KIP-932) and Streams groups (KIP-1071), which are not modelled.
+#: Share groups (KIP-932). Streams groups (KIP-1071) are not modelled.
 _4_2 = replace(
     _4_1,
     name="4.2",
     metadata_version=29,
-    features={**_4_1.features, "share.version": Levels(1, 1), "streams.version": Levels(1, 1)},
+    features={**_4_1.features, SHARE_FEATURE: Levels(1, 1), "streams.version": Levels(1, 1)},
     last_versions={},
 )
 #: A coordinator waits between the assignments of a group.
 _4_3 = replace(_4_2, name="4.3", metadata_version=30, defaults={_ELR: "true"})
-_4_4 = replace(_4_3, name="4.4", metadata_version=33, features={**_4_3.features, "share.version": Levels(2, 2)})
+_4_4 = replace(_4_3, name="4.4", metadata_version=33, features={**_4_3.features, SHARE_FEATURE: Levels(2, 2)})
 
 TABLE = {release.name: release for release in (_3_9, _4_0, _4_1, _4_2, _4_3, _4_4)}
 #: By mode, the release that real clients meet unless the user names one.

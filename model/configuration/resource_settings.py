@@ -5,9 +5,11 @@ tests/support/wire_exchanges/settings.py has what real brokers answer.
 
 import re
 from collections.abc import Callable, Mapping
+from decimal import Decimal
 
 from fencepost.model.configuration.known import Definition, definitions
 from fencepost.model.configuration.properties_file import Property, PropertyError
+from fencepost.model.configuration.releases import TABLE
 from fencepost.model.configuration.values import check_defined, refused
 
 #: Gives the value of a broker's property, or None if it is neither set nor has a default.
@@ -59,6 +61,22 @@ def check_group(own: Mapping[str, str], release: str, broker_value: BrokerValue,
             raise refused(item, "one of the brokers' group.streams.assignors")
         if definition.kind in ("int", "long"):
             _check_bounds(item, broker_value)
+
+
+def reset_duration_us(reset: str) -> int:
+    """Return the time in a valid share.auto.offset.reset such as `by_duration:PT1H`."""
+    units_s = {"D": 86_400, "H": 3_600, "M": 60, "S": 1}
+    parts = re.findall(r"([\d.]+)([DHMS])", reset)
+    return int(sum(Decimal(number) * units_s[unit] for number, unit in parts) * 1_000_000)
+
+
+def is_group_setting(name: str, value: str) -> bool:
+    """Return whether a controller of the newest release accepts it. Only brokers know the bounds."""
+    try:
+        check_group({name: value}, max(TABLE), {"group.streams.assignors": value}.get, "")
+    except PropertyError:
+        return False
+    return True
 
 
 def _check_bounds(item: Property, broker_value: BrokerValue) -> None:

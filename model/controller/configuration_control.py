@@ -1,4 +1,4 @@
-"""Dynamic configurations of topics and brokers (ConfigurationControlManager).
+"""Dynamic configurations of topics, groups and brokers (ConfigurationControlManager).
 
 A topic's value comes from the topic's own configuration, else from the dynamic broker default (resource name ""), else
 from this controller's properties. The settings that the model uses are validated as in Kafka. Other topic settings are
@@ -11,6 +11,7 @@ from typing import Any
 from fencepost.model.configuration.known import LOG_PROPERTIES, known_names
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.configuration.releases import ELR_FEATURE
+from fencepost.model.configuration.resource_settings import is_group_setting
 from fencepost.model.configuration.values import whole_number
 from fencepost.model.controller.result import Result, refused
 from fencepost.model.metadata.image import MetadataImage
@@ -103,6 +104,8 @@ class ConfigurationControl:
         image = self._image
         if resource_type == "topic":
             return None if resource_name in image.topics else errors.UNKNOWN_TOPIC_OR_PARTITION
+        if resource_type == "group":
+            return None
         if resource_type != "broker":
             return errors.INVALID_REQUEST
         known = resource_name == "" or (resource_name.isdecimal() and int(resource_name) in image.brokers)
@@ -116,6 +119,8 @@ def is_legal_topic_name(name: str) -> bool:
 
 def is_valid_config(resource_type: str, name: str, value: str) -> bool:
     """Return whether Kafka's validator accepts the value."""
+    if resource_type == "group":
+        return is_group_setting(name, value)
     if resource_type == "broker":
         name = next((of_topics for of_topics, own in LOG_PROPERTIES.items() if own == name), name)
     if name == MIN_INSYNC_REPLICAS:

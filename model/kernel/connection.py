@@ -73,11 +73,17 @@ class Reply:
         if connection.alive:
             connection.transmit(TO_CLIENT, (MESSAGE, message))
 
+    def when_closed(self, callback: "Callable[[Connection], None]") -> None:
+        """Call back when the server learns that the connection has closed. It replaces an earlier callback."""
+        self.connection.on_close = callback
+
     def hang_up(self) -> None:
         """Close the connection. The client first receives all messages that were pushed before."""
         connection = self.connection
         if connection.alive:
             connection.transmit(TO_CLIENT, (END, None))
+            if connection.on_close is not None:
+                connection.server.schedule(0, connection.on_close, connection)
 
 
 class Connection(Transport):
@@ -86,7 +92,7 @@ class Connection(Transport):
     It carries either requests and responses or, if `Network.open` created it, a stream of messages in both directions.
     """
 
-    __slots__ = ("correlation", "idle_poll", "on_idle_end", "pending", "stream", "stuck", "unanswered")
+    __slots__ = ("correlation", "idle_poll", "on_close", "on_idle_end", "pending", "stream", "stuck", "unanswered")
 
     def __init__(self, links: Links, client: Process, server: Process) -> None:
         super().__init__(links, client, server)
@@ -102,6 +108,8 @@ class Connection(Transport):
         self.stream: tuple[Callable[[Any], None], Callable[[], None]] | None = None
         #: For each direction: the unread items of a socket whose reader is stuck, or None if the socket is read.
         self.stuck: list[list[Item] | None] = [None, None]
+        #: The server's callback for the end of the connection.
+        self.on_close: Callable[[Connection], None] | None = None
         self.connect()
 
     # --- the sockets ----------------------------------------------------------------------------------------------
@@ -205,6 +213,8 @@ class Connection(Transport):
     def leave(self) -> None:
         if self.idle_poll is not None:
             self.idle_poll.wake()
+        if self.on_close is not None and self.alive and self.stream is None:
+            self.transmit(TO_SERVER, (_CLOSED, None))
         super().leave()
 
     def sever(self) -> None:
@@ -267,7 +277,7 @@ class Connection(Transport):
 
     def abort(self) -> None:
         if not self.lost:
-            if self.stream is not None:
+            if self.stream is not None or self.on_close is not None:
                 self.deliver(TO_SERVER, (_CLOSED, None))
             self.sever()
             self._notify_client(0)

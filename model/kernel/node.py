@@ -236,7 +236,9 @@ class Node(Process):
             self.on_stream_end(connection)
 
     def on_stream_end(self, connection: Connection) -> None:
-        """Called when the client of a stream (`Network.open`) has closed it or has died."""
+        """Called when the client of a stream (`Network.open`) has closed it or has died. See `Reply.when_closed`."""
+        if connection.on_close is not None:
+            connection.on_close(connection)
 
     def deliver(self, request: Any, reply: Reply) -> None:
         """Pass a request to its handler. Without a handler, refuse the connection like a port that is not open yet."""

@@ -81,6 +81,13 @@ CONSUMER_GROUP_MESSAGES = _with_responses("ConsumerGroupHeartbeat")
 #: What a transactional producer exchanges with coordinators, and what brokers exchange for it.
 TRANSACTION_MESSAGES = _with_responses("AddOffsetsToTxn", "TxnOffsetCommit", "EndTxn")
 MARKER_MESSAGES = _with_responses("AddPartitionsToTxn", "WriteTxnMarkers")
+SHARE_MESSAGES = (*_with_responses("ShareGroupHeartbeat", "ShareFetch"), "ShareAcknowledgeRequest")
+SHARE_STATE_MESSAGES = (
+    "InitializeShareStateRequest",
+    "ReadShareStateRequest",
+    "WriteShareStateRequest",
+    "ShareStateResponse",
+)
 
 _IN_EVERY_MODE = (
     *ADMIN_MESSAGES,
@@ -94,7 +101,7 @@ _KRAFT = (*RAFT_MESSAGES, *VOTER_MESSAGES, *KRAFT_CONTROLLER_MESSAGES, *CONSUMER
 _ZK = (*ZAB_MESSAGES, *ZAB_HOUSEKEEPING, *SESSION_MESSAGES, *ZK_CONTROLLER_MESSAGES)
 #: The types of message of each mode.
 MESSAGES = {
-    "kraft": (*_KRAFT, *_IN_EVERY_MODE),
+    "kraft": (*_KRAFT, *SHARE_MESSAGES, *SHARE_STATE_MESSAGES, *_IN_EVERY_MODE),
     "zk": (*_ZK, *_IN_EVERY_MODE),
     "migration": (*_KRAFT, *_ZK, *_IN_EVERY_MODE),
 }

@@ -3,7 +3,7 @@
 from dataclasses import dataclass, replace
 from enum import Enum, auto
 
-from fencepost.histories.group_partitions import TRANSACTIONS_TOPIC
+from fencepost.histories.group_partitions import SHARE_TOPIC, TRANSACTIONS_TOPIC
 from fencepost.nemesis.core.targets import RandomSource
 
 #: The shortest timeout that generators use: about the time of a few messages and fsyncs.
@@ -54,6 +54,11 @@ class FaultTiming:
     def side(self) -> str:
         """The mode whose nodes the faults target: `kraft` or `zk`."""
         return "zk" if self.quorum == "zookeepers" else "kraft"
+
+    @property
+    def has_share_groups(self) -> bool:
+        """Whether the workload has share groups."""
+        return any(partition.startswith(SHARE_TOPIC) for partition in self.partitions)
 
     @property
     def has_transactions(self) -> bool:

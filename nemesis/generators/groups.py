@@ -6,7 +6,7 @@ The general generators know only this shape, so each of them applies to every gr
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 
-from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
+from fencepost.histories.group_partitions import INTERNAL_TOPICS, OFFSETS_TOPIC, SHARE_TOPIC, TRANSACTIONS_TOPIC
 from fencepost.nemesis.core import events
 from fencepost.nemesis.core.cluster import supports_mode
 from fencepost.nemesis.core.failpoints import MIGRATION_POINTS, POINTS
@@ -323,6 +323,46 @@ def markers(timing: FaultTiming, partition: str) -> Group:
         _reached(timing, *_TRANSACTION_STEPS),
         _TRANSACTION_LOADING,
         commands=("WriteTxnMarkersRequest",),
+    )
+
+
+def share_states(timing: FaultTiming, partition: str) -> Group:
+    """A share coordinator, the replicas of its log, and the leaders that store their share groups' state there."""
+    home = _home(timing, partition, SHARE_TOPIC)
+    loading = ("share.coordinator-loading", "share.coordinator-loaded")
+    return Group(
+        home,
+        leader_of(home),
+        follower_of(home),
+        _BROKER,
+        "brokers",
+        timing.quorum,
+        (timing.session_timeout_us, timing.session_timeout_us, timing.replica_lag_us),
+        (*loading, "received:ReadShareStateRequest"),
+        (*loading, "share.state-appended", "sent:ShareStateResponse"),
+        "broker.isr-committed",
+        _steps(timing, "share.", "share-state-changed"),
+        events.SHARE_STATE_MESSAGES,
+        ("elect-leader", "reassign-partition"),
+        ("share.state-appended", "received:ReadShareStateRequest", "received:InitializeShareStateRequest"),
+        loading,
+    )
+
+
+def share_leaders(timing: FaultTiming, partition: str) -> Group:
+    """The leader of a partition that share groups read. Cut off from the brokers, it still serves their members."""
+    led = timing.partitions[0] if partition.startswith(INTERNAL_TOPICS) else partition
+    loading, serving = ("share.loading", "share.loaded"), ("share.acquired", "share.writing")
+    return replace(
+        share_states(timing, partition),
+        partition=led,
+        leader=leader_of(led),
+        follower=follower_of(led),
+        election=("broker.became-leader", *loading),
+        takeover=(*loading, *serving),
+        messages=(*events.SHARE_MESSAGES, "WriteShareStateRequest"),
+        inner=serving,
+        loading=loading,
     )
 
 

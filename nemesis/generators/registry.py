@@ -257,6 +257,7 @@ TRANSACTION_GROUPS: tuple[tuple[GroupOf, int], ...] = (
 )
 #: The additional group of a run that sets how its consumers rebalance or commit.
 MEMBER_GROUPS: tuple[tuple[GroupOf, int], ...] = ((groups.members, 7),)
+SHARING_GROUPS: tuple[tuple[GroupOf, int], ...] = ((groups.share_states, 7), (groups.share_leaders, 7))
 MIGRATION_GROUPS: tuple[tuple[GroupOf, int], ...] = (*GROUPS, (groups.migration, 13))
 
 #: The weight of each kind, by its effect. All other kinds have the effect `OTHER` and the weight 1.

@@ -16,6 +16,7 @@ from fencepost.nemesis.generators.registry import (
     KIND_WEIGHTS,
     MEMBER_GROUPS,
     MIGRATION_GROUPS,
+    SHARING_GROUPS,
     TRANSACTION_GROUPS,
     Entry,
 )
@@ -41,7 +42,11 @@ def server_groups(timing: FaultTiming) -> tuple[tuple[GroupOf, int], ...]:
 
 def coordinator_groups(timing: FaultTiming) -> tuple[tuple[GroupOf, int], ...]:
     """Return the groups that the run's workload adds, with their weights."""
-    return TRANSACTION_GROUPS * timing.has_transactions + MEMBER_GROUPS * bool(timing.group_protocol)
+    return (
+        TRANSACTION_GROUPS * timing.has_transactions
+        + MEMBER_GROUPS * bool(timing.group_protocol)
+        + SHARING_GROUPS * timing.has_share_groups
+    )
 
 
 def _subset(rng: RandomSource, weighted: Sequence[tuple[T, int]]) -> list[tuple[T, int]]:

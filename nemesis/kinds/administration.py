@@ -7,7 +7,7 @@ event only records the request. The cluster decides whether it takes effect.
 from collections.abc import Mapping
 from typing import Any
 
-from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
+from fencepost.histories.group_partitions import INTERNAL_TOPICS, OFFSETS_TOPIC, TRANSACTIONS_TOPIC
 from fencepost.histories.partition_names import topic_of
 from fencepost.histories.recorder import SkipReason
 from fencepost.nemesis.core.cluster import Cluster
@@ -142,7 +142,7 @@ class AddPartition(AdministrationKind):
         return {"f": "create-partitions", "key": topic, "count": present + 1}
 
     def refusal(self, fields: Mapping[str, Any]) -> str | None:
-        is_internal = fields["topic"] in (OFFSETS_TOPIC, TRANSACTIONS_TOPIC)
+        is_internal = fields["topic"] in INTERNAL_TOPICS
         return f"topic: {fields['topic']} has a fixed size; name another topic" if is_internal else None
 
 

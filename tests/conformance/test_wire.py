@@ -7,7 +7,7 @@ import os
 import socket
 import time
 from collections.abc import Callable, Iterable, Iterator
-from contextlib import AbstractContextManager, contextmanager
+from contextlib import AbstractContextManager, contextmanager, nullcontext
 from pathlib import Path
 
 import pytest
@@ -16,9 +16,10 @@ pytest.importorskip("kio", reason="kio is not installed, so real Kafka cannot be
 
 from real_side.node import free_ports, java, node, write_properties
 from real_side.processes import Processes
-from sequences.settings import jars_or_skip
-from wire_exchanges import EXCHANGES, KEEP, PROPERTIES, STORED, VERSION, logins, settings, stored_lines
+from sequences.settings import LONG, jars_or_skip
+from wire_exchanges import EXCHANGES, KEEP, PROPERTIES, STORED, VERSION, logins, settings, share_groups, stored_lines
 from wire_exchanges.peer import Peer
+from wire_peer import SimulatedPeer
 
 pytestmark = pytest.mark.conformance
 
@@ -141,3 +142,16 @@ def test_the_stored_logins_are_those_of_kafka() -> None:
         **{f"{listener}.scram-sha-{bits}.sasl.jaas.config": scram for bits in (256, 512)},
     }
     compare(logins.EXCHANGES, logins.STORED, kraft_broker(VERSION, "SASL_PLAINTEXT", more))
+
+
+def test_share_groups_answer_like_those_of_kafka() -> None:
+    """Besides the stored exchanges, further generated sequences go to both brokers."""
+    with kraft_broker(VERSION, "PLAINTEXT", share_groups.PROPERTIES) as port:
+        compare(share_groups.EXCHANGES, share_groups.STORED, nullcontext(port))
+        for exchange in map(share_groups.generated, range(100, 300 if LONG else 108)):
+            real = RealPeer(exchange.__name__, port)
+            simulated = SimulatedPeer(exchange.__name__, more=share_groups.PROPERTIES)
+            with real.socket:
+                exchange(real)
+            exchange(simulated)
+            assert simulated.lines == real.lines, exchange.__name__

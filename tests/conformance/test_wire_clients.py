@@ -37,9 +37,11 @@ def kill_at(point: str, count: int = 1) -> dict[str, Any]:
 
 
 @contextmanager
-def cluster(*faults: dict[str, Any]) -> Iterator[str]:
+def cluster(*faults: dict[str, Any], version: str | None = None) -> Iterator[str]:
     """Yield the servers. Afterwards every fault must have killed a broker, and no connection been refused."""
-    with WireServer(wire_spec(1, topics=[Topic("input", 2), Topic("output", 2)], faults=faults)) as server:
+    with WireServer(
+        wire_spec(1, topics=[Topic("input", 2), Topic("output", 2)], faults=faults, kafka_version=version)
+    ) as server:
         yield server.bootstrap_servers()
     assert_valid(server.execution)
     assert sum(event.f == "node-stopped" for event in server.execution.recorder.events) == len(faults)
@@ -120,3 +122,27 @@ def test_the_console_tools_write_read_and_administer(tmp_path: Path) -> None:
         assert "low_watermark: 7" in tool("DeleteRecordsCommand", f"--offset-json-file {tmp_path}/offsets.json")
         assert "orders:0:7" in tool("GetOffsetShell", "--topic orders --time earliest")
         assert "LeaderId:" in tool("MetadataQuorumCommand", "describe --status")
+
+
+def test_the_share_consumer_and_the_tools_of_share_groups() -> None:
+    jars_or_skip(VERSION)
+    numbers = [f"{number:02}" for number in range(20)]
+    with cluster(kill_at("fetched:input"), version=VERSION) as servers:
+
+        def tool(main: str, arguments: str, text: str = "") -> str:
+            command = java(VERSION, f"org.apache.kafka.tools.{main}", "--bootstrap-server", servers, *arguments.split())
+            return output_of(command, text)
+
+        def groups(arguments: str) -> str:
+            return tool("consumer.group.ShareGroupCommand", f"{arguments} --timeout 120000")
+
+        tool("ConsoleProducer", "--topic input", "\n".join(numbers))
+        groups("--group workers --reset-offsets --topic input --to-earliest --execute")
+        assert output_of(java(VERSION, str(SOURCES / "ShareWorker.java"), servers, "20")).split() == numbers
+        assert groups("--list").split() == ["workers"]
+        lines = groups("--describe --group workers").splitlines()
+        assert [line.split()[-1] for line in lines if "input" in line] == ["0", "0"]  # the lags
+        groups("--group workers --reset-offsets --topic input --to-earliest --execute")
+        read = tool("consumer.ConsoleShareConsumer", "--topic input --group workers --max-messages 20")
+        assert sorted(filter(str.isdecimal, read.splitlines())) == numbers
+        assert "successful" in groups("--delete --group workers")

@@ -30,6 +30,7 @@ from fencepost.checkers.kafka.application.pipelines.account import Account
 from fencepost.checkers.kafka.application.pipelines.baseline import Comparison
 from fencepost.checkers.kafka.application.pipelines.findings import findings_in
 from fencepost.checkers.kafka.application.pipelines.recovery import Flow, change_in, flows_of
+from fencepost.checkers.kafka.application.pipelines.share_groups import exhausted_inputs
 from fencepost.checkers.kafka.application.pipelines.sides import Sides, stored_in, without_id_words
 from fencepost.checkers.kafka.application.progress import Progress
 from fencepost.checkers.kafka.application.requests import ApplicationReader
@@ -62,6 +63,8 @@ class Application(Guarantees):
         rules.SKIPPED,
         rules.REPEATED,
         rules.ABORTED,
+        rules.EARLY_ACCEPT,
+        rules.EXHAUSTED_INPUT,
         rules.KEY_ORDER,
         rules.SAME_OUTPUT,
         rules.CONSUMER_PROGRESS,
@@ -107,6 +110,7 @@ class Application(Guarantees):
         flows = list(flows_of(accounts, progress))
         self._check_flows(flows, progress, end)
         self._note_expiry()
+        self._check_exhausted(accounts)
         self._check_verification(progress, end)
         whole = self.turn_to(ClaimId(ClaimKind.COMPLETE_RUN))
         whole.limits += coverage.not_covered(self.reader, losses, progress)
@@ -170,6 +174,16 @@ class Application(Guarantees):
                 self.gap(f"{unread}. {expiry.advice_for(unread.deletion)}, or accept this with --allow skips")
             else:
                 self.notes.append(Note.of(NoteKind.EXPIRED, unread.topic, str(unread)))
+
+    def _check_exhausted(self, accounts: Sequence[Account]) -> None:
+        """Input that Fencepost has made unusual on purpose may be dropped."""
+        self.compared(rules.EXHAUSTED_INPUT, len(self.reader.shared))
+        dropped = list(exhausted_inputs(self.reader, accounts))
+        if sum(records for _, records in dropped) <= len(self._facts.droppable):
+            self.notes += [damage.what for damage, _ in dropped]
+        else:
+            for damage, _ in dropped:
+                self.found(rules.EXHAUSTED_INPUT, damage)
 
     def _check_verification(self, progress: Progress, end: Event) -> None:
         facts = self._facts
@@ -301,6 +315,7 @@ class Application(Guarantees):
             self.gap(gap)
         self.notes += order.keyless_notes(account)
         self.compared(rules.SKIPPED if expect == "each" else rules.SAME_OUTPUT, compared)
+        self.compared(rules.EARLY_ACCEPT, compared if self.reader.shared else 0)
         claim.count(Count.RECORDS, compared)
         claim.count(Count.CHALLENGES, len(self.reader.faults))
         if compared and not gaps:

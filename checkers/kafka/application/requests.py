@@ -20,6 +20,7 @@ from typing import NamedTuple
 from fencepost.checkers.core.observations import NEVER, weak_settings
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.kafka.application.facts import Facts
+from fencepost.checkers.kafka.application.share_outcomes import SharedPartition
 from fencepost.checkers.kafka.guarantees.traffic import (
     Batch,
     Commit,
@@ -102,6 +103,7 @@ class ApplicationReader(Reader):
     errors: the completions of its writes, commits and transactions that have failed or lost their responses.
     commit_answers, calls: the completions of its commits, and all steps towards a dependency.
     dependencies: those that it has called.
+    shared: partition -> share group -> what became of its records.
     """
 
     def __init__(self, header: Header, state: SharedState) -> None:
@@ -123,6 +125,7 @@ class ApplicationReader(Reader):
         self.errors: list[ev.AppRequest] = []
         self.commit_answers: list[ev.AppCommit] = []
         self.calls: list[ev.DependencyStep] = []
+        self.shared: dict[str, dict[str, SharedPartition]] = {}
         self._deleted: list[Partition] = []
         self._deletions: dict[str, int] = {}
         self._sends: dict[str, Send] = {}
@@ -260,6 +263,7 @@ class ApplicationReader(Reader):
         if event.type == OK:
             self._deletions[event.key] = event.index
             self._deleted += [self.partitions.pop(each.key) for each in partitions]
+            self.shared = {key: groups for key, groups in self.shared.items() if topic_of(key) != event.key}
         for each in partitions:
             each.is_deleted = event.type in (OK, INFO)
             if event.type == FAIL:
@@ -303,6 +307,8 @@ class ApplicationReader(Reader):
                     connection=event.connection,
                 )
                 self._partition(event.key).reads.append(read)
+                if isinstance(event, ev.AppFetch) and event.share_group in self.shared.get(event.key, {}):
+                    self.shared[event.key][str(event.share_group)].received.update(offsets)
             case ev.AppFetchOffsets():  # it resolves a transaction whose acknowledgement is lost
                 self._commit(event, event)
             case ev.AppInitProducer():
@@ -314,6 +320,21 @@ class ApplicationReader(Reader):
     def _on_accepted(self, event: ev.OffsetCommitAccepted) -> None:
         """Resolve a commit whose acknowledgement is lost."""
         self._commit(event, event)
+
+    @handles()
+    def _on_share_leader(self, event: ev.ShareLeaderEvent) -> None:
+        """The start offset of a share group counts as its committed offset."""
+        if event.index >= self.facts.last_event or event.start_offset < 0:
+            return
+        shared = self.shared.setdefault(event.key, {}).setdefault(event.group, SharedPartition(event.group))
+        shared.take(event)
+        commits = self._partition(event.key).commits.setdefault(event.group, [])
+        if not commits or commits[-1].offset != shared.start_offset:
+            commits.append(Commit(shared.start_offset, event))
+        if event.group in self.groups:
+            self.groups[event.group].has_tried_to_commit = True
+        if isinstance(event, ev.ShareAcquired):
+            self.timeouts_ms["lock"] = max(self.timeouts_ms.get("lock", 0), event.lock_us // 1000)
 
     def _group(self, event: ev.AppRequest) -> Group:
         return self.groups.setdefault(
@@ -365,7 +386,11 @@ class ApplicationReader(Reader):
         if self.is_own(event):
             self._group(event).has_tried_to_commit = True
             (self.commit_attempts if event.type == INVOKE else self.commit_answers).append(event)
-        if event.type == OK and event.producer is not None:
+        if isinstance(event, ev.AppAcknowledge):
+            for key in event.ranges:
+                if event.type == INVOKE and (shared := self.shared.get(key, {}).get(event.key)):
+                    shared.take_request(event, key)
+        elif event.type == OK and event.producer is not None:
             self._pending.setdefault(tuple(event.producer), []).append(event)
         elif event.type == OK:
             self._commit(event, event)

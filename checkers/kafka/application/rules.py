@@ -12,6 +12,12 @@ REPEATED = Rule("NoRepeatedInput", "A pipeline has at most one output for each i
 ABORTED = Rule(
     "NoAbortedInput", "A pipeline has no output for an input whose transaction was aborted.", "KIP-98", assumes=()
 )
+EARLY_ACCEPT = Rule(
+    "NoEarlyAccept", "A share consumer accepts a record only after its output is durable.", "KIP-932", assumes=()
+)
+EXHAUSTED_INPUT = Rule(
+    "NoExhaustedInput", "No record of a share group is dropped at the limit of deliveries.", "KIP-932", assumes=()
+)
 KEY_ORDER = Rule("NoReorderedOutput", "A pipeline keeps the order of the records of each key.", "manual", assumes=())
 SAME_OUTPUT = Rule(
     "SameOutput",
@@ -44,5 +50,6 @@ ALLOWANCES = {
     "duplicates": (TWICE, REPEATED),
     AFTER_FAILURE: (TWICE, REPEATED),
     "reordering": (ORDER, KEY_ORDER),
-    "skips": (SKIPPED,),
+    "skips": (SKIPPED, EARLY_ACCEPT, EXHAUSTED_INPUT),
+    "early-accepts": (EARLY_ACCEPT,),
 }

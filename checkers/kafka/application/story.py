@@ -225,6 +225,8 @@ class _Teller:
             for read in [one for one in reads if one.from_offset > offset][:1]:
                 words = f"{self._who(read.instance or 0)} went on behind it, at offset {read.from_offset}"
                 yield _step(read.answer, Act.FETCH, words, read.instance)
+        yield from self._acknowledgements(partition.key, offset)
+        commits = [one for one in commits if not isinstance(one, ev.AppAcknowledge)]
         for commit in [one for one in commits if one.offsets[partition.key] > offset]:
             who = self._who(commit.instance)
             if commit.type != OK:
@@ -241,6 +243,19 @@ class _Teller:
                     commit.instance,
                 )
                 break
+
+    def _acknowledgements(self, key: str, offset: int) -> Iterator[StoryStep]:
+        """Yield what share consumers have said about the record, when they sent it, and whether it was dropped."""
+        for request in [one for one in self._reader.commit_attempts if isinstance(one, ev.AppAcknowledge)]:
+            for first, last, how in request.ranges.get(key, ()):
+                if first <= offset <= last:
+                    yield _step(
+                        request, Act.COMMIT, f"{self._who(request.instance)} asked to {how} it", request.instance
+                    )
+        for shared in self._reader.shared.get(key, {}).values():
+            if offset in shared.exhausted():
+                words = "the broker dropped it at the limit of deliveries"
+                yield _step(shared.endings[offset].event, Act.OTHER, words, has_failed=True)
 
     def _calls(self, deliveries: Sequence[Read], commits: Sequence[tuple[int, ev.AppCommit]]) -> Iterator[StoryStep]:
         """`commits` has each with its distance from the record, which is above 0 if it has passed that."""

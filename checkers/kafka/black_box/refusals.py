@@ -37,9 +37,10 @@ _RIGHTS = {
     "final-read": "Read on the topic",
     "describe-config": "DescribeConfigs on the topic",
     "final-offsets": "Describe on the group and its topics",
+    "alter-group-config": "AlterConfigs on the group",
     "init-transactions": "Write on the transactional id",
     "txn": "Write on the topics, or Read on the group",
-    **dict.fromkeys(("subscribe", "poll", "commit-offsets"), "Read on the group and its topics"),
+    **dict.fromkeys(("subscribe", "poll", "commit-offsets", "share-poll"), "Read on the group and its topics"),
 }
 
 

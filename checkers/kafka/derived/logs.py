@@ -36,6 +36,7 @@ from fencepost.checkers.state.metadata_view import identity
 from fencepost.checkers.state.replica_logs import ReplicaLog
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
+from fencepost.histories.group_partitions import SHARE_GROUP_PREFIX
 from fencepost.histories.header import Header
 from fencepost.histories.partition_names import key_of, topic_id_of
 
@@ -242,7 +243,7 @@ def _group_rows(last: Mapping[str, str]) -> Rows:
     """A classic group's record is `group=g3[member:a-0+a-1,...]`; an offset's is `group/partition=...`."""
     rows: Rows = {}
     for group, value in last.items():
-        if "/" not in group and "#" not in group:
+        if "/" not in group and "#" not in group and not group.startswith(SHARE_GROUP_PREFIX):
             generation, _, members = value[1:-1].partition("[")
             assignments = dict(member.rsplit(":", 1) for member in members.split(",") if member)
             rows[f"group/{group}"] = [int(generation), sorted(assignments)]

@@ -39,6 +39,7 @@ _MARGIN_US = 300_000
 _ELECTION_US = 1_100_000
 #: (group, member id)
 _Member = tuple[str, str]
+_SESSION = "consumer.session.timeout.ms"
 
 
 class Sessions(ExchangeChecker, DeadlineChecker):
@@ -69,7 +70,8 @@ class Sessions(ExchangeChecker, DeadlineChecker):
     def _on_response(self, response: ev.GroupResponse) -> None:
         request: ev.GroupRequest = self.state.exchanges.answered
         member = response.member or request.member
-        if member and request.rebalance_timeout_us is not None:
+        may_change = request.api == "consumer-heartbeat" and self.state.metadata.group_times_us(request.key, _SESSION)
+        if member and (request.rebalance_timeout_us is not None or may_change):
             self._note_timeouts(member, request)
         if response.error in (None, "REBALANCE_IN_PROGRESS") and "heartbeat" in request.api and request.generation >= 0:
             self._heard[request.node, request.key, member] = request
@@ -81,14 +83,20 @@ class Sessions(ExchangeChecker, DeadlineChecker):
         The broker sets the session timeout of the consumer protocol, and retries a removal once in each interval.
         """
         place = request.key, member
-        session_us = request.session_timeout_us or self._timing["group_consumer_session_timeout_us"]
+        own_us = partial(self.state.metadata.group_times_us, request.key)
+        sessions_us = [request.session_timeout_us or self._timing["group_consumer_session_timeout_us"]]
+        if not request.session_timeout_us:
+            sessions_us += own_us(_SESSION)
         timeouts = self._timeouts.setdefault(place, set())
-        timeouts.update((("session", session_us), ("rebalance", request.rebalance_timeout_us or 0)))
+        timeouts.update(("session", session_us) for session_us in sessions_us)
+        if request.rebalance_timeout_us is not None:
+            timeouts.add(("rebalance", request.rebalance_timeout_us))
         if place not in self._deadlines:
             name = member.replace("{", "{{").replace("}", "}}")
             expected = f"Coordinator {{node}} should have removed member {name} from group {{key}}"
             self._deadlines[place] = Deadline(SILENT, 0, expected, "It has been silent", partial(self._needs, member))
-        within_us = session_us + self._timing["group_consumer_heartbeat_interval_us"] + _MARGIN_US
+        intervals_us = [self._timing["group_consumer_heartbeat_interval_us"], *own_us("consumer.heartbeat.interval.ms")]
+        within_us = max(sessions_us) + max(intervals_us) + _MARGIN_US
         self._deadlines[place].within_us = max(self._deadlines[place].within_us, within_us)
 
     # --- too late -------------------------------------------------------------------------------------------------

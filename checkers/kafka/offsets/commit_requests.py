@@ -69,6 +69,8 @@ class CommitRequests(ExchangeChecker):
     def is_due(self, event: Event) -> bool:
         if isinstance(event, ev.CommitOffsets):
             return event.type == OK and event.record_offset >= 0
+        if isinstance(event, ev.AppAcknowledge):
+            return False
         if isinstance(event, ev.AppCommit):
             return event.type == OK and bool(event.offsets) and not event.transactional_id
         return True

@@ -64,7 +64,8 @@ class LiveCluster:
     key: where their records have an id: as for `--key`, or a mapping from topics to such places.
     expect: each, baseline or final. The last two compare with `baseline`: `result().outputs()` of a cluster that had
         the same `expect` and no faults.
-    allow: losses, duplicates, duplicates-after-failure, reordering or skips; `duplicates:TOPIC` for one topic.
+    allow: losses, duplicates, duplicates-after-failure, reordering, skips or early-accepts;
+        `duplicates:TOPIC` for one topic.
     recover_within: the time for progress after the faults, such as "30s". By default it follows the clients' timeouts.
     verify, input_ids, output_ids: command lines, as for `fencepost exec`.
     timeout: how long each may run.

@@ -25,7 +25,6 @@ from fencepost.harness.application.processes.command import Command
 from fencepost.harness.application.processes.instances import Supervisor
 from fencepost.harness.application.results.wrong_address import wrong_address
 from fencepost.harness.runtime.progress_listener import ProgressListener
-from fencepost.harness.wire.requests.missing_groups import missing_features
 from fencepost.harness.wire.server import WireServer
 from fencepost.histories.durations import duration, seconds
 from fencepost.histories.errors import InputError
@@ -279,7 +278,7 @@ class RunningServices:
     def _lacks_feature(self) -> bool:
         """Whether a client needs what the cluster does not have. It would wait until the timeout."""
         with self._server.locked() as execution:
-            return bool(missing_features(execution.gateway.application_requests()))
+            return bool(execution.missing_features())
 
     def _active(self) -> list[Supervisor]:
         """Return the supervisors of the services that go on. One failure ends the run."""

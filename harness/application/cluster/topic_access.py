@@ -20,7 +20,7 @@ from fencepost.harness.wire.codec.schemas import error_names
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.harness.wire.spec import Topic
 from fencepost.histories.errors import InputError
-from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
+from fencepost.histories.group_partitions import INTERNAL_TOPICS
 from fencepost.histories.partition_names import topic_of
 from fencepost.histories.suggestions import nearest
 from fencepost.histories.vocabulary import OWN_CLIENT_ID
@@ -205,7 +205,7 @@ def topics_of(execution: WireExecution) -> list[Topic]:
     topics: dict[str, Topic] = {}
     for image, name in [(one, name) for one in images for name in one.topics]:
         partitions = list(image.topic_partitions(image.topics[name]))
-        if partitions and name not in (OFFSETS_TOPIC, TRANSACTIONS_TOPIC):
+        if partitions and name not in INTERNAL_TOPICS:
             configs = {key[2]: value for key, value in sorted(image.configs.items()) if key[:2] == ("topic", name)}
             topics[name] = Topic(name, len(partitions), len(partitions[0].replicas), configs)
     return [topics[name] for name in sorted(topics)]

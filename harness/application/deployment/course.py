@@ -32,8 +32,7 @@ from fencepost.harness.wire.codec.batches import ClientRecord
 from fencepost.harness.wire.contents import ContentSpec
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.harness.wire.recording import Kind
-from fencepost.harness.wire.requests.missing_groups import missing_features
-from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
+from fencepost.histories.group_partitions import INTERNAL_TOPICS
 from fencepost.histories.header import Header
 from fencepost.histories.vocabulary import OWN_CLIENT_ID
 
@@ -243,7 +242,7 @@ def running_facts(execution: WireExecution, course: Course, healed_us: list[int]
 
 def final_header(execution: WireExecution, course: Course, gaps: Iterable[Gap]) -> Header:
     """Return the header of a finished run. It has keyed hashes, but no id, key or value."""
-    missing = missing_features(execution.gateway.application_requests())
+    missing = execution.missing_features()
     gaps = [*(Gap(GapKind.MISSING_FEATURE, gap) for gap in missing.values()), *gaps]
     header = Header.of(execution.header)
     header.application = _final_facts(execution, course, gaps).to_data()
@@ -257,7 +256,7 @@ def _final_facts(execution: WireExecution, course: Course, gaps: Iterable[Gap]) 
     contents, kinds = execution.wire_spec.contents or ContentSpec(), {gap.message: gap.kind.value for gap in gaps}
     healed_us = [one.time_us for one in execution.inputs if one.kind in (Kind.END_FAULTS, Kind.FINISH)]
     droppable = [contents.ids_of([record], topic, execution.schemas).found[0] for topic, record in course.droppable]
-    topics = sorted(execution.view.topics().keys() - {OFFSETS_TOPIC, TRANSACTIONS_TOPIC})
+    topics = sorted(execution.view.topics().keys() - set(INTERNAL_TOPICS))
 
     def hashed(ids: Iterable[str] | None) -> list[str] | None:
         return None if ids is None else list(filter(None, contents.hashes_of_texts(ids)))

@@ -103,9 +103,9 @@ class Habit(NamedTuple):
 
 
 PRODUCING = Habit(("produce",), "it does not produce")
-COMMITTING = Habit(("offset_commit", "txn_offset_commit"), "it commits no offsets")
+COMMITTING = Habit(("offset_commit", "txn_offset_commit", "share_fetch"), "it commits no offsets")
 WRITING = Habit((*PRODUCING.apis, *COMMITTING.apis), "it neither produces nor commits offsets")
-GROUPS = Habit(("join_group", "consumer_group_heartbeat"), "it joins no consumer group")
+GROUPS = Habit(("join_group", "consumer_group_heartbeat", "share_group_heartbeat"), "it joins no consumer group")
 TRANSACTIONS = Habit(("add_partitions_to_txn", "txn_offset_commit", "end_txn"), "it uses no transactions")
 
 

@@ -18,7 +18,7 @@ from fencepost.harness.wire.cluster_view import ClusterView, LeadersLog, Replica
 from fencepost.harness.wire.codec.reader import Header, Reader
 from fencepost.harness.wire.codec.writer import request_frame
 from fencepost.harness.wire.spec import WireSpec
-from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
+from fencepost.histories.group_partitions import INTERNAL_TOPICS
 from fencepost.histories.partition_names import split_partition, topic_of
 from fencepost.histories.vocabulary import OWN_CLIENT_ID, AppProduce, LeaderSeen
 
@@ -150,7 +150,7 @@ class Survey(ClusterView):
 
     def _read(self, partition: str, leader: int, leader_epoch: int) -> bool:
         """Bring the copy of a user's partition up to date. Return whether that has succeeded."""
-        if topic_of(partition) in (OFFSETS_TOPIC, TRANSACTIONS_TOPIC):
+        if topic_of(partition) in INTERNAL_TOPICS:
             return True
         copy = self._copies.get(partition)
         try:

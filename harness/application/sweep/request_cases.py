@@ -22,11 +22,12 @@ from fencepost.histories.durations import rough_duration
 from fencepost.nemesis.core.events import ANSWERED, APPLICATION, SENDING
 from fencepost.nemesis.kinds.protocol import Fail
 
+_FETCHES = ("Fetch", "ShareFetch")
 #: The requests that carry a service's work. The others find brokers, groups and positions.
 WORK = {
-    "Fetch": Area.READ,
+    **dict.fromkeys(_FETCHES, Area.READ),
     **dict.fromkeys(("Produce", "AddPartitionsToTxn"), Area.WRITE),
-    **dict.fromkeys(("OffsetCommit", "AddOffsetsToTxn", "TxnOffsetCommit", "EndTxn"), Area.COMMIT),
+    **dict.fromkeys(("OffsetCommit", "AddOffsetsToTxn", "TxnOffsetCommit", "EndTxn", "ShareAcknowledge"), Area.COMMIT),
 }
 #: The longest default of delivery.timeout.ms, which is librdkafka's. No request shows that setting.
 _DELIVERY_US = 300_000_000
@@ -81,9 +82,9 @@ class Failures:
 def at_work(target: Target, request: Request) -> Iterator[Case]:
     """Yield the cases of a request that the service keeps sending."""
     is_work = request.title in WORK and (
-        request.title != "Fetch" or bool(target.times_of(f"fetched:{request.subject}"))
+        request.title not in _FETCHES or bool(target.times_of(f"fetched:{request.subject}"))
     )
-    is_frequent = is_work and request.title != "Fetch" and request.times >= 3 * _OCCURRENCES
+    is_frequent = is_work and request.title not in _FETCHES and request.times >= 3 * _OCCURRENCES
     # By default it is the second, which is in the middle of a batch of input.
     occurrence = 1 + target.seed % _OCCURRENCES if is_frequent else 1
     is_commit = WORK.get(request.title) is Area.COMMIT and bool(target.deployment.feeds)
@@ -165,7 +166,7 @@ def _blows(target: Target, request: Request, hosts: Sequence[int]) -> Iterator[B
     before, answered = f"{SENDING}:{request.name}", f"{ANSWERED}:{request.name}"
     # Most responses to Fetch are empty.
     fetched = f"fetched:{request.subject}"
-    after = APPLICATION + fetched if request.title == "Fetch" and target.times_of(fetched) else answered
+    after = APPLICATION + fetched if request.title in _FETCHES and target.times_of(fetched) else answered
     failures = Failures(request, hosts, target.long_us)
     for heading, error in one_of_each_class(request.errors, target.seed).items():
         yield failures.once(error, f"{heading}-once")

@@ -42,7 +42,7 @@ if TYPE_CHECKING:
 
 #: The default release for each mode.
 _RELEASES = {"kraft": "4.4.0", "zk": "3.9.1"}
-_SCENARIOS = ("late-end-txn", "unreplicated-decision", "late-join")
+_SCENARIOS = ("late-end-txn", "unreplicated-decision", "late-join", "unstored-start")
 #: The only options that --flaw takes.
 _OF_SCENARIOS = {"scenario", "control", "kafka_version", "kafka_home", "store", "junit", "verbose", "as_json"}
 #: The options for a cluster that Fencepost starts.
@@ -273,7 +273,7 @@ def class_path_for(options: dict[str, Any], mode: str) -> str:
 def _clients(options: dict[str, Any], given: "Configuration") -> "tuple[dict[str, str], ClientChoice]":
     """Return the producers' settings, and the workload with the consumers' settings. Raises InputError."""
     from fencepost.harness.cli.configuration_files import named
-    from fencepost.harness.real.kafka.clients.choice import choose_clients
+    from fencepost.harness.real.kafka.clients.choice import choose_clients, choose_share_clients
     from fencepost.harness.real.kafka.connection.codecs import require_codec
     from fencepost.harness.real.kafka.connection.consumer_settings import SUPPORTED
 
@@ -287,4 +287,6 @@ def _clients(options: dict[str, Any], given: "Configuration") -> "tuple[dict[str
     if unused := [item.name for item in of_file if item.name not in SUPPORTED]:
         remark(f"{options['consumer_properties']}: real consumers do not use {', '.join(unused)}")
     consumer = [*(item for item in of_file if item.name in SUPPORTED), *typed]
+    if options["workload_kind"] == "share":
+        return producer, choose_share_clients(options["clients"], producer, consumer)
     return producer, choose_clients(options["workload_kind"] == "transactions", options["clients"], producer, consumer)

@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from fencepost.harness.real.kafka.clients.pool import WARM_UP_US
 from fencepost.harness.real.run.schedule import random_schedule
 from fencepost.harness.simulation.workload import PARTITIONS, TOPICS
-from fencepost.histories.group_partitions import OFFSETS_TOPIC
+from fencepost.histories.group_partitions import OFFSETS_TOPIC, SHARE_TOPIC
 from fencepost.model.configuration.effective import EffectiveConfig
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.faults import Fault
@@ -28,10 +28,13 @@ def random_kafka_schedule(
     config: EffectiveConfig,
     on_zookeeper: bool,
     is_upgrade: bool = False,
+    has_share_groups: bool = False,
 ) -> list[Fault]:
     """Return a schedule with these kinds of fault; it is empty if there are none."""
     kafka = config.kafka
     partitions = tuple(f"{topic}-{index}" for topic in TOPICS for index in range(PARTITIONS))
+    if has_share_groups:  # that workload has no third topic
+        partitions = (*partitions[:-PARTITIONS], *(f"{SHARE_TOPIC}-{index}" for index in range(PARTITIONS)))
     timing = FaultTiming(
         begin_us=min(WARM_UP_US, duration_us // 2),
         end_us=duration_us,

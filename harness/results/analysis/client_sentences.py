@@ -155,6 +155,11 @@ def _request(event: ev.AppRequest) -> tuple[str, str, str]:
             return "fetch", "fetched", f"{offsets}{key}"
         case ev.AppWait():
             return "wait", "waited", f"for records at offset {event.offset} of {key}"
+        case ev.AppAcknowledge():
+            ranges = [
+                f"{first} to {last} of {name} ({how})" for name, of in event.ranges.items() for first, last, how in of
+            ]
+            return "acknowledge", "acknowledged", f"the offsets {_abbreviated(ranges)} for share group {key}"
         case ev.AppCommit():
             return "commit", "committed", f"{_offsets(event)} for group {key}{within}"
         case ev.AppFetchOffsets():

@@ -32,6 +32,7 @@ _NEVER = {
     ClaimKind.REPLICATED_LOGS: "no failover or restart",
     ClaimKind.TRANSACTIONS: "none was disturbed",
     ClaimKind.CONSUMER_GROUPS: "none was disturbed",
+    ClaimKind.SHARE_GROUPS: "no failover or restart",
 }
 
 

@@ -25,6 +25,8 @@ class HandoverKind(StrEnum):
     BROKER_EPOCH = "broker-epoch"
     GROUP_COORDINATOR = "group-coordinator"
     TRANSACTION_COORDINATOR = "transaction-coordinator"
+    SHARE_COORDINATOR = "share-coordinator"
+    SHARE_LEADER = "share-leader"
     ZOOKEEPER_LEADER = "zookeeper-leader"
     ZOOKEEPER_SESSION = "zookeeper-session"
     VOTER_SET = "voter-set"
@@ -72,6 +74,8 @@ PROTOCOLS = {
     HandoverKind.BROKER_EPOCH: Protocol([groups.controller], tactics.AT_CONTROLLER, 3),
     HandoverKind.GROUP_COORDINATOR: Protocol([groups.consumers], tactics.AT_COORDINATOR, 2),
     HandoverKind.TRANSACTION_COORDINATOR: Protocol([groups.markers, groups.producers], tactics.AT_COORDINATOR, 20),
+    HandoverKind.SHARE_COORDINATOR: Protocol([groups.share_states], tactics.AT_COORDINATOR, 8),
+    HandoverKind.SHARE_LEADER: Protocol([groups.share_leaders], tactics.AT_COORDINATOR, 8),
     HandoverKind.ZOOKEEPER_LEADER: Protocol([groups.quorum], tactics.IN_QUORUM, 5, "zookeepers"),
     HandoverKind.ZOOKEEPER_SESSION: Protocol([groups.controller], tactics.AT_CONTROLLER, 2, "zookeepers"),
     HandoverKind.VOTER_SET: Protocol([groups.quorum], tactics.AMONG_VOTERS, 16, "controllers"),
@@ -88,6 +92,8 @@ _KINDS = {
     ev.BrokerRegistered.F: HandoverKind.BROKER_EPOCH,
     ev.CoordinatorLoaded.F: HandoverKind.GROUP_COORDINATOR,
     ev.TxnCoordinatorLoaded.F: HandoverKind.TRANSACTION_COORDINATOR,
+    ev.ShareStatesLoaded.F: HandoverKind.SHARE_COORDINATOR,
+    ev.ShareLoaded.F: HandoverKind.SHARE_LEADER,
     ev.ZkState.F: HandoverKind.ZOOKEEPER_LEADER,
     ev.ZkSessionExpired.F: HandoverKind.ZOOKEEPER_SESSION,
     ev.RaftVoters.F: HandoverKind.VOTER_SET,

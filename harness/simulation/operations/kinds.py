@@ -18,7 +18,8 @@ from typing import Any, NamedTuple
 
 from fencepost.harness.simulation.operations import values
 from fencepost.harness.simulation.operations.values import FLAG, ValueType, one_of, or_null, text, time_from, whole
-from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
+from fencepost.histories.group_partitions import INTERNAL_TOPICS
+from fencepost.histories.vocabulary import ACCEPT, REJECT, RELEASE, RENEW
 from fencepost.model.client.log_reader import TIMESTAMPS
 from fencepost.model.client.operation import READ_COMMITTED
 from fencepost.model.controller.client_control import QUOTAS
@@ -26,7 +27,8 @@ from fencepost.model.metadata.records import CLIENT_ENTITIES, SCRAM_MECHANISMS
 from fencepost.model.protocol.consumer_group import CLASSIC, CONSUMER
 
 TRANSACTIONAL = ("txn", "init-transactions")
-KRAFT_ONLY = ("unregister-broker", "add-controller", "remove-controller")
+OF_SHARE_GROUPS = ("share-poll", "share-acknowledge", "share-close", "alter-share-offsets")
+KRAFT_ONLY = ("unregister-broker", "add-controller", "remove-controller", "alter-group-config", *OF_SHARE_GROUPS)
 MAX_RECORDS = 100_000
 ACL_OPERATIONS = (
     "READ",
@@ -124,6 +126,12 @@ _CONSUMER = (*_MEMBER, _AUTO_COMMIT, _SECOND)
 #: Tests pass the same consumer settings to all of a consumer's operations, so those that need none ignore them.
 #: The slice leaves out `restart`, which is an action and not a setting.
 _OF_CONSUMER = (_TOPICS, *_MEMBER[:3], _AUTO_COMMIT, _ISOLATION)
+_ANSWERS = Field(
+    "answers",
+    values.list_of(one_of(ACCEPT, RELEASE, REJECT, RENEW), "a list of accept, release, reject and renew"),
+    "Acknowledge the held records. Offset n gets the answer at n modulo their number.",
+    ([ACCEPT], [RELEASE], [ACCEPT, REJECT, RENEW]),
+)
 _STABLE = Field("require_stable", FLAG, "Wait for pending transactional offsets; true by default.", (True, False))
 _TRANSACTIONAL_ID = Field("key", text("the transactional id"), "`transactional.id`.")
 _TRANSACTION = (
@@ -161,7 +169,7 @@ _VOTER_OPTIONS = (*_RETRY, Field("describe_first", FLAG, "Ask the same broker fo
 
 
 def _produce_conflict(operation: Mapping[str, Any]) -> str | None:
-    if operation["topic"] in (OFFSETS_TOPIC, TRANSACTIONS_TOPIC):
+    if operation["topic"] in INTERNAL_TOPICS:
         return f"topic is {operation['topic']}, but Kafka lets no producer write to an internal topic"
     if operation["idempotent"] and operation["acks"] != -1:
         return f"acks is {operation['acks']}, but an idempotent producer needs acks=all; set idempotent to false"
@@ -270,6 +278,30 @@ KINDS: dict[str, OperationKind] = {
         ),
         conflict=_transaction_conflict,
     ),
+    "share-poll": OperationKind(
+        "Acquire records as a member of a share group, in KRaft mode. The first poll only joins.",
+        (_GROUP, _TOPICS),
+        (
+            _ANSWERS,
+            Field("max_records", whole(1, MAX_RECORDS), "`max.poll.records`. Whole batches may exceed it."),
+            Field("strict", FLAG, "Never exceed it: `share.acquire.mode=record_limit`."),
+            Field("final", FLAG, "Go on until each assigned partition has answered. After the heal, it must succeed."),
+        ),
+    ),
+    "share-acknowledge": OperationKind("Acknowledge records. It is skipped if none are held.", (_GROUP, _ANSWERS)),
+    "share-close": OperationKind(
+        "Close the share consumer, which releases its records.",
+        (_GROUP,),
+        (Field("crash", FLAG, "Only drop its connections, without leaving the group."),),
+    ),
+    "alter-share-offsets": OperationKind(
+        "Move the start offsets of a share group that has no members.",
+        (
+            _GROUP,
+            _TOPIC,
+            Field("offset", or_null(whole(0, 2**63 - 1)), "For all partitions; null deletes their state.", (0, None)),
+        ),
+    ),
     "create-topic": OperationKind(
         "Create a topic.",
         (
@@ -299,6 +331,11 @@ KINDS: dict[str, OperationKind] = {
             *_RETRY,
             Field("as_client", FLAG, "Send it as `User:clientn`, to whom ACLs apply, and not as the super user."),
         ),
+    ),
+    "alter-group-config": OperationKind(
+        "Change a group's own setting, in KRaft mode.",
+        (_GROUP._replace(name="key"), Field("name", text("the name of a setting"), "The setting."), _VALUE),
+        _RETRY,
     ),
     "describe-config": OperationKind("Read a topic's settings.", (_ANY_TOPIC_KEY,)),
     "alter-client": OperationKind(

@@ -17,9 +17,11 @@ from fencepost.harness.simulation.execution import complete
 from fencepost.harness.simulation.generated_cluster import GENERATED, with_generated_cluster
 from fencepost.harness.simulation.spec import (
     PLAIN,
+    SHARE,
     TRANSACTIONS,
     RunSpec,
     config_of,
+    uses_share_groups,
     uses_transactions,
     with_required_quorum,
 )
@@ -45,7 +47,7 @@ def with_stored_run(
     stored = spec_from_data({**data, "faults": given.faults}, source)
     duration_us = given.duration_us if has_duration else stored.duration_us
     same_mode = given.mode == stored.mode
-    stored_kind = TRANSACTIONS if uses_transactions(stored) else PLAIN
+    stored_kind = SHARE if uses_share_groups(stored) else TRANSACTIONS if uses_transactions(stored) else PLAIN
     changes: dict[str, Any] = {
         "workload_kind": given.workload_kind or stored_kind,
         "seed": given.seed if has_seed else stored.seed,

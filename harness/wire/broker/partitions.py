@@ -10,11 +10,9 @@ from typing import Any, NamedTuple
 from fencepost.harness.wire.broker.call import Call, Refusal
 from fencepost.harness.wire.codec.reader import Message
 from fencepost.harness.wire.codec.writer import Values
-from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
 from fencepost.model.protocol import errors
 
 METADATA_TOPIC = "__cluster_metadata"
-INTERNAL_TOPICS = (OFFSETS_TOPIC, TRANSACTIONS_TOPIC)
 #: The errors of a broker that has just lost a partition or its disk, or does not know the partition yet.
 OF_LEADER = (errors.NOT_LEADER_OR_FOLLOWER, errors.KAFKA_STORAGE_ERROR, errors.UNKNOWN_TOPIC_OR_PARTITION)
 

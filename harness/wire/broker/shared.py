@@ -45,7 +45,6 @@ class SharedContext:
     addresses: (application's host, broker) -> (host name, port).
     batches: the bytes of each batch that was sent, by its name.
     quota_entities: the model's (type, name) of each entity that has had a quota.
-    group_settings: the own settings of each group that has had any.
     unused_settings: those that were accepted and change nothing.
     gaps: why the run does not show what Kafka would have done; see `note_gap`.
     users: those of the spec. Without any, there is no SASL.
@@ -70,7 +69,6 @@ class SharedContext:
         self.addresses: dict[tuple[int, int], tuple[str, int]] = {}
         self.batches: dict[str, bytes] = {}
         self.quota_entities: dict[tuple[str, str], None] = {}
-        self.group_settings: dict[str, dict[str, str]] = {}
         self.unused_settings = UnusedSettings()
         self.gaps: list[str] = []
         self.users = tuple(spec.users)

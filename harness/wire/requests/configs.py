@@ -5,8 +5,7 @@ the cluster as admin requests. A `Refusal` is an error that the handler gives by
 *scope* is "topic", "broker" or "group". The *own* settings of a resource are those that override the defaults.
 
 Every valid setting is stored, and the result names those without an effect (`unused_settings`). The settings of one
-resource are validated together and then changed one by one, where Kafka changes them in one record batch. Those of a
-group count on all brokers at once.
+resource are validated together and then changed one by one, where Kafka changes them in one record batch.
 """
 
 from collections import Counter
@@ -98,8 +97,6 @@ def described_configs(call: Call, scope: str, own: Mapping[str, str], with_synon
 
 
 def _own_configs(call: Call, resource_type: str, name: str) -> dict[str, str]:
-    if resource_type == "group":
-        return call.context.group_settings.get(name, {})
     return {
         setting: value
         for (kind, resource, setting), value in call.image.configs.items()
@@ -223,12 +220,9 @@ def handle_alter(call: Call) -> None:
 
 
 def _apply(call: Call, resource: Message, changes: Mapping[str, str | None]) -> dict[str, AdminRequest]:
-    """Change the settings of a group. For a topic or a broker, return the model's request for each setting."""
+    """Return the model's request for each setting."""
     scope, name = _RESOURCE_TYPES[resource.resource_type], resource.resource_name
     call.context.unused_settings.note(scope, (key for key, value in changes.items() if value is not None))
-    if scope == "group":
-        call.context.group_settings[name] = _after(_own_configs(call, scope, name), changes)
-        return {}
     where = {"resource_type": scope, "resource_name": name}
     return {key: call.admin_request("alter-config", **where, key=key, value=value) for key, value in changes.items()}
 

@@ -43,11 +43,13 @@ def _leaves(request: Message, _: SharedContext) -> list[Described]:
     return [(request.group_id, {})] if request.member_epoch < 0 else []
 
 
-_RECORDS = (Sent("app-join", _joins), Sent("app-leave", _leaves), Received("app-assignment", assignments))
-_ERRORS = GROUP_ERRORS._replace(after=MOVED, abortable=(errors.FENCED_MEMBER_EPOCH,))
+HEARTBEAT_RECORDS = (Sent("app-join", _joins), Sent("app-leave", _leaves), Received("app-assignment", assignments))
+HEARTBEAT_ERRORS = GROUP_ERRORS._replace(after=MOVED, abortable=(errors.FENCED_MEMBER_EPOCH,))
 
 
-@api(68, "ConsumerGroupHeartbeat", versions=(0, 1), records=_RECORDS, needs_kraft=True, errors=_ERRORS)
+@api(
+    68, "ConsumerGroupHeartbeat", versions=(0, 1), records=HEARTBEAT_RECORDS, needs_kraft=True, errors=HEARTBEAT_ERRORS
+)
 def handle_heartbeat(call: Call) -> None:
     """Join, leave, or report the member's state. From version 1 the client makes its member id (KIP-1082)."""
     request = call.request
@@ -69,10 +71,11 @@ def handle_heartbeat(call: Call) -> None:
         principal=call.principal,
         client_id=call.frame.header.client_id,
     )
-    call.ask(heartbeat, _respond_heartbeat)
+    call.ask(heartbeat, respond_heartbeat)
 
 
-def _respond_heartbeat(call: Call, response: ConsumerGroupHeartbeatResponse) -> None:
+def respond_heartbeat(call: Call, response: ConsumerGroupHeartbeatResponse) -> None:
+    """Send the response to the heartbeat of a consumer group or a share group."""
     partitions = response.assignment
     # This triggers the faults that wait for a consumer to get partitions. `_assigned` is only for the history.
     call.points["assigned"] = [call.request.group_id] if partitions else []
@@ -81,12 +84,13 @@ def _respond_heartbeat(call: Call, response: ConsumerGroupHeartbeatResponse) -> 
         member_id=response.member_id,
         member_epoch=response.member_epoch,
         heartbeat_interval=response.heartbeat_interval_us // 1000,
-        assignment=None if partitions is None else _assignment(call, partitions, with_names=False),
+        assignment=None if partitions is None else assignment_values(call, partitions, with_names=False),
         _assigned=partitions and [(topic_id.rpartition("@")[0], index) for topic_id, index in partitions],
     )
 
 
-def _assignment(call: Call, partitions: tuple[TopicIdPartition, ...], with_names: bool = True) -> Values:
+def assignment_values(call: Call, partitions: tuple[TopicIdPartition, ...], with_names: bool = True) -> Values:
+    """Return an assignment as responses have it."""
     topics = []
     for topic_id, indexes in indexes_by_topic(partitions).items():
         name = {"topic_name": topic_id.rpartition("@")[0]} if with_names else {}
@@ -128,8 +132,8 @@ def _group(call: Call, group: str, response: DescribeGroupResponse) -> Values:
                 "subscribed_topic_names": member.topics,
                 "subscribed_topic_regex": member.regex,
                 "member_type": int(member.protocol == CONSUMER),
-                "assignment": _assignment(call, member.assignment),
-                "target_assignment": _assignment(call, member.target),
+                "assignment": assignment_values(call, member.assignment),
+                "target_assignment": assignment_values(call, member.target),
             }
             for member in response.consumers
         ],

@@ -62,13 +62,16 @@ def _reads(request: Message, response: Values) -> Iterator[Described]:
             value = {
                 "offset": partition["_offset"],
                 "read_committed": bool(request.isolation_level),
-                "batches": [[_name(batch), batch.base_offset, batch.end_offset] for batch in partition["_batches"]],
+                "batches": [
+                    [batch_name(batch), batch.base_offset, batch.end_offset] for batch in partition["_batches"]
+                ],
                 "aborted": [[one["producer_id"], one["first_offset"]] for one in aborted],
             }
             yield key, value
 
 
-def _name(batch: RecordBatch) -> str | None:
+def batch_name(batch: RecordBatch) -> str | None:
+    """Return the name of a batch in the history."""
     if batch.marker is not None:
         return "commit" if batch.marker.committed else "abort"
     return None if batch.payload is None else batch.payload.name

@@ -18,6 +18,7 @@ from fencepost.model.protocol.consumer_group import (
     ListGroupsResponse,
 )
 from fencepost.model.protocol.group import DeleteGroupRequest, DeletionResponse
+from fencepost.model.protocol.share_group import DeleteShareOffsetsRequest
 
 #: The simulation does not know the real address of a client.
 CLIENT_HOST = "/127.0.0.1"
@@ -88,8 +89,15 @@ _DELETION = Change("delete-group", lambda request: (request.group, {}), GROUP_DE
 @api(42, "DeleteGroups", versions=(0, 2), records=[_DELETION])
 def handle_delete(call: Call) -> None:
     """Delete each group that has no members, with its offsets."""
-    requests = {group: DeleteGroupRequest(group, call.principal) for group in call.request.groups_names}
+    requests = {group: _deletion_of(call, group) for group in call.request.groups_names}
     call.ask_all(requests, _respond_delete)
+
+
+def _deletion_of(call: Call, group: str) -> DeleteGroupRequest | DeleteShareOffsetsRequest:
+    shard, _ = call.broker.coordinator.loaded_shard_of(group, is_share_group=True)
+    if shard is not None and group in shard.share_groups:
+        return DeleteShareOffsetsRequest(group, None, call.principal)
+    return DeleteGroupRequest(group, call.principal)
 
 
 def _respond_delete(call: Call, responses: dict[str, DeletionResponse]) -> None:

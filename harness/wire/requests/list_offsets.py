@@ -11,11 +11,12 @@ from typing import Any
 
 from fencepost.harness.wire.broker.api import TOPIC_DENIED, Asked, Errors, api
 from fencepost.harness.wire.broker.call import Call, Refusal
-from fencepost.harness.wire.broker.partitions import INTERNAL_TOPICS, OF_LEADER, Named, by_topic, lookup_error, named
+from fencepost.harness.wire.broker.partitions import OF_LEADER, Named, by_topic, lookup_error, named
 from fencepost.harness.wire.codec import batches
 from fencepost.harness.wire.codec.reader import Message
 from fencepost.harness.wire.codec.writer import Values
 from fencepost.harness.wire.requests.fetch import encoded_batch
+from fencepost.histories.group_partitions import INTERNAL_TOPICS
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.data import (
     EARLIEST,

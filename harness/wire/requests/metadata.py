@@ -8,12 +8,12 @@ from typing import Any
 
 from fencepost.harness.wire.broker.api import GROUP_DENIED, TOPIC_DENIED, Asked, Errors, api
 from fencepost.harness.wire.broker.call import Call, Refusal
-from fencepost.harness.wire.broker.partitions import INTERNAL_TOPICS
 from fencepost.harness.wire.broker.shared import CLUSTER_ID
 from fencepost.harness.wire.codec.reader import Message
 from fencepost.harness.wire.codec.writer import Values, without
 from fencepost.harness.wire.requests.acls import authorized_operations
 from fencepost.harness.wire.requests.topics import CREATION, create_on_first_use
+from fencepost.histories.group_partitions import INTERNAL_TOPICS
 from fencepost.model.controller.configuration_control import is_legal_topic_name
 from fencepost.model.metadata.records import CLUSTER_NAME
 from fencepost.model.protocol import errors

@@ -25,7 +25,6 @@ from fencepost.harness.wire.broker.api import (
 from fencepost.harness.wire.broker.call import Call, Refusal
 from fencepost.harness.wire.broker.operations import FENCED
 from fencepost.harness.wire.broker.partitions import (
-    INTERNAL_TOPICS,
     OF_LEADER,
     Named,
     by_topic,
@@ -42,6 +41,7 @@ from fencepost.harness.wire.codec.compression import NAMED_CODECS, ZSTD, Decompr
 from fencepost.harness.wire.codec.reader import Message
 from fencepost.harness.wire.codec.writer import Values
 from fencepost.histories.event import FAIL, INFO, OK
+from fencepost.histories.group_partitions import INTERNAL_TOPICS
 from fencepost.model.client.classification import PRODUCE, is_definite
 from fencepost.model.configuration.modelled import NEVER
 from fencepost.model.protocol import errors

@@ -11,10 +11,11 @@ from typing import Any
 
 from fencepost.harness.wire.broker.api import Change, Described, api
 from fencepost.harness.wire.broker.call import Call, Refusal, error_values
-from fencepost.harness.wire.broker.partitions import INTERNAL_TOPICS, METADATA_TOPIC
+from fencepost.harness.wire.broker.partitions import METADATA_TOPIC
 from fencepost.harness.wire.codec.reader import Message
 from fencepost.harness.wire.codec.writer import Values, without
 from fencepost.harness.wire.requests.configs import described_configs, settings_error
+from fencepost.histories.group_partitions import INTERNAL_TOPICS
 from fencepost.model.controller.configuration_control import is_legal_topic_name
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.controller import AdminRequest, AdminResponse

@@ -5,6 +5,7 @@
 after its partition is loaded.
 """
 
+from collections.abc import Callable
 from typing import Any
 
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
@@ -29,6 +30,7 @@ from fencepost.model.protocol.consumer_group import (
     ConsumerGroupHeartbeatResponse,
     DescribeGroupRequest,
     DescribeGroupResponse,
+    ListedGroup,
     ListGroupsResponse,
 )
 
@@ -42,6 +44,7 @@ class GroupCoordinator(TransactionalOffsets):
         super().__init__(node, config, log, image)
         self.membership = composer(GroupMembership)(node, config, self)
         self.consumer_groups = composer(ConsumerGroups)(node, config, image, self, self.membership)
+        self.load_listeners: list[Callable[[GroupPartition], None]] = []
 
     def describe(self) -> dict[str, Any]:
         """The groups that are served here, as plain data."""
@@ -82,7 +85,8 @@ class GroupCoordinator(TransactionalOffsets):
         shard, error = self.loaded_shard_of(request.group)
         low_us, high_us = self._config.group_min_session_timeout_us, self._config.group_max_session_timeout_us
         if shard is None:
-            reply.send(messages.JoinGroupResponse(error))
+            is_share_group = error == errors.GROUP_ID_NOT_FOUND
+            reply.send(messages.JoinGroupResponse(errors.INCONSISTENT_GROUP_PROTOCOL if is_share_group else error))
         elif not low_us <= request.session_timeout_us <= high_us:
             reply.send(messages.JoinGroupResponse(errors.INVALID_SESSION_TIMEOUT))
         elif request.group in shard.consumer_groups:
@@ -132,7 +136,10 @@ class GroupCoordinator(TransactionalOffsets):
         """Return the groups that are served here, or an error while a partition loads."""
         if not all(shard.loaded for shard in self._shards.values()):
             return ListGroupsResponse(errors.COORDINATOR_LOAD_IN_PROGRESS)
-        return ListGroupsResponse(None, tuple(listed_group(group) for _, group in self.served()))
+        listed = [listed_group(group) for _, group in self.served()]
+        for shard in self._shards.values():
+            listed += [ListedGroup(name, "share", "share", group.state) for name, group in shard.share_groups.items()]
+        return ListGroupsResponse(None, tuple(listed))
 
     def handle_describe_group(self, request: DescribeGroupRequest, reply: Reply) -> None:
         shard, error = self.loaded_shard_of(request.group)
@@ -150,6 +157,8 @@ class GroupCoordinator(TransactionalOffsets):
     def on_loaded(self, shard: GroupPartition) -> None:
         self.membership.on_loaded(shard)
         self.consumer_groups.on_loaded(shard)
+        for listener in self.load_listeners:
+            listener(shard)
         super().on_loaded(shard)
 
     def on_unloaded(self, shard: GroupPartition) -> None:

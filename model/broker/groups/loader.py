@@ -276,11 +276,13 @@ class GroupLoader:
         count = self._image.partition_counts.get(topic_id, 0) or self._config.offsets_topic_num_partitions
         return group_partition(group_id, count)
 
-    def loaded_shard_of(self, group_id: str) -> tuple[GroupPartition | None, str | None]:
-        """Return (the group's partition, None) if it is served here, else (None, error)."""
+    def loaded_shard_of(self, group_id: str, is_share_group: bool = False) -> tuple[GroupPartition | None, str | None]:
+        """Return (the group's partition, None) if it is served here as that type of group, else (None, error)."""
         shard = self._shards.get(self.partition_of(group_id))
         if shard is None:
             return None, errors.NOT_COORDINATOR
+        if group_id in shard.share_groups and shard.loaded and not is_share_group:
+            return None, errors.GROUP_ID_NOT_FOUND
         return (shard, None) if shard.loaded else (None, errors.COORDINATOR_LOAD_IN_PROGRESS)
 
     # --- recording the history ------------------------------------------------------------------------------------

@@ -13,6 +13,7 @@ from typing import Any, NamedTuple
 from fencepost.model.broker.groups.classic_state import Group
 from fencepost.model.broker.groups.consumer_state import ConsumerGroup
 from fencepost.model.broker.groups.records import GroupKey, GroupValue, OffsetKey, OffsetValue
+from fencepost.model.broker.groups.share_records import ShareGroup, ShareGroupKey
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.scheduler import Timer
 from fencepost.model.protocol.group import OffsetFetchResponse, TopicPartition
@@ -90,6 +91,7 @@ class GroupPartition:
     high_watermark: int = 0
     groups: dict[str, Group] = field(default_factory=dict)
     consumer_groups: dict[str, ConsumerGroup] = field(default_factory=dict)
+    share_groups: dict[str, ShareGroup] = field(default_factory=dict)
     latest: Offsets = field(default_factory=dict)
     stable: Offsets = field(default_factory=dict)
     #: Where the record of each offset in `latest` is in the log.
@@ -125,6 +127,11 @@ class GroupPartition:
                 self.classic_group(key.group).restore(value)
             else:
                 self.groups.pop(key.group, None)
+        elif isinstance(key, ShareGroupKey):
+            if value is None:
+                self.share_groups.pop(key.group, None)
+            else:
+                self.share_groups[key.group] = value
         self.end_offset = record_offset + 1
 
     def take_offset(self, record_offset: int, key: OffsetKey, value: OffsetValue | None) -> None:

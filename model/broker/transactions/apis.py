@@ -7,7 +7,7 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import Any
 
-from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
+from fencepost.histories.group_partitions import INTERNAL_TOPICS, OFFSETS_TOPIC, TRANSACTIONS_TOPIC
 from fencepost.model.broker.authorizer import Authorizer
 from fencepost.model.broker.groups.coordinator import GroupCoordinator
 from fencepost.model.broker.transactions.coordinator import TransactionCoordinator
@@ -90,8 +90,7 @@ class TransactionApis:
     def _add_error(self, request: messages.AddPartitionsToTxnRequest, partition: TopicPartition) -> str | None:
         topic = partition[0]
         if not request.from_broker and (
-            topic in (OFFSETS_TOPIC, TRANSACTIONS_TOPIC)
-            or not self._authorizer.authorise(request.principal, "WRITE", "topic", topic)
+            topic in INTERNAL_TOPICS or not self._authorizer.authorise(request.principal, "WRITE", "topic", topic)
         ):
             return errors.TOPIC_AUTHORIZATION_FAILED
         return self._existence_error(partition)

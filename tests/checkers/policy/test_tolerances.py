@@ -7,11 +7,13 @@ from collections.abc import Callable
 from typing import Any, NamedTuple
 
 import pytest
-from checked_history import results_of
+import share_history
+from checked_history import results_of, with_change
 from driver_history import DriverRun
 from kafka_transactions import REAL, TransactionHistory
 from partition_history import KEY, TOPIC_ID, PartitionHistory
 from producer_history import ProducerHistory
+from share_history import ShareHistory
 from written_history import WrittenHistory
 from written_zookeeper_history import ZooKeeperHistory
 
@@ -791,6 +793,51 @@ def majority_lost(bug):
     for voter in (101, 102) if bug == AFTER else ():
         history.observe("raft-state", voter, None, {"state": "leader", "leader": voter, "voted": voter}, leader_epoch=2)
     return ends(history, voters=(101,))
+
+
+@scenario(causes.DEPOSED_LEADER, "ShareAcknowledgementKept", "ShareAcknowledgementKept")
+def deposed_share_leader(bug):
+    history = ShareHistory()
+    history.gets(0, 1, "accept")
+    history.fault()
+    history.leads(2, 1)
+    history.gets(1, 1, "accept")
+    history.gets(0 if bug == BESIDE else 1, 1, "accept")
+    if bug == AFTER:
+        history.idles(9)
+        history.gets(2, 1, "accept")
+        history.gets(1)
+    return history.ends(2)
+
+
+@scenario(causes.UNSEEN_ATTEMPTS, "ShareRecordDelivered", "ShareRecordDelivered")
+def last_attempt_in_a_fault(bug):
+    history = ShareHistory()
+    history.fault()
+    history.gets(0, 2, "release")
+    history.idles(9 if bug == AFTER else 0)
+    history.gets(1, 1 if bug == BESIDE else 2, "release" if bug else "accept")
+    return history.ends(2)
+
+
+@scenario(causes.FIRST_START_OFFSET, "ShareDeliveryLimit", "ShareRecordDelivered")
+def reloaded_at_latest(bug):
+    """The record at offset 0 comes while the idle member is away. Its release of the next one stores the start."""
+    run = share_history.simulated(
+        *(
+            share_history.at(3000 + 800 * step, f)
+            for step, f in enumerate(["share-poll", "share-close", "produce", "share-poll", "share-poll", "produce"])
+        ),
+        share_history.at(7500, "share-poll"),
+        share_history.at(8000, "share-close"),
+        share_history.at(9000, "share-poll", 1),
+    )
+    events = run.recorder.events
+    if bug == BESIDE:
+        events = with_change(events, "share-acquired", {}, {"limit": 0})
+    elif bug == AFTER:
+        events = with_change(events, "share-loaded", {"reset": None}, {"start_offset": 2})
+    return results_of(run.header, events, *share_history.OF_SIMULATION)
 
 
 # --- the tests --------------------------------------------------------------------------------------------------------

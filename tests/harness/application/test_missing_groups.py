@@ -1,4 +1,4 @@
-"""A client that needs share groups or Streams groups makes the verdict UNKNOWN, whatever else happens."""
+"""A client that needs Streams groups, or share groups in a release without them, always makes the verdict UNKNOWN."""
 
 import json
 import sys
@@ -10,7 +10,7 @@ from command_line import in_process
 from wire_cluster import WireCluster
 
 from fencepost.harness.wire.requests import APIS
-from fencepost.harness.wire.requests.missing_groups import FEATURES, missing_features
+from fencepost.harness.wire.requests.missing_groups import FEATURES
 from fencepost.harness.wire.spec import wire_spec
 
 #: It writes a record, and then polls a share group if its argument says so. It ends well, or else hangs.
@@ -33,14 +33,14 @@ if sys.argv[1] != "none":
 
 @pytest.mark.parametrize("mode", ["kraft", "zk"])
 def test_each_request_is_offered_refused_and_noticed(mode: str) -> None:
-    cluster = WireCluster(wire_spec(1, brokers=1, mode=mode))
+    cluster = WireCluster(wire_spec(1, brokers=1, mode=mode, kafka_version="3.9"))
     connection, gateway = cluster.connect(1), cluster.execution.gateway
     assert {one["api_key"] for one in connection.ask("api_versions", 0)["api_keys"]} >= FEATURES.keys()
     for key, feature in FEATURES.items():
-        assert not missing_features(gateway.application_requests())
+        assert not cluster.execution.missing_features()
         response = connection.ask(APIS[key].name, APIS[key].versions[-1], group_ids=("g",), groups=[{"group_id": "g"}])
         assert [one["error_code"] for one in response.get("groups", [response])] == ["UNSUPPORTED_VERSION"]
-        assert [feature in gap for gap in missing_features(gateway.application_requests())] == [True]
+        assert [feature in gap for gap in cluster.execution.missing_features()] == [True]
         gateway.requests.clear()
 
 
@@ -72,7 +72,9 @@ def test_other_work_does_not_decide_the_verdict(
         data = json.loads(out)
         return status, ["needs share groups" in gap["message"] for gap in data["gaps"]], data.get("run_directory")
 
-    *result, stored = verdict("exec", "--json", *options, "--", sys.executable, "-c", PROGRAM, consumer)
+    *result, stored = verdict(
+        "exec", "--json", "--kafka-version", "4.0", *options, "--", sys.executable, "-c", PROGRAM, consumer
+    )
     assert result == [code, [] if consumer == "none" else [True]]
     if consumer == "share":
         assert list(verdict("check", stored, "--json")[:2]) == result

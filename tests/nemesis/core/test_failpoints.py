@@ -9,7 +9,8 @@ from fencepost import model
 from fencepost.nemesis.core.failpoints import PARTITION_POINTS, POINTS, QUORUM_POINTS, ZK_QUORUM_POINTS, points_of
 
 _NAME = re.compile(
-    r'"((?:raft|controller|broker|coordinator|transaction|zookeeper|consumer|producer|migration)\.[a-z]+(?:-[a-z]+)*)"'
+    r'"((?:raft|controller|broker|coordinator|transaction|zookeeper|consumer|producer|migration|share)'
+    r'\.[a-z]+(?:-[a-z]+)*)"'
 )
 #: The packages that only one mode uses.
 _MODE_OF = {
@@ -21,7 +22,7 @@ _MODE_OF = {
     "migration": "migration",
 }
 #: Kafka properties whose names look like failpoints.
-_NO_POINTS = ("broker.id", "broker.rack", "transaction.version", "zookeeper.connect")
+_NO_POINTS = ("broker.id", "broker.rack", "transaction.version", "zookeeper.connect", "share.version")
 SEEDS = range(60)
 
 
@@ -30,7 +31,7 @@ def passed() -> dict[str, set[str]]:
     (top,) = map(Path, model.__path__)
     found: dict[str, set[str]] = {}
     for path in sorted(top.rglob("*.py")):
-        mode = _MODE_OF.get(path.relative_to(top).parts[0])
+        mode = "kraft" if path.parent.name == "share" else _MODE_OF.get(path.relative_to(top).parts[0])
         for name in _NAME.findall(path.read_text(encoding="utf-8")):
             if name not in _NO_POINTS:
                 found.setdefault(name, set()).update((mode,) if mode else ("kraft", "zk"))

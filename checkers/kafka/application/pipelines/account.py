@@ -70,6 +70,11 @@ class Account:
         self.entries = list(self._traced() if self.is_traced else self._untraced())
         self._confirm_skips()
 
+    @property
+    def must_have_outputs(self) -> bool:
+        """Whether an input that was delivered, and lacks its output, counts as skipped."""
+        return self.is_traced and (self._is_each or self._due is not None)
+
     def having(self, outcome: Outcome) -> list[Entry]:
         """Return the inputs with this outcome."""
         return [entry for entry in self.entries if entry.outcome is outcome]

@@ -6,12 +6,13 @@ from typing import NamedTuple
 from fencepost.checkers.core.details import NO_DETAILS, Details
 from fencepost.checkers.core.outcomes import Outcome
 from fencepost.checkers.core.rule import Rule
-from fencepost.checkers.kafka.application.pipelines import blame
+from fencepost.checkers.kafka.application.pipelines import blame, share_groups
 from fencepost.checkers.kafka.application.pipelines.account import Account, Entry
 from fencepost.checkers.kafka.application.pipelines.sides import IDS, stored_topic
-from fencepost.checkers.kafka.application.rules import ABORTED, REPEATED, SKIPPED
+from fencepost.checkers.kafka.application.rules import ABORTED, EARLY_ACCEPT, REPEATED, SKIPPED
 from fencepost.checkers.kafka.guarantees.damage import NAMED_RECORDS, Blame, Damage, Party, reference
 from fencepost.checkers.kafka.guarantees.traffic import Stored
+from fencepost.histories.partition_names import topic_of
 from fencepost.histories.plurals import count
 from fencepost.histories.vocabulary import AppFetch
 
@@ -36,8 +37,16 @@ def findings_in(account: Account) -> Iterator[Finding]:
     if skipped := account.having(Outcome.SKIPPED) or allowed:
         inputs = [(one.name, one.record) for one in skipped]
         topics = pipeline.outputs if account.is_traced else []
-        words, events = blame.skipped(sides.reader, inputs, topics, account.worked_to)
+        of_share_group = share_groups.why_skipped(account, skipped[0].record)
+        words, events = of_share_group or blame.skipped(sides.reader, inputs, topics, account.worked_to)
         yield Finding(SKIPPED, damage_to(account, skipped, "skipped", words, events), pipeline.sources + pipeline.sinks)
+    if early := list(share_groups.accepted_early(account)):
+        words = Party.APPLICATION.blamed("a crash in between would lose the output", share_groups.ACCEPT_LATER)
+        events = (early[0][1].index, *(index for one in early[0][0].outputs if one for index in one.send.events))
+        damage = damage_to(
+            account, [one for one, _ in early], "accepted", words, events, " before the output was durable"
+        )
+        yield Finding(EARLY_ACCEPT, damage, pipeline.sources + pipeline.sinks)
     if sides.aborted and account.is_traced:
         yield Finding(ABORTED, _processed_aborted(account), pipeline.sources)
     alike: dict[tuple[str, bool], list[Entry]] = {}
@@ -88,7 +97,13 @@ def _repeated(account: Account, entries: Sequence[Entry]) -> Damage:
     # With a baseline, the first two outputs may both be due.
     copies = [written[0], written[1 if is_each else -1]] if written[1:] else []
     words = blame.repeated(account.sides.reader, first.record, copies, first.topic.removeprefix(IDS))
-    if first.is_unexplained and first.record and _was_handed_over(account, first.record):
+    position = first.record and account.position_at(first.record)
+    if first.record and position and position.shares and position.deliveries(first.record.offset)[1:]:
+        words = Party.APPLICATION.blamed(
+            "the record was delivered again, because its lock had ended before it was accepted",
+            "A share group delivers at least once; make the work idempotent, or accept this with --allow duplicates",
+        )
+    elif first.is_unexplained and first.record and _was_handed_over(account, first.record):
         words = Party.APPLICATION.blamed(
             "the record was delivered again after a rebalance, without a crash or error",
             "When a partition is revoked, commit the work that is done and discard the rest",
@@ -107,7 +122,10 @@ def _was_handed_over(account: Account, record: Stored) -> bool:
 def _processed_aborted(account: Account) -> Damage:
     sides, first = account.sides, account.sides.aborted[0]
     reads = (read for each in sides.reader.of_topics([stored_topic(first)]) for read in each.reads)
-    if all(read.answer.read_committed for read in reads if isinstance(read.answer, AppFetch)):
+    if any(topic_of(key) == stored_topic(first) for key in sides.reader.shared):
+        advice = "Set the group's share.isolation.level=read_committed"
+        words = Party.SETTING.blamed("its share group reads uncommitted records", advice)
+    elif all(read.answer.read_committed for read in reads if isinstance(read.answer, AppFetch)):
         words = Party.APPLICATION_OR_LIBRARY.blamed("the broker had marked the transaction as aborted")
     else:
         words = Party.SETTING.blamed("its consumer reads uncommitted records", "Set isolation.level=read_committed")

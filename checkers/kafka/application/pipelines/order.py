@@ -65,6 +65,8 @@ def _keyed(account: Account) -> Iterator[tuple[Entry, Stored, str, list[Stored]]
         outputs = list(filter(None, sides.outputs.get(name, ())))
         if record is None or not outputs or name in sides.doubtful or name in sides.exempt:
             continue
+        if account.position_at(record).shares:  # a share group promises no order
+            continue
         if record == sides.inputs[name][0] and (key := sides.key_of(record)) is not None and key != name:
             yield entry, record, key, outputs
 

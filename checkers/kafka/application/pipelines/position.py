@@ -16,6 +16,7 @@ class Position:
 
     instances: those of the pipeline's service; none if that is not known.
     worked_to: the offset of the last input that has an output.
+    shares: the share groups in which the service reads the partition.
     """
 
     def __init__(self, progress: Progress, partition: Partition, instances: Sequence[int], worked_to: int) -> None:
@@ -26,6 +27,8 @@ class Position:
         groups = {one.key for one in reader.commit_attempts if one.instance in instances} if own else partition.commits
         self._reads = own or partition.reads
         self._commits = [commits for group, commits in partition.commits.items() if group in groups]
+        joined = {name for name, group in reader.groups.items() if not own or set(group.instances) & set(instances)}
+        self.shares = [one for name, one in reader.shared.get(partition.key, {}).items() if name in joined]
         self._deliveries: dict[int, list[Read]] = {}
         for read in self._reads:
             for offset in read.offsets:
@@ -51,6 +54,13 @@ class Position:
 
     def has_passed(self, offset: int) -> bool:
         """Whether the consumers are done with this record, so that a missing output will not come."""
+        if self.shares:  # they get records in any order
+            is_finished = all(one.is_finished(offset) for one in self.shares)
+            names = [one.group for one in self.shares]
+            others = [
+                one for name, one in self._partition.commits.items() if name not in names and one in self._commits
+            ]
+            return is_finished and all(offset < commits[-1].offset for commits in others)
         if self.has_expired_unread(offset) or self._has_jumped_over(offset):
             return True
         if self._commits:

@@ -6,6 +6,7 @@ one request through kafka-python, and returns the fields that the history record
 
 import re
 from collections.abc import Callable
+from functools import partial
 from typing import Any
 
 from kafka import KafkaAdminClient
@@ -54,6 +55,7 @@ class AdminOperations:
             "create-topic": self._create_topic,
             "delete-topic": self._delete_topic,
             "alter-config": self._alter_config,
+            "alter-group-config": partial(self._alter_config, scope="group"),
             "describe-config": self._describe_config,
             "create-acl": self._create_acl,
             "delete-acl": self._delete_acl,
@@ -156,11 +158,11 @@ class AdminOperations:
 
     # --- settings and ACLs ------------------------------------------------------------------------------------------
 
-    def _alter_config(self, operation: dict[str, Any]) -> dict[str, Any]:
+    def _alter_config(self, operation: dict[str, Any], scope: str = "topic") -> dict[str, Any]:
         # Kafka refuses to SET a null value.
         change = ("DELETE" if operation["value"] is None else "SET", operation["value"])
-        resource = ConfigResource(ConfigResourceType.TOPIC, operation["key"], {operation["name"]: change})
-        answer = self.client.alter_configs([resource], raise_on_unknown=False)["topic"][operation["key"]]
+        resource = ConfigResource(ConfigResourceType[scope.upper()], operation["key"], {operation["name"]: change})
+        answer = self.client.alter_configs([resource], raise_on_unknown=False)[scope][operation["key"]]
         code = re.match(r"\[Error (-?\d+)\]", answer)  # the library returns errors as text here
         raise_first_error([for_code(int(code[1]))] if code else [])
         return {}

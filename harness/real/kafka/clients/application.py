@@ -44,6 +44,7 @@ from fencepost.model.protocol import errors
 _POLL_MS = 500
 if TYPE_CHECKING:
     from fencepost.harness.real.kafka.clients.librdkafka.member import Member
+    from fencepost.harness.real.kafka.clients.librdkafka.share_member import ShareMember
     from fencepost.harness.real.kafka.clients.librdkafka.transactions import Transactions
 
 _TRANSACTIONAL = ("txn", "init-transactions")
@@ -82,11 +83,20 @@ class Application:
         self._admin = AdminOperations(connector, prefix)
         self._consumer: ConsumerOperations | Member = ConsumerOperations(connector)
         self.transactions: Transactions | None = None
+        self._share_member: ShareMember | None = None
         if node is not None:
             from fencepost.harness.real.kafka.clients.librdkafka import member, transactions
 
             self._consumer = member.Member(connector, recorder, node)
             self.transactions = transactions.Transactions(connector, self._process, self._consumer, stopping)
+
+    @property
+    def share_member(self) -> "ShareMember":
+        """Its consumer for share groups, which older releases of confluent-kafka lack."""
+        from fencepost.harness.real.kafka.clients.librdkafka.share_member import ShareMember
+
+        self._share_member = self._share_member or ShareMember(self._connector, self._process, self._stopping)
+        return self._share_member
 
     def run_all(self, operations: Sequence[dict[str, Any]]) -> None:
         """Run the operations, each at its time."""
@@ -114,7 +124,7 @@ class Application:
 
     def close(self) -> None:
         """Close every connection."""
-        for part in (self._producer_operations, self.transactions, self._consumer, self._admin):
+        for part in (self._producer_operations, self.transactions, self._consumer, self._share_member, self._admin):
             if part is not None:
                 part.close()
 
@@ -139,6 +149,9 @@ class Application:
         if operation["f"] in _TRANSACTIONAL:
             assert self.transactions is not None
             return self.transactions.run(operation)
+        if operation["f"] in ("share-consume", "share-drain"):
+            (self.share_member.drain if operation["f"] == "share-drain" else self.share_member.consume)(operation)
+            return None
         f, invocation = operation["f"], self._invocation(operation)
         if invocation is None:
             return None  # for example, a commit with no positions

@@ -7,6 +7,7 @@ one transaction. KIP-848 is the group protocol that `group.protocol=consumer` se
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
+from importlib import import_module
 from importlib.util import find_spec
 from typing import Any
 
@@ -37,6 +38,17 @@ _GROUP_SETTINGS = {
     "group.consumer.session.timeout.ms": "6000",
     "group.consumer.min.session.timeout.ms": "6000",
 }
+SHARE_LOCK = "group.share.record.lock.duration.ms"
+#: Short locks and sessions, and a state topic that gets snapshots and is pruned within a run.
+_SHARE_SETTINGS = {
+    **{name.replace("consumer", "share"): value for name, value in _GROUP_SETTINGS.items()},
+    SHARE_LOCK: "3000",
+    "group.share.min.record.lock.duration.ms": "1000",
+    "share.coordinator.state.topic.num.partitions": "3",
+    "share.coordinator.snapshot.update.records.per.snapshot": "20",
+    "share.coordinator.state.topic.prune.interval.ms": "5000",
+    "share.coordinator.cold.partition.snapshot.interval.ms": "5000",
+}
 _SESSION, _MAX_POLL, _TIMEOUT = "session.timeout.ms", "max.poll.interval.ms", "transaction.timeout.ms"
 #: A worker must be able to exceed max.poll.interval.ms within a run, and its transaction must outlast that.
 _POLL_BEYOND_SESSION_MS, _TRANSACTION_BEYOND_DELIVERY_MS = 2_000, 5_000
@@ -50,15 +62,17 @@ class ClientChoice:
 
     has_transactions: `--workload transactions`.
     consumer: the consumers' properties, by Kafka's names.
+    has_share_groups: `--workload share`.
     """
 
     has_transactions: bool = False
     consumer: Mapping[str, str] = field(default_factory=dict)
+    has_share_groups: bool = False
 
     @property
     def needs_librdkafka(self) -> bool:
         """Whether the consumers are librdkafka's, and not kafka-python's."""
-        return self.has_transactions or bool(self.consumer)
+        return self.has_transactions or self.has_share_groups or bool(self.consumer)
 
     @property
     def observations(self) -> tuple[str, ...]:
@@ -68,6 +82,8 @@ class ClientChoice:
     @property
     def header(self) -> Header:
         """The entries for the history's header."""
+        if self.has_share_groups:
+            return Header(workload="share", transactions=self.has_transactions, consumer_properties={}, load={})
         return Header(
             workload="transactions" if self.has_transactions else "plain",
             consumer_properties=dict(self.consumer),
@@ -83,6 +99,7 @@ class ClientChoice:
         return {
             **(_TRANSACTION_SETTINGS if self.has_transactions else {}),
             **(_GROUP_SETTINGS if is_short else {}),
+            **(_SHARE_SETTINGS if self.has_share_groups else {}),
             **own,
         }
 
@@ -116,6 +133,8 @@ class ClientChoice:
     def check_release(self, release: str) -> None:
         """Raise InputError if this release of Kafka, such as "2.4.1", lacks something that the clients rely on."""
         self.check_brokers(has_consumer_protocol=not is_before(release, "4"))
+        if self.has_share_groups and is_before(release, "4.2"):
+            raise InputError(f"--workload share: Kafka {release} has no share groups; use 4.2 or later")
         if self.has_transactions and is_before(release, "2.5"):
             raise InputError(
                 f"--workload transactions: Kafka {release} cannot fence a worker that has lost its partitions "
@@ -147,6 +166,22 @@ def choose_clients(
     if choice.needs_librdkafka:
         require_librdkafka()
     return choice
+
+
+def choose_share_clients(clients: int, producer: Mapping[str, str], consumer: Sequence[Property]) -> ClientChoice:
+    """Like `choose_clients`, for `--workload share`. One of its writers uses transactions."""
+    if consumer:
+        raise InputError(f"{consumer[0].origin}: {consumer[0].name}: --workload share takes no consumer properties")
+    _check_transactions(clients, producer, {})
+    require_share_consumer()
+    return ClientChoice(has_transactions=True, has_share_groups=True)
+
+
+def require_share_consumer() -> None:
+    """Raise InputError if confluent-kafka is missing, or too old for share groups."""
+    require_librdkafka()
+    if not hasattr(import_module("confluent_kafka"), "ShareConsumer"):
+        raise InputError("share groups need confluent-kafka 2.15 or later; pip install --upgrade confluent-kafka")
 
 
 def _check_transactions(clients: int, producer: Mapping[str, str], consumer: Mapping[str, str]) -> None:

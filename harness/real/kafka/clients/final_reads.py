@@ -14,7 +14,7 @@ from typing import Any
 from fencepost.harness.real.run.cluster import RealCluster
 from fencepost.histories.vocabulary import Heal
 
-_READS = ("final-read", "final-offsets", "describe-topics", "describe-config")
+_READS = ("final-read", "final-offsets", "describe-topics", "describe-config", "share-drain")
 _POLL_S = 0.25
 
 

@@ -6,6 +6,7 @@ have `sizes`. `KafkaClients` runs the operations in threads. At the operation `B
 others, so that nobody still writes during the final reads.
 """
 
+import sys
 import threading
 from collections.abc import Callable, Mapping
 from contextlib import closing
@@ -15,6 +16,7 @@ from typing import Protocol
 from fencepost.harness.real.kafka.clients.application import Application
 from fencepost.harness.real.kafka.clients.choice import ClientChoice
 from fencepost.harness.real.kafka.clients.final_reads import FinalReadGate, is_final_read
+from fencepost.harness.real.kafka.clients.share_workload import ShareWorkload
 from fencepost.harness.real.kafka.clients.transactions_workload import BARRIER, TransactionsWorkload
 from fencepost.harness.real.kafka.clients.workload import (
     delayed,
@@ -66,6 +68,7 @@ class WorkloadPlan:
     per_second: the rate of the extra load, of all clients together.
     prefix: of the names of topics and groups.
     as_configured: producers use the user's settings.
+    share_lock_us: how long the brokers lock a record for a member of a share group.
     """
 
     spec: RealRunSpec
@@ -76,6 +79,7 @@ class WorkloadPlan:
     prefix: str = ""
     as_configured: bool = False
     choice: ClientChoice = field(default_factory=ClientChoice)
+    share_lock_us: int = 0
 
     @property
     def times(self) -> Phases:
@@ -96,6 +100,11 @@ class WorkloadPlan:
     def operations(self) -> list[Operations]:
         """Return the operations of each client, generated from the seed."""
         times, config, clients = self.times, self.config, self.shape.clients
+        replicas = min(config.kafka.default_replication_factor, self.shape.brokers)
+        if self.choice.has_share_groups:
+            workload = ShareWorkload(self.spec.seed, clients, times, self.per_second, self.share_lock_us)
+            generated = workload.operations(replicas, self.topic_config)
+            return [[one for one in generated if one["client"] == index] for index in range(clients)]
         if self.choice.has_transactions:
             generated = TransactionsWorkload(
                 self.spec.seed,
@@ -105,7 +114,7 @@ class WorkloadPlan:
                 config.client.max_poll_interval_us,
                 self.choice.consumer[ISOLATION],
                 config.producer.transactional_id or "worker",
-            ).operations(min(config.kafka.default_replication_factor, self.shape.brokers), self.topic_config)
+            ).operations(replicas, self.topic_config)
             generated = renamed(generated, self.prefix)
             return [[one for one in generated if one["client"] == index] for index in range(clients)]
         generated = generate_workload(
@@ -178,8 +187,8 @@ class KafkaClients:
             )
             for index in range(clients)
         ]
-        #: The clients that have reached the barrier, or have failed before it.
-        self._arrived: set[int] = set()
+        #: How many barriers each client has reached. One that has ended holds nobody up.
+        self._arrived = [0] * clients
         self._threads: list[threading.Thread] = []
         self._failures: dict[int, Exception] = {}
 
@@ -227,11 +236,10 @@ class KafkaClients:
                     application.run_all([operation])
         return delayed(operations[len(early) :], self._healed_us - times.heal_us)
 
-    def _run(self, application: Application, operations: Operations) -> None:
-        for operation in operations:
-            if is_final_read(operation):
-                self._gate.wait(operation["at_us"])
-            application.run_all([operation])
+    def _await_others(self, number: int) -> None:
+        self._arrived[number] += 1
+        while min(self._arrived) < self._arrived[number] and not self._stopping.is_set():
+            self._stopping.wait(_BARRIER_POLL_S)
 
     def _run_client(self, number: int) -> None:
         operations = self._operations[number]
@@ -239,13 +247,14 @@ class KafkaClients:
             with closing(self._applications[number]) as application:
                 if self._procedure is not None:
                     operations = self._run_until_healed(application, operations)
-                barrier = next((place for place, one in enumerate(operations) if one["f"] == BARRIER), len(operations))
-                self._run(application, operations[:barrier])
-                self._arrived.add(number)
-                while operations[barrier:] and len(self._arrived) < len(self._applications):
-                    if self._stopping.wait(_BARRIER_POLL_S):
-                        return
-                self._run(application, operations[barrier + 1 :])
+                for operation in operations:
+                    if operation["f"] == BARRIER:
+                        self._await_others(number)
+                        continue
+                    if is_final_read(operation):
+                        self._gate.wait(operation["at_us"])
+                    application.run_all([operation])
         except Exception as failure:
             self._failures[number] = failure
-            self._arrived.add(number)
+        finally:
+            self._arrived[number] = sys.maxsize

@@ -129,7 +129,9 @@ def delayed(operations: Iterable[dict[str, Any]], by_us: int) -> Operations:
 
 def is_repeatable(operation: Mapping[str, Any]) -> bool:
     """Return whether the operation is mere load, which can be left out or done again."""
-    is_load = operation["f"] in ("produce", "poll", "commit-offsets", "txn") and "latest_us" in operation
+    is_load = (
+        operation["f"] in ("produce", "poll", "commit-offsets", "txn", "share-consume") and "latest_us" in operation
+    )
     return is_load and operation.get("topic") not in EXTRA_TOPICS
 
 

@@ -29,7 +29,7 @@ from fencepost.harness.real.run.wall_clock import WallClock, WallRecorder
 from fencepost.harness.simulation.workload import TOPICS
 from fencepost.histories.errors import FencepostError, InputError
 from fencepost.histories.fault_traits import Trait, kinds_with
-from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
+from fencepost.histories.group_partitions import OFFSETS_TOPIC, SHARE_TOPIC, TRANSACTIONS_TOPIC
 from fencepost.model.configuration.effective import EffectiveConfig
 from fencepost.model.configuration.shape import Shape
 from fencepost.nemesis.kinds import KINDS
@@ -84,6 +84,10 @@ def settings_for(shape: Shape, own: Mapping[str, str]) -> dict[str, str]:
     """Return the settings that all nodes share: the user's (`own`) on top of Fencepost's defaults."""
     replicas = str(min(3, shape.brokers))
     min_isr = str(min(2, shape.brokers))
+    of_share_topic = {
+        "share.coordinator.state.topic.replication.factor": replicas,
+        "share.coordinator.state.topic.min.isr": min_isr,
+    }
     return {
         **_SETTINGS,
         "default.replication.factor": replicas,
@@ -91,6 +95,7 @@ def settings_for(shape: Shape, own: Mapping[str, str]) -> dict[str, str]:
         "transaction.state.log.replication.factor": replicas,
         "min.insync.replicas": min_isr,
         "transaction.state.log.min.isr": min_isr,
+        **(of_share_topic if any(name.startswith("share.coordinator.") for name in own) else {}),
         **{name: value for name, value in own.items() if not _HOST_SPECIFIC.fullmatch(name)},
     }
 
@@ -140,7 +145,11 @@ class KafkaCluster(ObservedCluster):
         )
         voters = [] if self.on_zookeeper else [(self.host(node).address, CONTROLLER_PORT) for node in self.controllers]
         self.observer = Observer(
-            self.connector, self.recorder, (*TOPICS, OFFSETS_TOPIC, TRANSACTIONS_TOPIC), self.on_zookeeper, voters
+            self.connector,
+            self.recorder,
+            (*TOPICS, OFFSETS_TOPIC, TRANSACTIONS_TOPIC, SHARE_TOPIC),
+            self.on_zookeeper,
+            voters,
         )
         self.operators = Operators(self.connector, clock, self.recorder, self.serving_broker)
 

@@ -9,7 +9,7 @@ from typing import Any
 
 from fencepost.harness.real.hosts.sandbox import Sandbox
 from fencepost.harness.real.java.class_paths import release_of
-from fencepost.harness.real.kafka.clients.choice import ClientChoice
+from fencepost.harness.real.kafka.clients.choice import SHARE_LOCK, ClientChoice
 from fencepost.harness.real.kafka.clients.pool import KafkaClients, WorkloadPlan
 from fencepost.harness.real.kafka.managed.kraft_cluster import KafkaCluster, settings_for
 from fencepost.harness.real.kafka.managed.stale_requests import send_stale_requests
@@ -127,6 +127,7 @@ class KafkaTarget:
             self._per_second,
             as_configured=bool(self._producer),
             choice=self._choice,
+            share_lock_us=int(self._settings.get(SHARE_LOCK, 0)) * 1_000,
         )
         self._load = work.load_header
         return KafkaClients(
@@ -141,7 +142,15 @@ class KafkaTarget:
         )
 
     def generate_schedule(self, seed: int, duration_us: int, kinds: Sequence[str]) -> list[Fault]:
-        return random_kafka_schedule(seed, duration_us, kinds, self._config, self.mode == "zk", bool(self._upgrade))
+        return random_kafka_schedule(
+            seed,
+            duration_us,
+            kinds,
+            self._config,
+            self.mode == "zk",
+            bool(self._upgrade),
+            self._choice.has_share_groups,
+        )
 
     def header(self, cluster: KafkaCluster) -> Header:
         producer = {**public(known(self._producer, client_fields())), "acks": self._config.producer.acks}

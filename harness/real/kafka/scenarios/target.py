@@ -8,13 +8,14 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from fencepost.harness.real.java.class_paths import is_before, release_of
-from fencepost.harness.real.kafka.clients.choice import ClientChoice
+from fencepost.harness.real.kafka.clients.choice import SHARE_LOCK, ClientChoice, require_share_consumer
 from fencepost.harness.real.kafka.managed.kraft_cluster import KafkaCluster
 from fencepost.harness.real.kafka.managed.target import KafkaTarget
 from fencepost.harness.real.kafka.scenarios.late_end_txn import late_end_txn
 from fencepost.harness.real.kafka.scenarios.late_join import late_join
 from fencepost.harness.real.kafka.scenarios.stage import Stage
 from fencepost.harness.real.kafka.scenarios.unreplicated_decision import unreplicated_decision
+from fencepost.harness.real.kafka.scenarios.unstored_start import LOCK_MS, unstored_start
 from fencepost.harness.real.run.spec import RealRunSpec
 from fencepost.histories.errors import InputError
 from fencepost.model.configuration.shape import Shape
@@ -60,6 +61,9 @@ SCENARIOS: Mapping[str, Scenario] = {
         Shape(controllers=1, brokers=1, clients=3, combined=True),
         ClientChoice(consumer={"group.protocol": "consumer", "max.poll.interval.ms": "300000"}),
     ),
+    "unstored-start": Scenario(
+        unstored_start, Shape(controllers=1, brokers=1, clients=3, combined=True), ClientChoice(has_share_groups=True)
+    ),
 }
 
 
@@ -75,11 +79,15 @@ class ScenarioTarget(KafkaTarget):
         shape, choice = self._scenario.shape, self._scenario.choice
         if choice.consumer and is_before(release_of(class_path), "4"):  # those settings choose KIP-848
             raise InputError(f"--flaw {name}: needs Kafka 4.0 or later")
+        if choice.has_share_groups:
+            require_share_consumer()
+            if is_before(release_of(class_path), "4.2"):
+                raise InputError(f"--flaw {name}: needs Kafka 4.2 or later")
         super().__init__(
             mode="kraft",
             shape=shape,
             class_path=class_path,
-            own=_SETTINGS,
+            own=_SETTINGS | ({SHARE_LOCK: str(LOCK_MS)} if choice.has_share_groups else {}),
             topic_config={},
             producer=_PRODUCER,
             per_second=0,

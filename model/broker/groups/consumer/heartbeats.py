@@ -204,7 +204,7 @@ class ConsumerHeartbeats(ConsumerMembership):
             None,
             member_id,
             current.epoch,
-            self._config.group_consumer_heartbeat_interval_us,
+            self._settings.of(group.group_id).group_consumer_heartbeat_interval_us,
             current.partitions if has_assignment else None,
         )
         is_news = has_assignment or current.epoch != request.member_epoch

@@ -116,7 +116,7 @@ class ConsumerMembership(ConsumerGroupStore):
 
     def _is_target_due(self, group: ConsumerGroup) -> bool:
         computed_us = group.target_epoch.computed_us
-        interval_us = self._config.group_consumer_assignment_interval_us
+        interval_us = self._settings.of(group.group_id).group_consumer_assignment_interval_us
         return computed_us is None or not 0 <= self._node.wall_us - computed_us < interval_us
 
     def assignor_of(self, group: ConsumerGroup) -> str:
@@ -221,7 +221,7 @@ class ConsumerMembership(ConsumerGroupStore):
     def begin_session(self, shard: GroupPartition, group: ConsumerGroup, member_id: str) -> Session:
         """Start or renew the member's session."""
         session = group.sessions.get(member_id)
-        timeout_us = self._session_timeout_us(group.members[member_id])
+        timeout_us = self._session_timeout_us(group, member_id)
         if session is None:
             session = group.sessions[member_id] = Session()
             session.sequence = group.current[member_id].sequence
@@ -237,14 +237,18 @@ class ConsumerMembership(ConsumerGroupStore):
             session.sequence = sequence
         return session
 
-    def _session_timeout_us(self, member: records.MemberMetadata) -> int:
-        return member.classic.session_timeout_us if member.classic else self._config.group_consumer_session_timeout_us
+    def _session_timeout_us(self, group: ConsumerGroup, member_id: str) -> int:
+        if classic := group.members[member_id].classic:
+            return classic.session_timeout_us
+        return self._settings.of(group.group_id).group_consumer_session_timeout_us
 
     def _check_session(self, shard: GroupPartition, group: ConsumerGroup, member_id: str) -> None:
-        session, timeout_us = group.sessions[member_id], self._session_timeout_us(group.members[member_id])
+        session, timeout_us = group.sessions[member_id], self._session_timeout_us(group, member_id)
         left_us = session.deadline_us - self._node.now_us
         if left_us > 0 or not self._expire(shard, group, member_id, "session", session.heard_us, timeout_us):
-            delay_us = left_us if left_us > 0 else self._config.group_consumer_heartbeat_interval_us
+            delay_us = (
+                left_us if left_us > 0 else self._settings.of(group.group_id).group_consumer_heartbeat_interval_us
+            )
             session.timer = self._node.schedule(delay_us, self._check_session, shard, group, member_id)
 
     def set_rebalance_timer(self, shard: GroupPartition, group: ConsumerGroup, member_id: str, is_on: bool) -> None:
@@ -264,7 +268,7 @@ class ConsumerMembership(ConsumerGroupStore):
     ) -> None:
         if not self._expire(shard, group, member_id, "rebalance", since_us, timeout_us):
             group.sessions[member_id].rebalance_timer = self._node.schedule(
-                self._config.group_consumer_heartbeat_interval_us,
+                self._settings.of(group.group_id).group_consumer_heartbeat_interval_us,
                 self._on_rebalance_timeout,
                 shard,
                 group,

@@ -12,6 +12,7 @@ from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.model.broker.groups.consumer_records import CURRENT, GROUP, MEMBER, ConsumerKey, CurrentAssignment
 from fencepost.model.broker.groups.consumer_state import ConsumerGroup
 from fencepost.model.broker.groups.partition import GroupPartition, KeyValue, Write
+from fencepost.model.broker.groups.settings import GroupSettings
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.kernel.node import Node
 from fencepost.model.metadata.image import MetadataImage
@@ -57,6 +58,7 @@ class ConsumerGroupStore:
         self._config = config
         self._image = image
         self._log = log
+        self._settings = GroupSettings(config, image)
 
     # --- replaying ------------------------------------------------------------------------------------------------
 

@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from fencepost.harness.results.runs.run import run
-from fencepost.harness.simulation.operations.kinds import KINDS
+from fencepost.harness.simulation.operations.kinds import KINDS, OF_SHARE_GROUPS
 from fencepost.harness.simulation.operations.reading import read_operation, read_written
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.harness.simulation.spec_validation import check_spec, in_stored_form
@@ -28,6 +28,7 @@ PLAUSIBLE: tuple[Any, ...] = (
     [["orders", 0, 1]],
     [["flush"]],
     [1],
+    ["accept"],
     [[1]],
     {},
     "classic",
@@ -175,6 +176,8 @@ def test_a_wrong_value_of_a_fault_is_refused_with_its_field(name):
 def test_no_value_that_is_accepted_crashes_a_run(mode):
     rng, workload = random.Random(mode), []
     for f, kind in KINDS.items():
+        if f in OF_SHARE_GROUPS and mode == "zk":  # the spec is refused
+            continue
         for name in kind.fields.keys() - {"at_us", "client", "assignor", "protocol", "quiet"}:
             for value in DOUBTFUL:
                 try:

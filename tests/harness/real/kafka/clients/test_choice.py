@@ -26,6 +26,7 @@ from fencepost.model.configuration.shape import Shape
         ("--consumer-property partition.assignment.strategy=StickyAssignor", "CooperativeStickyAssignor alone"),
         ("--consumer-property group.remote.assignor=range", "needs group.protocol=consumer"),
         ("--workload transactions --consumer-property enable.auto.commit=TRUE", "cannot be used with transactions"),
+        ("--workload share --consumer-property isolation.level=read_committed", "takes no consumer properties"),
         ("--workload transactions --clients 2", "at least 3"),
         ("--scenario late-join --brokers 5", "--brokers: cannot be used with --flaw"),
         ("--control", "use it with --flaw"),

@@ -195,6 +195,7 @@ _SCENARIOS = {
     "late-join": "NoDoubleClientAssignment",
     "late-end-txn": "TxnAtomicity",
     "unreplicated-decision": "TxnAtomicity",
+    "unstored-start": "ShareRecordDelivered",
 }
 
 

@@ -1,0 +1,89 @@
+"""The findings that only a member of a share group can have, and the blame for its skipped input.
+
+*NoEarlyAccept.* Example: with implicit acknowledgement, the next poll accepts a record whose output is still in the
+producer's buffer. The rule needs no crash. It is not checked if the application calls a dependency or writes to another
+topic, where the record may be safe. If it keeps records on its own disk, give `--allow early-accepts`.
+
+*NoExhaustedInput.* Example: a service releases each record while its database is down, and after five deliveries the
+broker drops it. In a pipeline that is traced by ids, such a record is a skipped input instead.
+"""
+
+from collections.abc import Iterator, Sequence
+
+from fencepost.checkers.kafka.application.pipelines.account import Account, Entry
+from fencepost.checkers.kafka.application.requests import ApplicationReader
+from fencepost.checkers.kafka.application.share_outcomes import EXHAUSTED, SharedPartition
+from fencepost.checkers.kafka.guarantees.damage import Blame, Damage, Party
+from fencepost.checkers.kafka.guarantees.traffic import Stored
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.partition_names import topic_of
+from fencepost.histories.plurals import count
+
+ACCEPT_LATER = (
+    "Wait until the output is durable before you accept a record, or with implicit acknowledgement poll again"
+)
+
+
+def why_skipped(account: Account, record: Stored | None) -> tuple[Blame, tuple[int, ...]] | None:
+    """Explain why a share group has passed an input without an output. None if it did not end in such a group."""
+    if record is None or not (shares := account.position_at(record).shares):
+        return None
+    shared, offset = shares[0], record.offset
+    if offset in shared.answers:
+        request, how = shared.answers[offset]
+        if how == ev.REJECT:
+            words = "it rejected the record", "Write a dead letter first, or accept this with --allow skips"
+            return Party.APPLICATION.blamed(*words), (request.index,)
+        if account.sides.reader.faults:
+            return Party.APPLICATION.blamed("it accepted the record without an output", ACCEPT_LATER), (request.index,)
+    elif offset in shared.endings and shared.endings[offset].how == EXHAUSTED:
+        return _exhaustion(shared, offset), (shared.endings[offset].event.index,)
+    elif reset := next((one for one in shared.resets if one.log_start_offset <= offset < one.start_offset), None):
+        again = "" if reset is shared.resets[0] else " again, because Kafka stores no start before an acknowledgement"
+        evidence = f"share group {shared.group} started at {reset.reset}{again}"
+        advice = "Set the group's share.auto.offset.reset=earliest, for example in --setup"
+        return Party.SETTING.blamed(evidence, advice), (reset.index,)
+    return None
+
+
+def _exhaustion(shared: SharedPartition, offset: int) -> Blame:
+    if offset not in shared.received:
+        evidence = "the broker dropped the record at the limit of deliveries, although none had reached the application"
+        return Party.SETTING.blamed(evidence, "Raise the group's share.delivery.count.limit")
+    was_released = isinstance(shared.endings[offset].event, ev.ShareAcknowledging)
+    return Party.APPLICATION.blamed(
+        f"the broker dropped the record at the limit of {shared.deliveries.get(offset, 0)} deliveries, after "
+        + ("the application had released it" if was_released else "its lock had ended without an answer"),
+        "Retry without giving the record back, or write a dead letter at its last delivery",
+    )
+
+
+def accepted_early(account: Account) -> Iterator[tuple[Entry, ev.AppAcknowledge]]:
+    """Yield each input with the request that accepted it before any of its outputs was acknowledged or committed."""
+    reader, outputs = account.sides.reader, account.sides.pipeline.outputs
+    if not reader.shared or reader.dependencies:
+        return
+    elsewhere = {send.owner for each in reader.finish() if each.topic not in outputs for send in each.sends}
+    for entry in account.entries:
+        sends = [one.send for one in entry.outputs if one is not None]
+        if entry.record is None or not sends or len(shares := account.position_at(entry.record).shares) != 1:
+            continue
+        request, how = shares[0].answers.get(entry.record.offset, (None, None))
+        # The log has an idempotent batch under its first attempt, which may have got no answer.
+        durable = min((send.promise or send.sent).index for send in sends)
+        if request and how == ev.ACCEPT and request.index < durable and request.instance not in elsewhere:
+            yield entry, request
+
+
+def exhausted_inputs(reader: ApplicationReader, accounts: Sequence[Account]) -> Iterator[tuple[Damage, int]]:
+    """Yield what each group has dropped of each partition that no pipeline traces, and the number of those records."""
+    traced = {topic for one in accounts if one.must_have_outputs for topic in one.sides.pipeline.sources}
+    for key, groups in reader.shared.items():
+        log = reader.partitions[key].log if key in reader.partitions and topic_of(key) not in traced else None
+        stored = {one.offset + place for one in log.batches for place in range(len(one.records))} if log else set()
+        for name, shared in groups.items():
+            if name in reader.groups and (offsets := [one for one in shared.exhausted() if one in stored]):
+                what = f"Share group {name} dropped {count(len(offsets), 'record')} of {key}"
+                what += f", the first at offset {offsets[0]}"
+                event = shared.endings[offsets[0]].event
+                yield Damage(what, _exhaustion(shared, offsets[0]), event, (), key), len(offsets)

@@ -1,0 +1,224 @@
+"""Checks share groups on real brokers, from what their consumers saw.
+
+*ShareAcknowledgementKept.* Example: a consumer accepts offset 7, the leader is killed, and its successor delivers 7
+again. A real client may hold a response back, so a delivery counts only if the consumer's previous records came after
+the confirmation. It does not name the broker either. So a delivery is an expected loss if a fault that began before the
+confirmation may have left a deposed leader.
+
+*ShareRecordDelivered.* On real brokers, one consumer drains each group after the faults. Each record of the final read
+must then have been accepted, rejected, or delivered as often as the limit allows. With `latest`, that holds from the
+first delivered offset. A lost response uses an attempt unseen, so a record is an expected loss if there were as many
+faults and ended consumers in its time as it had attempts left.
+"""
+
+from dataclasses import dataclass, field
+from types import MappingProxyType
+
+from fencepost.checkers.core.claims import ClaimKind
+from fencepost.checkers.core.findings import Result
+from fencepost.checkers.core.routing import handles
+from fencepost.checkers.kafka.checker import BaseChecker, Target
+from fencepost.checkers.kafka.share_groups.rules import (
+    DELIVERED,
+    ONLY_COMMITTED,
+    STAYS_FINISHED,
+    UNSTORED_START,
+    WITHIN_LIMIT,
+)
+from fencepost.checkers.policy.causes import DEPOSED_LEADER, NO_CAUSE, UNSEEN_ATTEMPTS, Cause
+from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.durations import seconds
+from fencepost.histories.event import INVOKE, OK, Event
+from fencepost.histories.header import Header
+from fencepost.histories.partition_names import topic_of
+from fencepost.histories.plurals import count
+
+#: How long after a fault a broker may not know that it is deposed, and a client may still lose responses.
+_AFTERMATH_US = 10_000_000
+
+
+@dataclass(slots=True)
+class _SharePartition:
+    """What consumers saw of it, by offset."""
+
+    #: The poll with the highest delivery count, that count and the record.
+    delivered: dict[int, tuple[ev.SharePoll, int, str]] = field(default_factory=dict)
+    #: Accepted or rejected, with any outcome: even a failed acknowledgement may have taken effect.
+    answered: set[int] = field(default_factory=set)
+    confirmed: dict[int, ev.ShareAcknowledge] = field(default_factory=dict)
+    #: The lowest offset of the first confirmed acknowledgement, which has stored a start offset.
+    stored_from: int | None = None
+
+
+@dataclass(slots=True)
+class _Group:
+    settings: dict[str, str | None] = field(default_factory=dict)
+    topics: dict[str, None] = field(default_factory=dict)
+    partitions: dict[str, _SharePartition] = field(default_factory=dict)
+    #: consumer -> the event after which it has fetched what it returns next, and its last event
+    asked: dict[str, Event] = field(default_factory=dict)
+    last: dict[str, Event] = field(default_factory=dict)
+    #: The final polls since the last one with records.
+    idle: list[ev.SharePoll] = field(default_factory=list)
+
+    def partition(self, key: str) -> _SharePartition:
+        return self.partitions.setdefault(key, _SharePartition())
+
+
+class ShareClients(BaseChecker):
+    """Checks each delivery, and at the end each record of the final reads."""
+
+    name = "share-clients"
+    claim = ClaimKind.SHARE_GROUPS
+    rules = (STAYS_FINISHED, DELIVERED, WITHIN_LIMIT, ONLY_COMMITTED)
+    due = MappingProxyType(dict.fromkeys(rules, ev.ShareAcknowledge))
+    targets = (Target.REAL_KAFKA,)
+
+    def __init__(self, header: Header, state: SharedState) -> None:
+        super().__init__(header, state)
+        self._limit = int(header.properties.get("group.share.delivery.count.limit", 5))
+        self._lock_us = int(header.properties.get("group.share.record.lock.duration.ms", 30_000)) * 1_000
+        self._groups: dict[str, _Group] = {}
+        self._reads: dict[str, ev.FinalRead] = {}
+        self._written_us: dict[str, int] = {}
+        self._faults: list[ev.Injected] = []
+
+    @classmethod
+    def is_wanted(cls, header: Header) -> bool:
+        return header.has_share_groups
+
+    def _group(self, name: str) -> _Group:
+        return self._groups.setdefault(name, _Group())
+
+    @handles()
+    def _on_fault(self, event: ev.Injected) -> None:
+        if event.error is None:
+            self._faults.append(event)
+
+    @handles(OK)
+    def _on_setting(self, event: ev.AlterGroupConfig) -> None:
+        self._group(event.key).settings[event.name] = event.value_
+
+    @handles()
+    def _on_write(self, event: ev.Produce | ev.Txn) -> None:
+        if event.type != INVOKE:
+            records = event.records if isinstance(event, ev.Produce) else [send[1] for send in event.sends]
+            self._written_us |= dict.fromkeys(records, event.time_us)
+
+    @handles(OK)
+    def _on_final_read(self, event: ev.FinalRead) -> None:
+        self._reads[event.key] = event
+
+    @handles()
+    def _on_acknowledgement(self, event: ev.ShareAcknowledge) -> None:
+        for key, offsets in event.offsets.items():
+            partition = self._group(event.key).partition(key)
+            finished = [offset for offset, how in offsets if how in (ev.ACCEPT, ev.REJECT)]
+            partition.answered.update(finished)
+            if event.type == OK and key not in event.errors:
+                for offset in finished:
+                    partition.confirmed.setdefault(offset, event)
+                if partition.stored_from is None:
+                    partition.stored_from = min(offset for offset, _ in offsets)
+        self._group(event.key).asked.pop(event.consumer, None)
+
+    @handles()
+    def _on_poll(self, event: ev.SharePoll) -> None:
+        group = self._group(event.key)
+        group.topics |= dict.fromkeys(event.topics)
+        group.last[event.consumer] = event
+        asked = group.asked.setdefault(event.consumer, event)
+        if event.type != OK:
+            return
+        if event.records:
+            group.idle.clear()
+        if event.final:
+            group.idle.append(event)
+        for key, records in event.records.items():
+            partition = group.partition(key)
+            for offset, record, deliveries in records:
+                if offset not in partition.delivered or partition.delivered[offset][1] <= deliveries:
+                    partition.delivered[offset] = event, deliveries, record
+                words = f"Consumer {event.consumer} of share group {event.key} got offset {offset} of {key}"
+                self.compared(WITHIN_LIMIT)
+                if deliveries > self._limit:
+                    message = f"{words} with the delivery count {deliveries}, but the limit is {self._limit}"
+                    self.report(WITHIN_LIMIT, message, event, key=key)
+                self.compared(STAYS_FINISHED)
+                done = partition.confirmed.get(offset)
+                if done is not None and done.index < asked.index and self.is_new(key, event.index):
+                    message = f"{words} again, although its acknowledgement was confirmed at {seconds(done.time_us)}"
+                    cause = self._deposed_leader(key, done, asked)
+                    self.report(STAYS_FINISHED, message, event, (done.index,), key=key, cause=cause)
+
+    def _faults_between(self, begin_us: int, end_us: int) -> list[ev.Injected]:
+        """Return the faults that began by `end_us`, and whose effects may have lasted until `begin_us`."""
+        return [
+            fault
+            for fault in self._faults
+            if fault.time_us <= end_us and begin_us <= fault.time_us + fault.duration_us + _AFTERMATH_US
+        ]
+
+    def _deposed_leader(self, key: str, done: Event, asked: Event) -> Cause:
+        faults = self._faults_between(asked.time_us, done.time_us)
+        seen = [one for one in self.state.timeline.all(ev.LeaderSeen) if one.key == key]
+        if faults and seen:
+            before = max((one.leader_epoch for one in seen if one.index < faults[0].index), default=0)
+            if any(one.leader_epoch > before for one in seen):
+                return Cause(DEPOSED_LEADER, f"{key} had got another leader", (faults[0].index,))
+        return NO_CAUSE
+
+    def finish(self) -> Result:
+        for name, group in self._groups.items():
+            reads = [read for key, read in self._reads.items() if topic_of(key) in group.topics]
+            is_drained = bool(group.idle) and group.idle[-1].time_us - group.idle[0].time_us >= self._lock_us
+            if not is_drained or not reads or not group.partitions.keys() <= self._reads.keys():
+                self.gap(f"share group {name} was not drained and read back, so a lost record might not show")
+            for read in reads:
+                self._check_contents(name, group, read)
+                if is_drained:
+                    self._check_delivered(name, group, read)
+        return super().finish()
+
+    def _check_contents(self, name: str, group: _Group, read: ev.FinalRead) -> None:
+        log = dict(read.records)
+        may_be_aborted = group.settings.get("share.isolation.level") != ev.READ_COMMITTED
+        for offset, (poll, _, record) in group.partition(read.key).delivered.items():
+            if offset < (read.log_start_offset or 0) or (may_be_aborted and offset not in log):
+                continue
+            self.compared(ONLY_COMMITTED)
+            if log.get(offset) != record:
+                words = f"Share group {name} got {record} at offset {offset} of {read.key}, where the final read has"
+                self.report(ONLY_COMMITTED, f"{words} {log.get(offset, 'no committed record')}", read, (poll.index,))
+
+    def _check_delivered(self, name: str, group: _Group, read: ev.FinalRead) -> None:
+        partition = group.partition(read.key)
+        is_earliest = group.settings.get("share.auto.offset.reset") == "earliest"
+        first = 0 if is_earliest else min(partition.delivered, default=None)
+        missing: dict[Cause, list[int]] = {}
+        for offset, record in read.records:
+            if first is None or offset < first:
+                continue
+            self.compared(DELIVERED)
+            poll, deliveries, _ = partition.delivered.get(offset, (None, 0, record))
+            if offset in partition.answered or deliveries >= self._limit:
+                continue
+            if not is_earliest and (partition.stored_from is None or offset < partition.stored_from):
+                cause = Cause(explanation=UNSTORED_START, is_flaw=True)
+            else:
+                since_us = self._written_us.get(record, 0) if poll is None else poll.time_us
+                cause = self._unseen_attempts(group, since_us, self._limit - deliveries)
+            missing.setdefault(cause, []).append(offset)
+        for cause, offsets in missing.items():
+            poll, deliveries, _ = partition.delivered.get(offsets[0], (None, 0, ""))
+            message = (
+                f"Share group {name} never finished {count(len(offsets), 'record')} of {read.key}, and no longer gets "
+                f"them. The first, at offset {offsets[0]}, had used {deliveries} of {self._limit} attempts"
+            )
+            self.report(DELIVERED, message, read, [poll.index] if poll else [], cause=cause)
+
+    def _unseen_attempts(self, group: _Group, since_us: int, left: int) -> Cause:
+        until_us = since_us + (left + 1) * self._lock_us
+        ended = sum(since_us <= last.time_us <= until_us for last in group.last.values())
+        return Cause(UNSEEN_ATTEMPTS) if ended + len(self._faults_between(since_us, until_us)) >= left else NO_CAUSE

@@ -1,0 +1,164 @@
+"""Checks the share coordinators' logs, the assignments of share groups, and their service after the faults.
+
+*ShareStateMatchesLog.* A coordinator that has replayed its pruned log up to a record must have the states that the
+writer of that record had. Example: a leader's epoch was kept only in memory, so the next coordinator has a lower one.
+
+*ShareStatePruned.* Example: the last snapshot of a deleted topic is at offset 12, and those of all other keys are above
+400. The coordinator goes on keeping its log from 12.
+
+*ShareGroupServed.* The workload's final poll must get an assignment, and an error-free response for each partition.
+"""
+
+from types import MappingProxyType
+from typing import NamedTuple
+
+from fencepost.checkers.core.claims import ClaimKind
+from fencepost.checkers.core.routing import handles
+from fencepost.checkers.kafka.checker import BaseChecker
+from fencepost.checkers.kafka.share_groups.rules import loss_of_state, share_rule
+from fencepost.checkers.policy.causes import DELETED_TOPIC, NO_CAUSE, NODE_MISSING, NOT_OBSERVED, Cause
+from fencepost.checkers.state.shared import SharedState
+from fencepost.checkers.state.survivors import Survivors, first_expected
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.durations import seconds
+from fencepost.histories.event import FAIL, OK, Event
+from fencepost.histories.group_partitions import OFFSETS_TOPIC, SHARE_TOPIC
+from fencepost.histories.header import Header
+
+REPLAY = share_rule("ShareStateMatchesLog", "A replay of `__share_group_state` gives the states that its writer had.")
+PRUNED = share_rule(
+    "ShareStatePruned", "`__share_group_state` is pruned up to the oldest snapshot that is still needed."
+)
+ASSIGNED = share_rule(
+    "SharePartitionsAssigned", "Each partition of a share group goes to subscribers, and each of them gets one."
+)
+SERVED = share_rule("ShareGroupServed", "After the faults, a member of each share group can fetch from its partitions.")
+
+
+class _Table(NamedTuple):
+    """A coordinator's memory after an event: the last change of each share-partition that it has."""
+
+    changes: dict[str, ev.ShareStateChanged]
+    event: Event | None = None
+
+
+class ShareCoordinators(BaseChecker):
+    """Keeps what the coordinator knew at each record of __share_group_state."""
+
+    name = "share-coordinators"
+    claim = ClaimKind.SHARE_GROUPS
+    rules = (REPLAY, PRUNED, ASSIGNED, SERVED)
+    due = MappingProxyType(
+        {
+            REPLAY: ev.ShareStatesLoaded,
+            PRUNED: ev.ShareStatesPruning,
+            ASSIGNED: ev.ShareGroupChanged,
+            SERVED: ev.SharePoll,
+        }
+    )
+
+    def __init__(self, header: Header, state: SharedState) -> None:
+        super().__init__(header, state)
+        #: By partition, with the epoch of the last record and the log's end.
+        self._at_record: dict[tuple[str, int, int], _Table] = {}
+        #: By coordinator and partition. A coordinator whose replay has differed has none.
+        self._current: dict[tuple[int, str], _Table] = {}
+
+    def is_due(self, event: Event) -> bool:
+        if isinstance(event, ev.ShareGroupChanged):
+            return event.assignment_epoch == event.group_epoch
+        return not isinstance(event, ev.SharePoll) or (event.final and event.type == OK)
+
+    @handles()
+    def _on_change(self, event: ev.ShareStateChanged) -> None:
+        if (table := self._current.get((event.node, event.key))) is not None:
+            table = _Table({**table.changes, event.share_partition: event}, event)
+            if event.state is None:
+                del table.changes[event.share_partition]
+            self._current[event.node, event.key] = self._at_record[event.key, event.last_epoch, event.end_offset] = (
+                table
+            )
+
+    @handles()
+    def _on_loaded(self, event: ev.ShareStatesLoaded) -> None:
+        self._current.pop((event.node, event.key), None)
+        table = self._at_record.get((event.key, event.last_epoch, event.end_offset))
+        if table is None and event.last_epoch >= 0:
+            self.skip(REPLAY, NOT_OBSERVED)
+            return
+        table = table or _Table({})
+        self.compared(REPLAY)
+        for name in sorted({*table.changes, *event.states}):
+            change, replayed = table.changes.get(name), event.states.get(name)
+            if (had := change.state if change else None) != replayed:
+                message = (
+                    f"At {seconds(event.time_us)} share coordinator {event.node} replayed {event.key}, and got "
+                    f"{_words(replayed)} for {name}. The writer of that log had {_words(had)}"
+                )
+                cause = loss_of_state(self.state, f"{name}=")
+                self.report(REPLAY, message, event, cause=cause, against=change or table.event)
+                return
+        self._current[event.node, event.key] = table
+
+    @handles()
+    def _on_pruning(self, event: ev.ShareStatesPruning) -> None:
+        if (table := self._current.get((event.node, event.key))) is None:
+            self.skip(PRUNED, NOT_OBSERVED)
+            return
+        self.compared(PRUNED)
+        needed = min((change.snapshot_offset for change in table.changes.values()), default=event.end_offset - 1)
+        if event.needed_offset != needed and self.is_new(event.key, event.needed_offset):
+            message = (
+                f"At {seconds(event.time_us)} share coordinator {event.node} kept {event.key} from offset "
+                f"{event.needed_offset}, but it needs the log from offset {needed}"
+            )
+            self.report(PRUNED, message, event, against=table.event)
+
+    @handles()
+    def _on_assignment(self, event: ev.ShareGroupChanged) -> None:
+        if event.assignment_epoch != event.group_epoch:
+            return
+        self.compared(ASSIGNED)
+        given = {partition for target in event.targets.values() for partition in target}
+        wrong = [f"{partition} to nobody" for partition in event.assignable if partition not in given]
+        for member, target in event.targets.items():
+            wanted = [one for one in event.assignable if one.partition("@")[0] in event.topics[member]]
+            wrong += [f"{one} to {member}, which cannot read it" for one in target if one not in wanted]
+            wrong += [f"nothing to {member}"] if wanted and not target else []
+        if wrong:
+            words = f"At {seconds(event.time_us)} coordinator {event.node} of share group {event.key} assigned"
+            self.report(ASSIGNED, f"{words} {wrong[0]}", event)
+
+    @handles(OK, FAIL)
+    def _on_final_poll(self, event: ev.SharePoll) -> None:
+        if not event.final:
+            return
+        self.compared(SERVED)
+        if event.type == FAIL and (heal := self.state.faults.heal) is not None:
+            message = (
+                f"All faults had ended at {seconds(heal.time_us)}, but until {seconds(event.time_us)} consumer "
+                f"{event.consumer} of share group {event.key} could not fetch from all of its partitions"
+            )
+            self.report(SERVED, message, event, (heal.index,), cause=self._why_unserved(event, heal))
+
+    def _why_unserved(self, poll: ev.SharePoll, heal: Event) -> Cause:
+        survivors = Survivors(self.header, self.state)
+        is_deleted = any(self.state.may_be_deleted(topic, heal.index) for topic in poll.topics)
+        client = self.header.clients[poll.process % len(self.header.clients)]
+        return first_expected(
+            [
+                survivors.unavailable(self.state.metadata.home(OFFSETS_TOPIC, poll.key), SHARE_TOPIC, *poll.topics),
+                Cause(NODE_MISSING) if client in survivors.failed else NO_CAUSE,
+                Cause(DELETED_TOPIC) if is_deleted else NO_CAUSE,
+                loss_of_state(self.state, f"{poll.key}:"),
+            ]
+        )
+
+
+def _words(state: ev.StoredState | None) -> str:
+    if state is None:
+        return "no state"
+    ranges = ", ".join(
+        f"{first}-{last} {'finished' if done else f'at count {count}'}" for first, last, done, count in state[3]
+    )
+    return f"state epoch {state[0]}, leader epoch {state[1]} and start offset {state[2]}" + (ranges and f" ({ranges})")

@@ -1,0 +1,237 @@
+"""Follows the records of each share-partition through its loadings, until its offsets are altered or deleted.
+
+*ShareAcknowledgementKept.* In the simulation, each loading that begins after the confirmation must have the record as
+finished. A deposed leader has loaded earlier, and may still deliver it.
+
+*ShareRecordDelivered.* In the simulation, the start offset may pass only records that a member has accepted or
+rejected, that have used up their attempts, or that the log no longer has. A fetch must find each available record. A
+partition that is added to a topic of the group starts at its first record.
+
+*ShareLeaderFenced.* Example: broker 2 has loaded orders-0 in leader epoch 5. Broker 1, in epoch 4, then takes an
+acknowledgement and confirms it, so broker 2 delivers that record again.
+"""
+
+from collections.abc import Iterable
+from dataclasses import dataclass, field
+from types import MappingProxyType
+
+from fencepost.checkers.core.claims import ClaimKind
+from fencepost.checkers.core.findings import Result
+from fencepost.checkers.core.routing import handles
+from fencepost.checkers.core.rule import Rule
+from fencepost.checkers.kafka.checker import BaseChecker
+from fencepost.checkers.kafka.share_groups.rules import (
+    DELIVERED,
+    ONLY_COMMITTED,
+    STAYS_FINISHED,
+    UNSTORED_START,
+    leader_words,
+    loss_of_state,
+    share_rule,
+)
+from fencepost.checkers.policy.causes import FIRST_START_OFFSET, Cause
+from fencepost.checkers.state.group_losses import loss_at
+from fencepost.checkers.state.shared import SharedState
+from fencepost.checkers.state.transaction_logs import COMMIT, Appended
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.durations import seconds
+from fencepost.histories.event import Event
+from fencepost.histories.header import Header
+from fencepost.histories.offset_ranges import offsets_in
+from fencepost.histories.partition_names import index_of
+
+FENCED = share_rule(
+    "ShareLeaderFenced", "A leader confirms no acknowledgement that it took after a successor had loaded."
+)
+
+
+@dataclass(slots=True)
+class _Progress:
+    """A share-partition in one state epoch.
+
+    owed_from: the group has had its chance for all below this offset. None before the first loading.
+    deliveries: the highest count of each offset.
+    ended: the offsets that may be finished. confirmed: those that are, with the confirmation.
+    stored: the first confirmed write.
+    """
+
+    owed_from: int | None = None
+    deliveries: dict[int, int] = field(default_factory=dict)
+    ended: set[int] = field(default_factory=set)
+    confirmed: dict[int, Event] = field(default_factory=dict)
+    stored: Event | None = None
+
+
+class ShareRecords(BaseChecker):
+    """Compares each loading and each start offset with what all leaders have done before."""
+
+    name = "share-records"
+    claim = ClaimKind.SHARE_GROUPS
+    rules = (STAYS_FINISHED, DELIVERED, FENCED, ONLY_COMMITTED)
+    due = MappingProxyType(
+        {
+            STAYS_FINISHED: ev.ShareLoaded,
+            DELIVERED: ev.ShareLoaded,
+            FENCED: ev.ShareAcknowledged,
+            ONLY_COMMITTED: ev.ShareAcquired,
+        }
+    )
+
+    def __init__(self, header: Header, state: SharedState) -> None:
+        super().__init__(header, state)
+        #: By share-partition and state epoch.
+        self._progress: dict[tuple[str, int], _Progress] = {}
+        self._is_added: dict[tuple[str, int], bool] = {}
+        #: share-partition -> its loadings since its state was last deleted
+        self._loaded: dict[str, list[ev.ShareLoaded]] = {}
+        #: (broker, loading) -> its request for the state; with an offset -> the last acknowledgement of that
+        self._begun: dict[tuple[int, ...], Event] = {}
+        self._reads: list[ev.ShareAcquired | ev.ShareReleased] = []
+
+    def _of(self, event: ev.ShareLeaderEvent) -> _Progress:
+        return self._progress.setdefault((_share_partition(event), event.state_epoch), _Progress())
+
+    def _report(
+        self, rule: Rule, did: str, event: ev.ShareLeaderEvent, since: Event | None, cause: Cause | None = None
+    ) -> None:
+        cause = cause or loss_of_state(self.state, f"{_share_partition(event)}=")
+        self.report(rule, f"{leader_words(event)} {did}", event, [since.index] if since else [], cause=cause)
+
+    @handles()
+    def _on_initializing(self, event: ev.ShareInitializing) -> None:
+        for index in event.partitions:
+            name = f"{event.key}:{event.topic_id}:{index}"
+            # A failed attempt, from before the group had the topic, may have made the state already.
+            was_first = any(other == name and not is_added for (other, _), is_added in self._is_added.items())
+            self._is_added[name, event.state_epoch] = event.added and not was_first
+
+    @handles()
+    def _on_deleted(self, event: ev.ShareStateChanged) -> None:
+        """A late initialisation can bring the state back empty, in an old epoch."""
+        if event.state is None:
+            self._loaded.pop(event.share_partition, None)
+            for (name, _), progress in self._progress.items():
+                if name == event.share_partition:
+                    progress.owed_from, progress.confirmed, progress.stored = None, {}, None
+
+    @handles()
+    def _on_loading(self, event: ev.ShareLoading) -> None:
+        self._begun[event.node, event.loading] = event
+
+    @handles()
+    def _on_loaded(self, event: ev.ShareLoaded) -> None:
+        progress, asked = self._of(event), self._begun[event.node, event.loading]
+        self._loaded.setdefault(_share_partition(event), []).append(event)
+        finished = {
+            one for first, last, is_finished, _ in event.ranges if is_finished for one in range(first, last + 1)
+        }
+        self.compared(STAYS_FINISHED)
+        for offset, done in progress.confirmed.items():
+            if done.index < asked.index and offset >= event.start_offset and offset not in finished:
+                did = (
+                    f"loaded offset {offset} as available. Its acknowledgement was confirmed at {seconds(done.time_us)}"
+                )
+                self._report(STAYS_FINISHED, did, event, done)
+                break
+        is_added = self._is_added.get((_share_partition(event), event.state_epoch), False)
+        if progress.owed_from is None:
+            progress.owed_from = 0 if is_added and event.reset else event.start_offset
+            progress.ended |= finished
+        is_unstored = event.reset and not is_added and (progress.stored is None or progress.stored.index > asked.index)
+        self._check_passed(event, sorted(finished), Cause(FIRST_START_OFFSET, UNSTORED_START) if is_unstored else None)
+
+    def _check_passed(
+        self, event: ev.ShareLeaderEvent, finished: Iterable[int] = (), cause: Cause | None = None
+    ) -> None:
+        progress = self._of(event)
+        if progress.owed_from is None:
+            return
+        self.compared(DELIVERED)
+        passed = range(max(progress.owed_from, event.log_start_offset), event.start_offset)
+        progress.owed_from = max(progress.owed_from, event.start_offset)
+        for offset in (*passed, *finished):
+            if offset not in progress.ended and not self.state.expiry_of(event.key, offset):
+                did = (
+                    f"had passed offset {offset}, which no member had accepted or rejected. Its delivery count was "
+                    f"{progress.deliveries.get(offset, 0)}"
+                )
+                self._report(DELIVERED, did, event, None, cause)
+                return
+
+    @handles()
+    def _on_drained(self, event: ev.ShareDrained) -> None:
+        self._check_passed(event)
+
+    @handles()
+    def _on_acquired(self, event: ev.ShareAcquired) -> None:
+        self._check_passed(event)
+        deliveries = self._of(event).deliveries
+        deliveries |= {offset: max(count, deliveries.get(offset, 0)) for offset, count in offsets_in(event.ranges)}
+        self._reads.append(event)
+
+    @handles()
+    def _on_released(self, event: ev.ShareReleased) -> None:
+        self._of(event).ended.update(offset for offset, is_archived in offsets_in(event.ranges) if is_archived)
+        if event.why == "no record":
+            self._reads.append(event)
+
+    @handles()
+    def _on_acknowledging(self, event: ev.ShareAcknowledging) -> None:
+        progress = self._of(event)
+        for offset, how in offsets_in(event.ranges):
+            self._begun[event.node, event.loading, offset] = event
+            if how != ev.RENEW and (how != ev.RELEASE or progress.deliveries.get(offset, 0) >= event.limit):
+                progress.ended.add(offset)
+
+    @handles()
+    def _on_acknowledged(self, event: ev.ShareAcknowledged) -> None:
+        self.compared(FENCED)
+        if event.error is not None:
+            return
+        progress, taken = self._of(event), self._begun[event.node, event.loading, event.ranges[0][0]]
+        progress.stored = progress.stored or event
+        for offset, how in offsets_in(event.ranges):
+            if how != ev.RELEASE:
+                progress.confirmed.setdefault(offset, event)
+        for later in self._loaded.get(_share_partition(event), ()):
+            is_successor = later.leader_epoch > event.leader_epoch or later.state_epoch > event.state_epoch
+            if is_successor and later.index < taken.index:
+                did = (
+                    f"confirmed an acknowledgement in leader epoch {event.leader_epoch} and state epoch "
+                    f"{event.state_epoch}. Broker {later.node} had loaded in the epochs {later.leader_epoch} and "
+                    f"{later.state_epoch}"
+                )
+                self._report(FENCED, did, event, later)
+                return
+
+    def finish(self) -> Result:
+        """Check the deliveries against the transactions, whose markers may come later."""
+        appended = self.state.transaction_logs.appended.values() if self._reads else ()
+        records = {
+            (one.event.key, one.event.topic_id, one.entry.offset): one
+            for one in appended
+            if one.verdict is None and one.partition.is_committed(one.entry)
+        }
+        for read in self._reads:
+            for offset, _ in offsets_in(read.ranges):
+                self._check_visibility(read, offset, records.get((read.key, read.topic_id, offset)))
+        return super().finish()
+
+    def _check_visibility(
+        self, read: ev.ShareAcquired | ev.ShareReleased, offset: int, record: Appended | None
+    ) -> None:
+        markers = [one for one in record.ended_by if one.event.index < read.index] if record else []
+        if isinstance(read, ev.ShareAcquired):
+            self.compared(ONLY_COMMITTED)
+            if record and read.read_committed and not any(one.verdict == COMMIT for one in markers):
+                did = f"delivered offset {offset} at read_committed, whose transaction had not committed"
+                self._report(ONLY_COMMITTED, did, read, record.event, loss_at(self.state, read.key, offset))
+        elif self.header.has_transactions and not any(self.state.timeline.all(ev.LogCompacted, key=read.key)):
+            self.compared(DELIVERED)
+            if all(one.verdict == COMMIT for one in markers):
+                did = f"skipped offset {offset}, which was not aborted"
+                self._report(DELIVERED, did, read, None, loss_at(self.state, read.key, offset))
+
+
+def _share_partition(event: ev.ShareLeaderEvent) -> str:
+    return f"{event.group}:{event.topic_id}:{index_of(event.key)}"

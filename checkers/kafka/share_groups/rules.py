@@ -1,0 +1,47 @@
+"""The rules of share groups that several checkers report, and what their findings have in common."""
+
+from fencepost.checkers.core.rule import INTACT_RECORDS, KRAFT, Rule
+from fencepost.checkers.policy.causes import NO_CAUSE, Cause
+from fencepost.checkers.state.shared import SharedState
+from fencepost.histories.durations import seconds
+from fencepost.histories.group_partitions import SHARE_TOPIC
+from fencepost.histories.partition_names import topic_of
+from fencepost.histories.vocabulary import ShareLeaderEvent
+
+
+def share_rule(name: str, statement: str) -> Rule:
+    """Return a rule of KIP-932."""
+    return Rule(name, statement, "KIP-932", (KRAFT,), INTACT_RECORDS)
+
+
+STAYS_FINISHED = share_rule(
+    "ShareAcknowledgementKept",
+    "After a confirmed accept or reject, the current leader never delivers the record again.",
+)
+DELIVERED = share_rule(
+    "ShareRecordDelivered",
+    "A share group gets each record until it accepts or rejects it, or has used up its attempts.",
+)
+WITHIN_LIMIT = share_rule("ShareDeliveryLimit", "No delivery count exceeds the group's limit.")
+ONLY_COMMITTED = share_rule(
+    "ShareReadsCommitted",
+    "A share group gets only records of the log, and at `read_committed` no aborted or open ones.",
+)
+
+UNSTORED_START = (
+    "The group resets to `latest`, and Kafka stores that first start offset only with the first acknowledgement. Until "
+    "then, each new loading starts at the end of the log. Set the group's share.auto.offset.reset=earliest"
+)
+
+
+def leader_words(event: ShareLeaderEvent) -> str:
+    """Return the beginning of a sentence about what a leader did."""
+    return f"At {seconds(event.time_us)}, for share group {event.group}, leader {event.node} of {event.key}"
+
+
+def loss_of_state(state: SharedState, beginning: str) -> Cause:
+    """Return a loss in __share_group_state that took a record whose name begins so, such as `workers:`."""
+    logs = (log for log in state.ledger.partitions.values() if topic_of(log.key) == SHARE_TOPIC)
+    losses = (loss for log in logs for loss in log.losses())
+    hits = (loss for loss in losses if any(entry.record.startswith(beginning) for entry in loss.entries))
+    return next((loss.consequence() for loss in hits), NO_CAUSE)

@@ -1,0 +1,24 @@
+"""Converts between single offsets and inclusive ranges of them, as share groups name their records."""
+
+from collections.abc import Iterable, Iterator
+from typing import TypeVar
+
+T = TypeVar("T")
+
+
+def ranges_of(offsets: Iterable[tuple[int, T]]) -> list[tuple[int, int, T]]:
+    """Return (first, last, value) for each run of consecutive offsets that have the same value."""
+    ranges: list[tuple[int, int, T]] = []
+    for offset, value in offsets:
+        if ranges and ranges[-1][1:] == (offset - 1, value):
+            ranges[-1] = ranges[-1][0], offset, value
+        else:
+            ranges.append((offset, offset, value))
+    return ranges
+
+
+def offsets_in(ranges: Iterable[tuple[int, int, T]], lowest: int = 0) -> Iterator[tuple[int, T]]:
+    """Yield each offset from `lowest` on, with the value of its range."""
+    for first, last, value in ranges:
+        for offset in range(max(first, lowest), last + 1):
+            yield offset, value

@@ -1,0 +1,187 @@
+"""The events of share groups (KIP-932), whose members take single records of a partition under a timed lock."""
+
+from collections.abc import Mapping, Sequence
+from typing import Literal
+
+from fencepost.histories.vocabulary.declaration import EMPTY, SOME, Epoch, KeyedObservation, Section
+from fencepost.histories.vocabulary.operations import KeyedOperation
+
+#: What a member can say about a record that it holds. A gap is an offset without a record.
+ACKNOWLEDGEMENTS = GAP, ACCEPT, RELEASE, REJECT, RENEW = "gap", "accept", "release", "reject", "renew"
+
+
+class AlterGroupConfig(KeyedOperation, f="alter-group-config", key="group"):
+    """Changes one of the group's own settings. A value of null deletes it."""
+
+    name: str
+    value_: str | None
+    unanswered: int = 0
+
+
+class SharePoll(KeyedOperation, f="share-poll", key="share group"):
+    """`ok` adds the offset, id and delivery count of each record. final: it drains the group after the faults."""
+
+    consumer: str
+    topics: Sequence[str]
+    final: bool = False
+    records: Mapping[str, Sequence[tuple[int, str, int]]] = SOME
+
+
+class ShareAcknowledge(KeyedOperation, f="share-acknowledge", key="share group"):
+    """Accepts, releases, rejects or renews offsets. `ok` adds the errors of the partitions that are not confirmed."""
+
+    consumer: str
+    offsets: Mapping[str, Sequence[tuple[int, str]]]
+    errors: Mapping[str, str] = EMPTY
+
+
+class ShareClose(KeyedOperation, f="share-close", key="share group"):
+    """Closes the consumer's sessions, and leaves the group. With crash, it only drops its connections."""
+
+    consumer: str
+    crash: bool = False
+
+
+class AlterShareOffsets(KeyedOperation, f="alter-share-offsets", key="share group"):
+    """Moves the start offsets of a topic's partitions. An offset of null deletes the group's state of the topic."""
+
+    topic: str
+    offset: int | None
+    unanswered: int = 0
+
+
+class ShareEvent(KeyedObservation, section=Section.SHARE_GROUPS, key="share group"):
+    """An observation about share groups."""
+
+
+class ShareGroupChanged(ShareEvent, f="share-group-changed"):
+    """The group coordinator wrote the group: each member's topics and target. Partitions are named by topic id."""
+
+    why: Literal["heartbeat", "leave", "session", "initialized", "offsets", "deletion"]
+    member: str | None
+    topics: Mapping[str, Sequence[str]]
+    targets: Mapping[str, Sequence[str]]
+    assignable: Sequence[str]
+    group_epoch: Epoch
+    assignment_epoch: Epoch
+
+
+class ShareInitializing(ShareEvent, f="share-initializing"):
+    """The group coordinator asked for the first state of partitions. added: the group has others of that topic."""
+
+    topic_id: str
+    partitions: Sequence[int]
+    added: bool
+    state_epoch: Epoch
+
+
+class ShareSessionEnded(ShareEvent, f="share-session-ended"):
+    """A member closed its share session at this broker, or its connection."""
+
+    member: str
+
+
+class ShareLeaderEvent(ShareEvent, key="partition"):
+    """An event of one loading of a share-partition at its leader. Ranges begin with their first and last offset."""
+
+    group: str
+    topic_id: str
+    loading: int
+    start_offset: int
+    log_start_offset: int
+    leader_epoch: Epoch
+    state_epoch: Epoch
+
+
+class ShareLoading(ShareLeaderEvent, f="share-loading"):
+    """The leader asked for the group's state. loading numbers these requests within the broker's process."""
+
+
+#: The first and the last offset, whether they are finished, and their delivery count.
+StoredRanges = Sequence[tuple[int, int, bool, int]]
+
+
+class ShareLoaded(ShareLeaderEvent, f="share-loaded"):
+    """It got the state: ranges that are finished or not, with counts. Without a stored start, reset gave one."""
+
+    reset: str | None
+    ranges: StoredRanges
+
+
+class ShareUnloaded(ShareLeaderEvent, f="share-unloaded"):
+    """It forgot the state and its locks. `error` says why."""
+
+
+class ShareLockEvent(ShareLeaderEvent):
+    """An event with the group's limit of deliveries and its lock duration, as the leader knows them."""
+
+    member: str
+    limit: int
+    lock_us: int
+
+
+class ShareAcquired(ShareLockEvent, f="share-acquired"):
+    """It locked ranges for a member. Each has its delivery count."""
+
+    ranges: Sequence[tuple[int, int, int]]
+    read_committed: bool
+
+
+class ShareAcknowledging(ShareLockEvent, f="share-acknowledging"):
+    """It took a member's acknowledgements, and began to write them. Those below the start offset are left out."""
+
+    ranges: Sequence[tuple[int, int, str]]
+
+
+class ShareAcknowledged(ShareLeaderEvent, f="share-acknowledged"):
+    """It confirmed acknowledgements, or with `error` gave up on their write."""
+
+    member: str
+    ranges: Sequence[tuple[int, int, str]]
+
+
+class ShareReleased(ShareLeaderEvent, f="share-released"):
+    """Without an acknowledgement, it archived ranges (true) or made them available (false)."""
+
+    why: Literal["expiry", "session", "no record"]
+    ranges: Sequence[tuple[int, int, bool]]
+    limit: int
+
+
+class ShareDrained(ShareLeaderEvent, f="share-drained"):
+    """A fetch found no available record below end_offset, up to which the group may read."""
+
+    end_offset: int
+
+
+#: The state epoch, the leader epoch, the start offset and the ranges of a share-partition.
+StoredState = tuple[int, int, int, StoredRanges]
+
+
+class ShareCoordinatorEvent(ShareEvent, key="partition of __share_group_state"):
+    """An event of a share coordinator, with the end of its log and the leader epoch of the last record."""
+
+    end_offset: int
+    last_epoch: int
+    coordinator_epoch: Epoch
+
+
+class ShareStatesLoaded(ShareCoordinatorEvent, f="share-states-loaded"):
+    """The share coordinator replayed its log. Each state has a state epoch, leader epoch, start offset and ranges."""
+
+    states: Mapping[str, StoredState]
+
+
+class ShareStateChanged(ShareCoordinatorEvent, f="share-state-changed"):
+    """It changed or deleted the state of `group:topic id:partition`, or wrote a snapshot of it."""
+
+    share_partition: str
+    why: Literal["initialize", "reset", "read", "write", "delete", "snapshot"]
+    state: StoredState | None
+    snapshot_offset: int
+
+
+class ShareStatesPruning(ShareCoordinatorEvent, f="share-states-pruning"):
+    """It will delete its log below needed_offset, once everything so far is committed."""
+
+    needed_offset: int
