@@ -60,6 +60,7 @@ def test_a_run_is_reported_with_its_exit_code(fencepost: Command) -> None:
     assert list(Path("store").iterdir()) == []
 
 
+@pytest.mark.soak
 def test_a_shrunk_run_is_reported(stored_run: Path, full_disk: None, fencepost: Command) -> None:
     arguments = ("shrink", stored_run, "--budget", "1s", "--jobs", 1, "--store", "store")
     code, out, err = fencepost(*arguments)
@@ -96,6 +97,7 @@ def test_a_failing_test_reports_its_violation(monkeypatch: pytest.MonkeyPatch, t
 
 
 @pytest.mark.usefixtures("full_disk")
+@pytest.mark.soak
 def test_a_campaign_goes_on_and_shrinks_what_it_could_not_store(tmp_path: Path) -> None:
     order = CampaignConfig(SMALL_SPEC, 0, 1, 1, tmp_path, sought=("LeaderCompleteness",))
     outcome = campaigns.run_seed((order, 0, None))

@@ -77,12 +77,14 @@ def test_clients_are_served_in_each_part_of_it(clean: RunResult) -> None:
     assert any(claimed < time_us < last for time_us in produced)
 
 
+@pytest.mark.soak
 def test_a_written_out_spec_gives_the_same_history() -> None:
     first = run(RunSpec(seed=3, mode="migration", duration_us=6_000_000))
     assert run(spec_from_data(json.loads(json.dumps(first.spec.to_data())), "spec.json")).digest == first.digest
 
 
 @pytest.mark.parametrize("seed", soak_after(1, [1, 2, 3]))
+@pytest.mark.soak
 def test_a_broker_that_lost_power_without_a_controller_leaves_the_isr(seed: int) -> None:
     """The quorum has claimed /controller, and is cut off from ZooKeeper before it has read the metadata."""
     point = {"point": "migration.claimed", "count": 1, "from_us": 1_800_000}
@@ -117,6 +119,7 @@ SECOND = {"target": {"role": "node", "id": 2}}
         ({"kind": "forget-broker", **AT_DUAL_WRITE, "duration_us": 6_000_000, **SECOND}, "kraft"),
     ],
 )
+@pytest.mark.sample(1)
 def test_the_operator_migrates_a_forgotten_broker_later(fault: dict[str, Any], late: str) -> None:
     """Also for a broker that was still on ZooKeeper when the migration was ended."""
     result = migrate([fault], 12_000_000)
@@ -178,6 +181,7 @@ def from_dual_write(kind: str, delay_us: int) -> dict[str, Any]:
         ),
     ],
 )
+@pytest.mark.sample(1)
 def test_a_rollback_from_dual_writes_ends_on_zookeeper(faults: list[dict[str, Any]], on_the_way: list[str]) -> None:
     """Under load, and by all rules of both modes."""
     duration_us = 12_000_000 if len(faults) == 1 else 26_000_000
@@ -229,6 +233,7 @@ def test_a_run_ends_soon_after_the_migration_and_the_faults(clean: RunResult) ->
         ),
     ],
 )
+@pytest.mark.sample(1)
 def test_the_operator_corrects_a_premature_step(fault: dict[str, Any], steps: list[str]) -> None:
     faults = [{**fault, "duration_us": 6_000_000}]
     result = migrate(faults, 12_000_000)

@@ -276,6 +276,7 @@ def test_an_ensemble_is_not_blamed_for_an_abandoned_client() -> None:
         for name, corrupt in corruptions.items()
     ],
 )
+@pytest.mark.sample(9)
 def test_a_corrupted_history_is_not_valid(history: Any, corrupt: Corruption) -> None:
     for seed in SEEDS:
         draws = random.Random(seed)

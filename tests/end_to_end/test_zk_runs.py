@@ -19,6 +19,7 @@ from fencepost.model.configuration.shape import Shape
 
 
 @pytest.mark.parametrize("seed", [3, 14, 419])
+@pytest.mark.sample(1)
 def test_a_clean_seed_is_valid(seed: int) -> None:
     result = run(RunSpec(seed=seed, mode="zk"))
     assert result.verdict == "valid", [v.message for result in result.results for v in result.violations]
@@ -29,6 +30,7 @@ def test_a_written_out_spec_gives_the_same_history() -> None:
     assert run(spec_from_data(json.loads(json.dumps(first.spec.to_data())), "spec.json")).digest == first.digest
 
 
+@pytest.mark.soak
 def test_another_process_gives_the_same_history() -> None:
     code = "from fencepost import RunSpec, run\nprint(run(RunSpec(seed=3, mode='zk', duration_us=6_000_000)).digest)"
     done = subprocess.run(

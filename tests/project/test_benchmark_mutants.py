@@ -45,7 +45,7 @@ MUTANTS = {mutant.name.removeprefix("log.py:"): mutant for mutant in mutants_of(
 
 
 @pytest.fixture
-def module(tmp_path: Path) -> Any:
+def module(tmp_path: Path, small_heap: None) -> Any:
     path = tmp_path / "log.py"
     path.write_text(SOURCE, encoding="utf-8")
     spec = importlib.util.spec_from_file_location("log", path)
@@ -129,6 +129,7 @@ def test_outcomes_are_kept_apart() -> None:
 
 
 @pytest.mark.parametrize("arguments", [["--mutant", "model/raft/voters.py:1:0:drop"], ["--runs", "0"]])
+@pytest.mark.usefixtures("small_heap")
 def test_bad_options_are_refused(arguments: list[str], capsys: pytest.CaptureFixture[str]) -> None:
     with pytest.raises(SystemExit):
         main(["--only", "model/raft/voters.py", *arguments])

@@ -22,6 +22,7 @@ def paste(folder: Path, source: str, examples: int | None = None) -> tuple[int, 
     return done.returncode, done.stdout
 
 
+@pytest.mark.soak
 def test_the_readmes_property_test_passes_as_it_is(tmp_path: Path) -> None:
     (source,) = (one for one in python_files(ROOT / "README.md") if "virtual_cluster" not in one)
     assert len(source.splitlines()) <= 20

@@ -22,5 +22,10 @@ def all_scenarios_or(one: str) -> str:
 
 def spread(most: int, cases: Sequence[T]) -> list[T]:
     """Return all cases in `make soak-all`, and otherwise at most this many, from all over the list."""
-    number = len(cases) if _IS_ALL else min(most, len(cases))
+    return list(cases) if _IS_ALL else evenly(most, cases)
+
+
+def evenly(most: int, cases: Sequence[T]) -> list[T]:
+    """Return at most this many cases, at equal distances from the first on."""
+    number = min(most, len(cases))
     return [cases[place * len(cases) // number] for place in range(number)]

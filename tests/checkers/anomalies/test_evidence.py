@@ -36,6 +36,7 @@ def test_every_registered_model_has_a_generator_and_corruptions() -> None:
 
 
 @every_model
+@pytest.mark.sample(5)
 def test_a_valid_history_is_valid_and_no_corruption_of_it_is(model: str) -> None:
     workload = WORKLOADS[model]
     for seed in _SEEDS:

@@ -305,6 +305,7 @@ def test_a_limit_of_memory_gives_unknown(engine: Any) -> None:
 
 
 @built
+@pytest.mark.usefixtures("small_heap")
 def test_nothing_leaks() -> None:
     rng = random.Random(12)
     histories = [random_register_history(rng) for _ in range(40)]

@@ -230,6 +230,7 @@ def test_bad_input_is_one_line(fencepost: Command, arguments: tuple[object, ...]
 
 @pytest.mark.skipif(sys.platform != "linux", reason="it reads /proc")
 @pytest.mark.parametrize("number", [signal.SIGTERM, pytest.param(signal.SIGKILL, marks=pytest.mark.soak)])
+@pytest.mark.soak
 def test_no_process_outlives_a_campaign(tmp_path: Path, number: int) -> None:
     hangs = "if os.path.exists('ran'):\n os.system('setsid sleep 600 & echo $! $PPID >> pids'); time.sleep(600)\n"
     command = ["exec", "--runs", "9", "--jobs", "2", *program(f"{hangs}open('ran', 'w'){PRODUCER}", "true")]
@@ -247,6 +248,7 @@ def test_no_process_outlives_a_campaign(tmp_path: Path, number: int) -> None:
 
 
 @pytest.mark.parametrize(("wait_s", "verdict"), [(0.0, "invalid"), (100.0, "unknown")])
+@pytest.mark.sample(1)
 def test_a_stall_on_a_busy_machine_is_unknown(
     fencepost: Command, monkeypatch: pytest.MonkeyPatch, wait_s: float, verdict: str
 ) -> None:

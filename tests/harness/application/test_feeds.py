@@ -222,6 +222,7 @@ def test_a_service_owes_an_output_for_each_success(
     assert ("sig=***" in out, "sesame" in out + err) == (True, False)
 
 
+@pytest.mark.soak
 def test_a_sweep_keeps_its_last_requests_until_a_restarted_service_listens(
     monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
 ) -> None:

@@ -234,6 +234,7 @@ def test_a_run_that_mostly_slept_suggests_it(
 
 
 @needs_skipping
+@pytest.mark.soak
 def test_nothing_outlives_a_killed_fencepost(tmp_path: Path) -> None:
     script = "setsid -f sleep 99999; sleep 99999 & sleep 1; echo $FENCEPOST_CLOCK; wait"
     words = [sys.executable, "-m", "fencepost", "exec", "--skip-waits", "sh", "-c", script]

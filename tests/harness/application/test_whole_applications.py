@@ -217,6 +217,7 @@ if not os.path.exists("stopped"):
 
 
 @pytest.mark.parametrize(("when", "rules"), [("before", ["NoRepeatedInput"]), ("after", [])])
+@pytest.mark.sample(1)
 def test_a_crash_before_the_commit_hits_a_consumer_without_output_topics(when: str, rules: list[str]) -> None:
     with LiveCluster("orders:1", pipelines="orders:", output_ids="cat ids") as cluster:
         cluster.produce_many("orders", {"1": "one", "2": "two"})
@@ -239,6 +240,7 @@ def test_a_crash_of_another_process_than_the_client_is_none() -> None:
     assert "did not kill the Kafka client" in " ".join(cluster.result().data["evidence"]["gaps"])
 
 
+@pytest.mark.soak
 def test_an_application_that_fails_or_is_late_fails_the_wait() -> None:
     for command, timeout, words in (("echo broken; exit 3", 60, "broken"), ("sleep 60", 0.1, "had not caught up")):
         with LiveCluster("orders:1") as cluster:

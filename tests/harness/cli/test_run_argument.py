@@ -50,6 +50,7 @@ def test_without_a_run_or_a_store_it_says_what_to_do(tmp_path: Path) -> None:
         latest_run(tmp_path / "none")
 
 
+@pytest.mark.soak
 def test_neither_a_seed_nor_the_run_need_be_named(fencepost: Command) -> None:
     code, out, err = fencepost("run", "--duration", "1s", "--store", "runs")
     assert (code, err) == (0, "")

@@ -55,6 +55,7 @@ def test_a_valid_run_says_what_was_checked_and_what_was_not(lines):
     lines(0, 23, "replay")
 
 
+@pytest.mark.soak
 def test_generated_settings_and_skipped_faults_need_verbose(lines):
     run = ("run", "--seed", 7, "--duration", "2s")
     short, whole = lines(0, 23, *run), lines(0, 500, *run, "--verbose")

@@ -76,6 +76,7 @@ def test_an_invalid_marker_gives_a_one_line_error(tmp_path: Path) -> None:
     assert "Traceback" not in done.stdout
 
 
+@pytest.mark.soak
 def test_an_invalid_seed_is_refused(tmp_path: Path) -> None:
     done = run_pytest(tmp_path, MARKED.replace("ARGUMENTS", ""), "--fencepost-seed", "-1")
     assert (done.returncode, "must be a whole number from 0" in done.stderr) == (4, True)

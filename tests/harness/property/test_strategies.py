@@ -28,6 +28,7 @@ UNSHRUNK = settings(QUICK, phases=[Phase.generate])
 
 
 @pytest.mark.parametrize("mode", ["kraft", "zk"])
+@pytest.mark.sample(1)
 def test_drawn_runs_are_accepted(mode: str) -> None:
     @FEW
     @given(spec=specs(mode=mode))
@@ -38,6 +39,7 @@ def test_drawn_runs_are_accepted(mode: str) -> None:
 
 
 @pytest.mark.parametrize("mode", ["kraft", "zk"])
+@pytest.mark.sample(1)
 def test_drawn_scenarios_are_accepted_and_in_order(mode: str) -> None:
     @FEW
     @given(scenario=scenarios(mode=mode))
@@ -62,6 +64,7 @@ def test_every_kind_of_fault_can_be_drawn() -> None:
 
 
 @pytest.mark.parametrize("f", FUNCTIONS)
+@pytest.mark.sample(2)
 def test_every_function_can_be_drawn(f: str) -> None:
     assert find(operations(), lambda operation: operation["f"] == f, settings=UNSHRUNK, random=Random(0))["f"] == f
 
@@ -87,6 +90,7 @@ def test_a_scenario_shrinks_to_the_write_and_the_fault_that_matter() -> None:
     assert ([fault.kind for fault in found.faults], [one["f"] for one in found.workload]) == (["kill"], ["produce"])
 
 
+@pytest.mark.soak
 def test_a_workload_shrinks_to_the_operations_that_matter() -> None:
     found = find(
         workloads(), lambda drawn: sum(one["f"] == "poll" for one in drawn) >= 2, settings=QUICK, random=Random(0)

@@ -39,5 +39,6 @@ def test_a_passing_session_prints_its_claims_once(tmp_path: Path, workers: str) 
     assert "single controller      not tried" in printed
 
 
+@pytest.mark.soak
 def test_only_a_share_of_the_examples_may_test_nothing(tmp_path: Path) -> None:
     assert_only_these_fail(failures(tmp_path, EXAMPLES), {"test_it[100-50]": "only 2 of 100 examples"})

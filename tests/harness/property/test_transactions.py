@@ -9,6 +9,7 @@ from fencepost.strategies import TRANSACTIONAL, scenarios, transactions
 
 @settings(max_examples=6, derandomize=True)
 @given(workload=transactions())
+@pytest.mark.soak
 def test_generated_transactions_are_valid(cluster, workload):
     cluster.run([], workload).assert_valid()
 
@@ -21,6 +22,7 @@ def test_generated_transactions_survive_faults(cluster, scenario):
 
 
 @pytest.mark.fencepost(workload="transactions")
+@pytest.mark.soak
 def test_the_marker_chooses_the_workload(cluster):
     run = cluster.run([])
     run.assert_valid()

@@ -151,6 +151,7 @@ def test_a_frozen_worker_is_named_and_the_others_take_over(own, tmp_path, monkey
             run_campaign(config, quiet, make_pool=cluster.pool)
 
 
+@pytest.mark.soak
 def test_a_worker_that_is_killed_costs_only_time(shared, tmp_path):
     def kill_one(campaign: Campaign) -> None:
         if campaign.done >= 1 and shared.workers[0].poll() is None:

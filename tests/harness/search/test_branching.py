@@ -83,6 +83,7 @@ def test_branches_that_pass_change_neither_the_digest_nor_the_claims(branched, t
     assert (branched.branches.tried, plain.branches.tried) == (6, 0)
 
 
+@pytest.mark.soak
 def test_only_branches_with_rare_states_are_branched_again_and_finished(branched, tmp_path, monkeypatch):
     assert (branched.branches.nested, branched.branches.finished) == (2, 1)
     monkeypatch.setattr("fencepost.harness.search.branching.rarity.zlib.crc32", lambda _: 0)
@@ -90,6 +91,7 @@ def test_only_branches_with_rare_states_are_branched_again_and_finished(branched
     assert (counts.tried, counts.nested, counts.finished) == (4, 0, 0)
 
 
+@pytest.mark.soak
 def test_the_result_is_the_same_without_fork(branched, tmp_path, monkeypatch):
     monkeypatch.setattr(forking, "CAN_FORK", False)
     monkeypatch.delattr(os, "fork")
@@ -109,6 +111,7 @@ def test_the_journal_keeps_what_the_branches_have_shown(branched):
 @pytest.mark.parametrize(
     ("mode", "kinds"), [("kraft", "all,add-controller"), ("kraft", "pause"), ("zk", "all"), ("migration", "all")]
 )
+@pytest.mark.sample(1)
 def test_every_branch_is_a_spec_that_can_be_read(mode, kinds):
     execution = begin_search_run(replace(SMALL, mode=mode, draw_from=kinds, duration_us=6_000_000))
     tracer, added = Tracer(execution), set()
@@ -135,6 +138,7 @@ def test_a_quiet_sender_has_its_exchanges_broken_although_busy_ones_send_the_sam
     assert {(one.kind, one.target["role"]) for one in broken} == {("reset", "peer"), ("cut-roles", "peer")}
 
 
+@pytest.mark.soak
 def test_a_migration_that_its_faults_hold_up_is_branched_at_the_takeover_all_the_same(tmp_path):
     faults = [{"kind": "delay-migration", "at": "1s", "duration": "9s"}]
     spec = replace(SMALL, mode="migration", draw_from="all", duration_us=10_000_000, faults=faults)
@@ -166,6 +170,7 @@ def test_a_failing_branch_is_stored_replays_and_shrinks(tmp_path, monkeypatch, c
 @pytest.mark.parametrize(
     ("accident", "kind"), [(lambda *_: 1 / 0, GapKind.CRASH), (lambda *_: os._exit(9), GapKind.WORKER_DIED)]
 )
+@pytest.mark.sample(1)
 def test_a_branch_that_crashes_or_dies_makes_its_seed_unknown(accident, kind, tmp_path, monkeypatch):
     plan_only(monkeypatch, "power-loss")
     monkeypatch.setattr(SimulatedCluster, "power_off", accident)
@@ -188,6 +193,7 @@ def test_a_copy_has_the_history_of_its_spec(monkeypatch):
     assert suspicion.is_repeated_by(whole.events)
 
 
+@pytest.mark.soak
 def test_a_fault_at_the_instant_of_an_event_comes_first_in_a_copy_too(monkeypatch):
     own = run(SMALL)
     at_us = next(event.time_us for event in own.events if event.f == "raft-fetch" and event.time_us > 1_000_000)
@@ -198,6 +204,7 @@ def test_a_fault_at_the_instant_of_an_event_comes_first_in_a_copy_too(monkeypatc
 
 
 @pytest.mark.parametrize("turn", [focus.on_metadata, partial(focus.on_partition, partition="orders-1")])
+@pytest.mark.soak
 def test_a_copy_with_other_operations_has_the_history_of_its_spec(turn, monkeypatch):
     spec = begin_search_run(replace(SMALL, shape=Shape(), draw_from="reset")).spec
     operations = turn(spec, Stream(0, "focus"), range(1_500_000, 2_500_000))
@@ -228,6 +235,7 @@ def test_a_branch_does_not_begin_with_a_fault_that_waits_for_another():
     assert Plan(HandoverKind.CONTROLLER, faults, 0).begin_us == 300
 
 
+@pytest.mark.soak
 def test_a_copy_without_later_faults_and_a_trunk_with_more_have_the_histories_of_their_specs(monkeypatch):
     spec = begin_search_run(replace(SMALL, draw_from="all", duration_us=6_000_000)).spec
     planning = planner.Planner(spec, Trunk(spec).trace(), Stream(0, "plans"))
@@ -263,6 +271,7 @@ def test_a_branch_lasts_until_a_brief_crash_has_been_noticed():
         (HandoverKind.CONTROLLER, Tactic.RELAPSE, "zk_controller.broker_events.is_stale_shutdown"),
     ],
 )
+@pytest.mark.sample(1)
 def test_a_tactic_reaches_a_fencing_check_that_random_faults_seldom_do(kind, tactic, check, monkeypatch):
     monkeypatch.setattr(planner.Planner, "_kind_and_tactic", lambda _: (kind, tactic))
     mode = "zk" if check.startswith(("zookeeper.", "zk_")) else "kraft"
@@ -271,6 +280,7 @@ def test_a_tactic_reaches_a_fencing_check_that_random_faults_seldom_do(kind, tac
     assert any(trunk.try_branch(plan).refusals[check] for plan in plans)
 
 
+@pytest.mark.soak
 def test_a_held_commit_arrives_with_an_old_member_epoch(monkeypatch):
     monkeypatch.setattr(planner.Planner, "_kind_and_tactic", lambda _: (HandoverKind.REBALANCE, Tactic.LATE_COMMIT))
     spec = begin_search_run(RunSpec(4, draws_cluster=True, consumer_properties={"group.protocol": "consumer"})).spec
@@ -285,6 +295,7 @@ def test_a_held_commit_arrives_with_an_old_member_epoch(monkeypatch):
         ("KAFKA-16531", HandoverKind.VOTER_SET, Tactic.BARE_MAJORITY),
     ],
 )
+@pytest.mark.soak
 def test_branches_cause_handovers_of_the_quorum_that_the_run_lacks(bug, kind, tactic, tmp_path, monkeypatch):
     monkeypatch.setattr(planner.Planner, "_kind_and_tactic", lambda _: (kind, tactic))
     faults = [{"kind": "pause", "at": "2900ms", "duration": "1ms", "target": "broker"}]
@@ -301,6 +312,7 @@ def test_a_branch_keeps_the_users_acks_and_operations():
     assert focus.on_metadata(own, Stream(0, "focus"), range(3_000_000)) == {}
 
 
+@pytest.mark.soak
 def test_the_rarest_branch_gets_the_final_checks(tmp_path, monkeypatch):
     """The controller never returns, which no check notices while the branch is short."""
     plan_only(monkeypatch, "kill")

@@ -59,6 +59,7 @@ def as_json(campaign: Campaign, capsys: pytest.CaptureFixture[str]) -> dict[str,
     return {**json.loads(capsys.readouterr().out), "wall_seconds": 0, "resumed": 0}
 
 
+@pytest.mark.soak
 def test_the_output_lists_every_seed_although_few_are_kept(config, capsys):
     campaign = run(config)
     assert len(campaign.outcomes) == 2 * KEPT

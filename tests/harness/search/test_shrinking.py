@@ -303,6 +303,7 @@ def test_damaged_results_are_one_line(fencepost, failing, tmp_path, results, sai
     assert f"results.json: {said}" in err
 
 
+@pytest.mark.soak
 def test_a_campaign_shrinks_the_failure_it_hunted(fencepost, tmp_path):
     schedule = tmp_path / "failing.json"
     schedule.write_text(json.dumps(FAILING.to_data()))

@@ -2,6 +2,7 @@
 
 from dataclasses import replace
 
+import pytest
 from transactional_run import TO_0, TO_1, WORKER, spec_with, txn
 
 from fencepost.harness.cli.commands.shrink_output import print_shrunk
@@ -9,6 +10,7 @@ from fencepost.harness.search.shrinking import shrink_spec
 from fencepost.model.configuration.shape import Shape
 
 
+@pytest.mark.soak
 def test_a_commit_without_its_failed_send_shrinks_to_that_send(tmp_path, capsys):
     wrong = txn(1500, TO_1, ["pause", 12_345], ["send-too-large", "orders", 0], ["flush"], timeout_us=2_000_000)
     spec = spec_with(txn(1000, TO_0, key="other"), txn(1000, client=1, **WORKER), wrong, bugs=("KAFKA-9279",))

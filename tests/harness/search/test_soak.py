@@ -88,7 +88,7 @@ def line(**changes):
 
 
 @pytest.mark.parametrize(
-    "line",
+    "wrong",
     [
         "{",
         "[]",
@@ -110,10 +110,9 @@ def line(**changes):
         line(format=2),
     ],
 )
-def test_a_file_that_is_not_a_soak_log_is_refused(session, line):
-    session(2)
-    with session.ledger.open("a") as file:
-        file.write(line + "\n")
+def test_a_file_that_is_not_a_soak_log_is_refused(session, wrong):
+    session.ledger.parent.mkdir()
+    session.ledger.write_text(f"{line()}\n{wrong}\n")
     with pytest.raises(InputError, match=r"soak\.jsonl line 2: "):
         session(2)
 
@@ -195,6 +194,7 @@ def test_the_command_prints_the_totals(session, monkeypatch, capsys, tmp_path):
     ("last", "code", "words"),
     [(4, 2, "tolerated  1 expected loss: last-replica-standing"), (7, 1, "ElectionSafety at 1.500 s: seed 7 is bad")],
 )
+@pytest.mark.sample(1)
 def test_the_results_of_an_interrupted_batch_are_printed(session, monkeypatch, capsys, tmp_path, last, code, words):
     def interrupting(*_):
         def show(campaign):

@@ -33,6 +33,7 @@ def mutated(frame: bytes, choices: random.Random, first: int = 0) -> bytes:
     return bytes(data)
 
 
+@pytest.mark.soak
 def test_damaged_requests_harm_only_their_connection() -> None:
     """The exchanges leave topics, groups and transactions behind, so that damaged requests reach deep."""
     peer = SimulatedPeer("")

@@ -235,6 +235,7 @@ def random_report(chance: random.Random) -> list[str]:
     return lines
 
 
+@pytest.mark.soak
 def test_narrowing_the_failed_writes_changes_no_verdict(tmp_path: Path) -> None:
     kind, verdicts = MODELS["etcd-requests"], Counter[str]()
     for seed in range(200):

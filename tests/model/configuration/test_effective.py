@@ -183,6 +183,7 @@ def test_unmodelled_properties_that_might_change_the_verdict(name: str, value: s
     assert list(unmodelled_risks([Property(name, value, "f")], "kraft")) == [name] * matters
 
 
+@pytest.mark.soak
 def test_the_command_prints_the_configuration_below_the_verdict(command: Command) -> None:
     Path("pause.json").write_text('[{"kind": "pause", "at": "1s", "duration": "100ms", "target": "broker"}]')
     run = ("run", "--duration", "2s", "--schedule", "pause.json", "--server-properties", "server.properties")

@@ -123,6 +123,7 @@ def run(seed: int, seconds: int) -> tuple[Recorder, list[QuorumNode]]:
 
 
 @pytest.mark.parametrize("seed", range(6))
+@pytest.mark.sample(2)
 def test_every_controller_has_the_same_image_at_the_same_offset(seed: int) -> None:
     recorder, controllers = run(seed, 10)
     digests: dict[int, str] = {}

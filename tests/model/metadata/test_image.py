@@ -2,6 +2,7 @@
 
 from typing import Any
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -104,6 +105,7 @@ def test_a_snapshot_loaded_over_anything_equals_the_log(log: list[Any], other: l
 
 
 @given(RECORDS, RECORDS)
+@pytest.mark.soak
 def test_an_empty_image_becomes_the_same_by_a_snapshot_as_by_its_entries_one_by_one(
     log: list[Any],
     later: list[Any],

@@ -85,6 +85,7 @@ def test_the_workload_does_not_undo_the_placement() -> None:
     assert keeping_placement(moves, ZONES, {"orders": [[1, 2, 3]]}) == [{**moves[1], "replicas": [2, 4, 5]}]
 
 
+@pytest.mark.soak
 def test_the_disks_of_one_rack_lose_nothing() -> None:
     faults = written({"kind": "wiped-disk", "target": "rack b"})
     result = run(RunSpec(1, shape=ZONES, duration_us=4_000_000, faults=faults))
@@ -128,6 +129,7 @@ def test_all_processes_of_a_rack_stop_and_come_back() -> None:
     assert cluster.down == []
 
 
+@pytest.mark.soak
 def test_every_kind_with_a_target_hits_a_rack() -> None:
     values = {
         "others": "brokers",

@@ -163,6 +163,7 @@ def test_same_seed_same_history():
 
 
 @pytest.mark.parametrize("seed", soak_after(8, range(24)))
+@pytest.mark.sample(2)
 def test_random_faults_break_no_rule(seed):
     stream = Stream(seed, "faults")
     cluster = RaftCluster(

@@ -330,6 +330,7 @@ def test_no_operation_begins_before_a_broker_is_known() -> None:
 
 
 @pytest.mark.parametrize("config", soak_after(1, [IN_ZOOKEEPER, FENCED, DUAL]))
+@pytest.mark.soak
 def test_a_seed_gives_the_same_history_again(config: dict[str, str]) -> None:
     spec = RunSpec(seed=2, mode="zk", consumer_config=config, duration_us=6 * SECOND)
     first = run(spec)

@@ -256,6 +256,7 @@ def _ignore(result: Any) -> None:
 
 
 @pytest.mark.parametrize("seed", range(8))
+@pytest.mark.sample(2)
 def test_after_any_faults_the_controller_and_the_ensemble_agree(seed):
     chaos = Chaos(seed)
     chaos.run(40)

@@ -197,6 +197,7 @@ class Chaos:
 
 
 @pytest.mark.parametrize("seed", range(25))
+@pytest.mark.sample(5)
 def test_after_any_faults_the_controller_and_zookeeper_agree(seed):
     chaos = Chaos(seed)
     chaos.run(60)

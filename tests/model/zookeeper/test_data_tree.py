@@ -264,6 +264,7 @@ def test_a_snapshot_and_what_follows_give_the_same_tree(operations, cut):
 
 
 @given(st.lists(OPERATIONS, max_size=20))
+@pytest.mark.soak
 def test_trees_that_share_effects_equal_one_that_does_not(operations):
     leader, effects = Leader(), SharedEffects()
     trees = [DataTree(effects), DataTree(effects)]

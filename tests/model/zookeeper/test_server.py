@@ -570,6 +570,7 @@ def test_the_race_for_the_controller_has_one_winner():
 
 
 @pytest.mark.parametrize("seed", soak_after(8, range(24)))
+@pytest.mark.sample(2)
 def test_under_faults_writes_are_linearizable_and_every_rule_holds(seed):
     outcome = run_with_faults(seed, servers=(3, 5, 1, 3)[seed % 4])
     ensemble = outcome.ensemble

@@ -57,6 +57,7 @@ def test_the_cluster_survives_and_recovers(kind: str) -> None:
 
 
 @pytest.mark.parametrize("kind", FAULTS)
+@pytest.mark.sample(2)
 def test_the_run_replays(kind: str) -> None:
     """Up to shortly after the fault has been undone."""
     result = run_with(kind)

@@ -78,6 +78,7 @@ def assert_detected(spec: RunSpec, bug: str, rule: str) -> None:
         (dead_leader, ClusterControl, "is_duplicate_registration"),
     ],
 )
+@pytest.mark.sample(1)
 def test_a_cluster_without_the_check_is_detected(
     sequence: FaultSequence, owner: type, guard: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -136,12 +137,14 @@ def test_a_coordinator_that_accepts_an_old_generation_is_detected(monkeypatch: p
         (last_deletion, 1, "zk", "LATE-CONTROL-REQUEST", "EventuallyMetadataConverges"),
     ],
 )
+@pytest.mark.sample(1)
 def test_a_known_bug_is_found_by_its_sequence(
     sequence: FaultSequence, seed: int, mode: str, bug: str, rule: str
 ) -> None:
     assert_detected(with_steady_workload(repeating(sequence, seed, mode)), bug, rule)
 
 
+@pytest.mark.soak
 def test_a_held_deletion_of_a_client_removes_the_next_topic_of_that_name() -> None:
     spec = repeating(repeated_deletion, 2)
     faults = (spec.faults or [])[:4]

@@ -117,6 +117,7 @@ def one_segment_more(correct: Callable[[LogRetention, Partition, int], int]) -> 
 
 
 @pytest.mark.parametrize("method", ["start_by_time", "start_by_size"])
+@pytest.mark.sample(1)
 def test_the_deletion_of_one_segment_too_many_is_found(method: str, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(LogRetention, method, one_segment_more(getattr(LogRetention, method)))
     assert EXPIRED in first_violations(8)
@@ -127,5 +128,6 @@ def test_a_follower_that_never_begins_again_is_found(monkeypatch: pytest.MonkeyP
     assert RETURNS in first_violations(8)
 
 
+@pytest.mark.soak
 def test_clean_seeds_break_no_rule() -> None:
     assert not first_violations(4)

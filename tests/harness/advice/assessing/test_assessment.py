@@ -284,6 +284,7 @@ def _crash(*_: object) -> None:
         ("start", lambda _: None, None),
     ],
 )
+@pytest.mark.sample(3)
 def test_a_row_without_evidence_is_unknown(
     advise: Advise, monkeypatch: pytest.MonkeyPatch, gate: str, method: str, broken: Any, reason: str | None
 ) -> None:
@@ -407,6 +408,7 @@ def test_helm_values_without_persistence_are_ephemeral(values: str, is_ephemeral
     assert read_helm(yaml_documents(values, "values.yaml"), "values.yaml").is_ephemeral == is_ephemeral
 
 
+@pytest.mark.soak
 def test_the_header_and_the_changes_are_about_the_given_topics(advise: Advise, tmp_path: Path) -> None:
     topics = written(
         tmp_path / "topics.txt",
@@ -447,6 +449,7 @@ def test_a_change_is_listed_with_what_it_saves_and_what_it_costs(advise: Advise)
     assert "while only 1 broker has it" in printed
 
 
+@pytest.mark.soak
 def test_more_replicas_bring_rows_in_which_a_higher_minimum_helps(advise: Advise) -> None:
     printed = advise(
         "disk-during-maintenance,disk-several-down",

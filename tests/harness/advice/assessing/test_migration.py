@@ -80,6 +80,7 @@ def test_bad_input_is_one_line(
     assert words in err
 
 
+@pytest.mark.soak
 def test_compare_has_the_migration(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
     code, out, _ = in_process(monkeypatch, capsys)("compare", "--partitions", "5", "--what", "migration", "--jobs", 1)
     assert code == 0

@@ -22,6 +22,7 @@ def test_another_picture_of_matplotlib_is_refused(tmp_path, name):
         check_plot(tmp_path / name)
 
 
+@pytest.mark.soak
 def test_a_plot_without_a_title_is_replaced_and_then_recognised_by_its_title(tmp_path, name):
     save_untitled(tmp_path / name, (4.8, 3.4), "virtual seconds")
     comparison = compare(ComparisonConfig((5,), ("broker-crash",), 1, 1), lambda _: None)

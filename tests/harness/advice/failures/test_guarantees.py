@@ -183,6 +183,7 @@ def answer(cluster: Cluster, only_key: bool = True, combined: bool = False) -> d
 
 
 @pytest.mark.parametrize("cluster", CLUSTERS, ids=str)
+@pytest.mark.sample(2)
 def test_the_table_agrees_with_kafkas_guarantees(cluster: Cluster) -> None:
     rows = answer(cluster)
     assert {name: row["evidence"]["gaps"] for name, row in rows.items() if row["evidence"]["gaps"]} == {}
@@ -244,6 +245,7 @@ def test_a_minimum_of_two_is_visibly_better_than_one() -> None:
     ],
     ids=str,
 )
+@pytest.mark.soak
 def test_the_key_scenarios_have_the_worst_outcome_of_all(cluster: Cluster, combined: bool) -> None:
     """The grid, the changes and further groups of topics run only these."""
     key, every = (

@@ -122,6 +122,7 @@ def comments(text: str) -> list[str]:
 
 
 @pytest.mark.parametrize("form", FORMS)
+@pytest.mark.sample(5)
 def test_the_patch_applies_and_prevents_the_loss(advise_files: Advise, form: str) -> None:
     (rows, text), path = FORMS[form], Path("our clüster")
     path.write_bytes(text.encode())

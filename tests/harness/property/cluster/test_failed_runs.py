@@ -60,6 +60,7 @@ def test_several_in_one(cluster, request):
 
 
 @pytest.mark.parametrize("workers", soak_after(1, [[], ["-n", "2"]]), ids=["alone", "xdist"])
+@pytest.mark.soak
 def test_a_replay_line_replays_its_own_test(tmp_path: Path, workers: list[str]) -> None:
     if workers:
         pytest.importorskip("xdist")

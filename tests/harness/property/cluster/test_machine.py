@@ -55,6 +55,7 @@ def bounce(machine: ClusterMachine) -> None:
 
 
 @pytest.mark.parametrize("mode", ["kraft", "zk"])
+@pytest.mark.sample(1)
 def test_generated_steps_run_and_are_valid(mode: str) -> None:
     machine = type("Drawn", (ClusterMachine,), {"mode": mode})
     run_state_machine_as_test(machine, settings=FEW)
@@ -122,6 +123,7 @@ def test_a_users_assertion_gets_the_replay_command(store: Path, command: Command
     assert (code, output != "") == (0, True)
 
 
+@pytest.mark.soak
 def test_steps_are_printed_as_python_code() -> None:
     class Refusing(ClusterMachine):
         """Its invariant fails after any fault."""

@@ -258,6 +258,7 @@ def test_generators_also_run_in_threads() -> None:
 # --- drawn plans -----------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.soak
 def test_plans_shrink_to_calls_one_after_the_other() -> None:
     drawn = plans({"write": st.integers(0, 9), "read": st.none()})
     found = find(
@@ -373,6 +374,7 @@ def run_example(
     return done.returncode, done.stdout
 
 
+@pytest.mark.soak
 def test_the_correct_store_passes(example: Path) -> None:
     code, output = run_example(example, examples="40")
     assert (code, "3 passed" in output) == (0, True), output

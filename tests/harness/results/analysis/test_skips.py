@@ -99,6 +99,7 @@ def test_reasons_are_counted_by_kind_and_added_up() -> None:
     assert reached.to_data()["faults_skipped"] == 9
 
 
+@pytest.mark.soak
 def test_run_and_campaign_print_skipped_faults(fencepost: Command, tmp_path: Path) -> None:
     path = tmp_path / "faults.json"
     path.write_text(json.dumps(_SCHEDULE))
@@ -123,6 +124,7 @@ def test_only_a_few_skipped_faults_are_printed(fencepost: Command, tmp_path: Pat
     assert " and 4 more faults (--verbose shows all)\n" in printed
 
 
+@pytest.mark.soak
 def test_nothing_is_printed_without_skipped_faults(fencepost: Command, tmp_path: Path) -> None:
     path = tmp_path / "faults.json"
     path.write_text(json.dumps(_SCHEDULE[:1]))

@@ -65,6 +65,7 @@ def test_the_counterexample_and_the_order_before_it_are_shown(command: Command, 
     assert "3 operations in order, then: read 2 but the register holds 1" in document
 
 
+@pytest.mark.soak
 def test_an_indeterminate_operation_has_a_bar(command: Command, tmp_path: Path) -> None:
     history = _written(
         tmp_path / "history.jsonl",
@@ -119,6 +120,7 @@ def _transactions(path: Path, transactions: list[list[list[Any]]]) -> Path:
     )
 
 
+@pytest.mark.soak
 def test_a_proof_by_cases_is_shown_whole_with_each_cycle(command: Command, tmp_path: Path) -> None:
     writes = [[["w", key, value], ["w", f"{key}{value}", 1]] for key in "xy" for value in (1, 2)]
     reads = [

@@ -133,6 +133,7 @@ def test_two_owners_of_a_partition_are_marked() -> None:
     assert rows["a"][-2][1] == ""
 
 
+@pytest.mark.soak
 def test_nested_fields_are_tables_with_special_values_in_words(tmp_path: Path) -> None:
     history = _replicated()
     change = {"topic_id": "orders@1", "partition": 0, "leader": -2, "isr": [1], "replicas": None}

@@ -92,6 +92,7 @@ def test_a_browser_lists_the_store(server: StoreServer, tmp_path: Path) -> None:
     assert 'href="/campaigns/campaign-kraft-0-to-0"' in document
 
 
+@pytest.mark.soak
 def test_a_browser_shows_the_share_of_skipped_checks_by_rule(server: StoreServer, tmp_path: Path) -> None:
     rules = {
         "Complete": Checks(7),

@@ -188,6 +188,7 @@ def test_a_browser_opens_it_at_the_violation_and_shows_hostile_names_as_text(tmp
     assert shown["from"] < 95 < shown["to"]
 
 
+@pytest.mark.soak
 def test_a_link_restores_its_event_and_time_range(tmp_path: Path) -> None:
     page = write_report(CheckedRun(tmp_path, _results(), HEADER, _zombie()))
     document, console = opened(f"{page.as_uri()}#picture=0&violation=0&from=20&to=70&event=7", tmp_path / "profile")
@@ -196,6 +197,7 @@ def test_a_link_restores_its_event_and_time_range(tmp_path: Path) -> None:
     assert "picture=0&amp;violation=0&amp;from=20&amp;to=70&amp;event=7" in document
 
 
+@pytest.mark.soak
 def test_the_violating_event_is_in_the_window_once_it_is_open(tmp_path: Path) -> None:
     """Its mark is a red square of 16 pixels, in the picture as well as in the words above."""
     page = write_report(CheckedRun(tmp_path, _results(), HEADER, _zombie()))
@@ -210,6 +212,7 @@ def test_the_violating_event_is_in_the_window_once_it_is_open(tmp_path: Path) ->
     assert red, "no mark is in the picture"
 
 
+@pytest.mark.soak
 def test_the_shrunk_run_comes_first_and_the_original_on_demand(tmp_path: Path) -> None:
     original, shrunk = tmp_path / "zk-1", tmp_path / "zk-1-shrunk"
     for path in (original, shrunk):

@@ -25,6 +25,7 @@ def test_the_checkers_get_every_event_from_the_start_of_the_nodes_on(running, mo
     assert running(CLEAN, (RULE,)).events == fed
 
 
+@pytest.mark.soak
 def test_a_rule_that_is_not_sought_does_not_end_the_run():
     whole, seeking = run(BROKEN), run_seeking(BROKEN, ("ElectionSafety",))
     assert (seeking.verdict, seeking.stopped_at, seeking.results) == ("invalid", None, whole.results)

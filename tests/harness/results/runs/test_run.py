@@ -49,6 +49,7 @@ def test_schedule_and_workload_are_written_out(stored, result):
     assert spec.workload
 
 
+@pytest.mark.soak
 def test_a_written_out_spec_gives_the_same_history(result):
     assert runs.run(result.spec).digest == result.digest
 
@@ -67,6 +68,7 @@ def test_checking_a_whole_history_equals_checking_each_event(result):
     assert suite.finish() == result.results
 
 
+@pytest.mark.soak
 def test_another_seed_gives_another_history(result):
     assert runs.run(RunSpec(seed=12, duration_us=3_000_000)).digest != result.digest
 
@@ -171,6 +173,7 @@ def test_a_crash_of_the_model_is_unknown_and_stored(monkeypatch, tmp_path):
 
 
 @pytest.mark.parametrize("shape", [Shape(1, 1, 2, True), Shape(3, 3, 3, True), Shape(5, 4, 3)])
+@pytest.mark.sample(1)
 def test_other_shapes_run(shape):
     result = runs.run(RunSpec(seed=1, shape=shape, duration_us=2_000_000, faults=[]))
     assert result.crash is None

@@ -43,6 +43,7 @@ def saved(path: Path, data: Any) -> Path:
         ("--seed", 7, "--consumer-property", "group.protocol=consumer", "--transaction-version", 1),
     ],
 )
+@pytest.mark.sample(2)
 def test_the_spec_and_the_faults_give_the_same_spec(
     options: tuple[Any, ...], tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -94,12 +95,14 @@ def test_a_consumer_property_changes_a_stored_run(tmp_path: Path, capsys: pytest
     assert "--transaction-version differs" in capsys.readouterr().err
 
 
+@pytest.mark.soak
 def test_the_command_gives_the_same_digest(fencepost: Command) -> None:
     first = json.loads(fencepost("run", "--seed", 0, "--duration", "2s", "--clients", 2, "--json")[1])
     again = json.loads(fencepost("run", "--schedule", f"{first['run_directory']}/spec.json", "--json")[1])
     assert (again["digest"], again["verdict"]) == (first["digest"], first["verdict"])
 
 
+@pytest.mark.soak
 def test_help_and_header_state_the_values_that_are_used(fencepost: Command) -> None:
     text = " ".join(fencepost("campaign", "--help")[1].split())
     assert f"follows. [default: {GENERATED_DURATION_US // 1_000_000}s;" in text

@@ -27,7 +27,7 @@ _LOGIN = (
 
 
 @pytest.fixture(autouse=True)
-def _collected(caplog: pytest.LogCaptureFixture) -> Iterator[None]:
+def _collected(small_heap: None, caplog: pytest.LogCaptureFixture) -> Iterator[None]:
     """kafka-python leaves the socket of a failed TLS handshake to the garbage collector."""
     caplog.set_level("CRITICAL", "kafka")  # a captured record would keep it
     yield

@@ -94,6 +94,7 @@ def test_a_broker_that_does_not_return_after_its_start_command_is_invalid(
     assert (code, "ServerEventuallyReturns" in out) == (1, True)
 
 
+@pytest.mark.soak
 def test_the_verdict_stands_if_neither_clean_up_nor_store_work(command: Command, kafka: FakeKafka) -> None:
     kafka.denied.add("delete")
     code, out, err = command(
@@ -136,6 +137,7 @@ def test_a_kind_that_was_named_and_never_injected_is_unknown(command: Command) -
     assert "--faults names" in _unknown(command, "--faults", "kill")[1]
 
 
+@pytest.mark.soak
 def test_one_failing_undo_command_keeps_no_other_broker_down(command: Command, kafka: FakeKafka) -> None:
     report, gaps, _ = _unknown(
         command,
@@ -182,6 +184,7 @@ def test_a_codec_is_installed_and_a_missing_one_is_refused_at_once(
         assert (code, f"compression.type={name} needs the package {package}," in err) == (254, True), err
 
 
+@pytest.mark.soak
 def test_settings_that_the_library_refuses_are_no_fault_of_the_cluster(
     command: Command, monkeypatch: pytest.MonkeyPatch
 ) -> None:
