@@ -1,7 +1,6 @@
 """Counts from the history itself, apart from the checkers: what must balance, and how hard each claim was tried.
 
-A *claim* is one thing that a run is to show; an open one makes the verdict UNKNOWN. A *challenge* is an event that
-could have broken a claim, such as a change of leader after a record was acknowledged.
+A *challenge* is an event that could have broken a claim, such as a change of leader after a record was acknowledged.
 
 Every record and offset commit that a client had acknowledged must be accounted for by the checker that compares:
 

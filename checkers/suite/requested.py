@@ -2,9 +2,8 @@
 
 The header stores them. So a claim stays open even if the field that calls for its checker is lost later.
 
-A *claim* is one thing that the run must show to be VALID. A workload with `produce` claims that acknowledged records
-survive, each pipeline claims that it is complete, and each requested fault claims that it was injected. A claim that no
-checker settles makes the verdict UNKNOWN.
+A workload with `produce` claims that acknowledged records survive, each pipeline claims that it is complete, and each
+requested fault claims that it was injected. A claim that no checker settles makes the verdict UNKNOWN.
 """
 
 from fencepost.checkers.core.claims import APPLICATION, ClaimId, ClaimKind

@@ -5,7 +5,7 @@ each seed keeps most settings and chooses others from `setting_ranges`. This hap
 the cluster, and never to a setting that an enabled bug needs. The chosen values are stored in the spec, with the source
 `GENERATED`, so a replay has them.
 
-The *spec* describes one run, and `draws_cluster` says that its seed may choose the cluster. `needed` has the settings
+The spec describes one run, and `draws_cluster` says that its seed may choose the cluster. `needed` has the settings
 that its bugs or its release prescribe. Some seeds also have opt-in *features*, such as a short retention.
 
 A `Stream` is a named sequence of random numbers from the seed. Groups of settings have their own, so that one choice

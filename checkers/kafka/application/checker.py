@@ -9,8 +9,7 @@ in `finish`, one claim after another:
 - Pipelines: each input has one output, or the output equals that of a run without faults.
 - Verification: the user's command has succeeded.
 
-A *claim* is one thing that the run is to show. `turn_to` chooses the claim to which the following comparisons,
-violations and gaps belong. A *gap* says why something could not be checked, and makes the verdict UNKNOWN.
+`turn_to` chooses the claim to which the following comparisons, violations and gaps belong.
 """
 
 from collections.abc import Mapping, Sequence

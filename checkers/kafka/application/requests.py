@@ -4,10 +4,8 @@ The cluster records each request of a client as an `app-...` operation, and the 
 `ApplicationReader` sorts them by partition and by consumer group, for the checks of writes, progress and pipelines. A
 method with `@handles` gets the events of the types in its annotation.
 
-A *send* is one batch in one Produce request, so a retry is another send. Its `promise` is the event from which its
-records must stay: the acknowledgement, or the commit of its transaction. Without one, its fate is open from the event
-`indeterminate_from` on. Its `owner` is the instance of the application, or None for the setup and the feeds. Its `life`
-counts how often that instance had been stopped before.
+If a send has no `promise`, its fate is open from the event `indeterminate_from` on. Its `owner` is the instance of the
+application, or None for the setup and the feeds. Its `life` counts how often that instance had been stopped before.
 
 The history has no record's content, only keyed hashes of it.
 """

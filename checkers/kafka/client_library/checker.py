@@ -1,16 +1,13 @@
 """Checks a Kafka client library: did it tell its user the truth, and did it go on after the faults?
 
-The library runs inside a *driver*, a small program that prints each call and its result. Each instance of the driver
-has one *role*: producer, consumer, or pipeline (a transactional copy from one topic to another). For each role, the
-printed lines are compared with the requests that the cluster got, and with the final logs. Each *guarantee* is one rule
-of one role.
+For each role, the driver's lines are compared with the requests that the cluster got, and with the final logs.
 
 A finding is a violation only if it must be the library's fault. If the driver broke the line protocol or has wrong
-settings, or if the cluster itself lost records, the result is a *gap* instead: a reason for UNKNOWN. So is a guarantee
-for which nothing was compared, except in a *case*, which is a short run with one chosen fault.
+settings, or if the cluster itself lost records, the result is a gap instead. So is a guarantee for which nothing was
+compared, except in a case of the sweep.
 
 `Reports` has the printed lines, and as `wire` the requests, logs and faults that the cluster saw. A `Damage` is a
-finding with the party to blame. Each role has a *claim*, to which `turn_to` directs the counts and gaps that follow.
+finding with the party to blame. Each role has a claim, to which `turn_to` directs the counts and gaps that follow.
 """
 
 from collections.abc import Iterator

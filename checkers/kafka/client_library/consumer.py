@@ -1,8 +1,7 @@
 """Compares what consumers have returned with the log.
 
-The consumers are *drivers*: small programs that use the library under test, and print a line for each record, rebalance
-and commit. Those lines are the `Driver...` events. The `App...` events are the requests that the cluster saw from the
-same instance.
+The consumers print a line for each record, rebalance and commit. Those lines are the `Driver...` events. The `App...`
+events are the requests that the cluster saw from the same instance.
 
 After a record, a consumer must return the next committed one. Or it starts again at an offset that the coordinator has
 given it in an OffsetFetch response, as after a rebalance. Each response allows one such start. That needs no rebalance

@@ -1,10 +1,9 @@
 """Checks that a library goes on in a *period*: a time in which the cluster serves all partitions, and no fault is
 active, except that one broker may stay down.
 
-The library runs in a *driver*, a program that prints each call and result; `Reports` has these lines, and as `wire` the
-requests that the cluster got. Each instance of the driver has a *role*. The producer writes the topic `PRODUCED`, the
-pipeline copies `INPUT` to `OUTPUT` in transactions, and the consumer reads all topics but `INPUT`. Fencepost itself
-writes `FED` and `INPUT`.
+`Reports` has the driver's lines, and as `wire` the requests that the cluster got. The producer writes the topic
+`PRODUCED`, the pipeline copies `INPUT` to `OUTPUT` in transactions, and the consumer reads all topics but `INPUT`.
+Fencepost itself writes `FED` and `INPUT`.
 
 In a period, the calls that were open at its start must return. The producer must write to every partition. Each
 group must commit past a record that was written in the period, in every partition. What is left of this is a *wait*.

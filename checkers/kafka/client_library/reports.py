@@ -1,8 +1,7 @@
 """Collects what the driver of a client library has printed, beside the requests that the cluster got from it.
 
-A *driver* is a small program that uses the library under test, as a producer, a consumer or a pipeline. It prints a
-line for each call, result, record and error, and each line is a `Driver...` event. `Reports` pairs calls with their
-results, and keeps the first line that breaks the drivers' protocol, such as a result without a call.
+A driver prints a line for each call, result, record and error, and each line is a `Driver...` event. `Reports` pairs
+calls with their results, and keeps the first line that breaks the drivers' protocol, such as a result without a call.
 
 The checks of the three roles then compare these lines with `wire`, which is what really happened.
 """

@@ -3,10 +3,9 @@
 An output has the key of its input, and the name of its transaction as its value. A transaction whose end was not
 reported may be committed or not; either way, each input must have one output.
 
-The pipeline is a *driver*: a program that copies INPUT to OUTPUT with the library under test, and prints when it begins
-and ends a transaction. `reports` has those lines, and `reports.wire` the requests and logs that the cluster saw. An
-`Identity` is a record's key and value. The result has the number of comparisons and the findings of each rule, and the
-*gaps*: the reasons why something could not be checked.
+The pipeline copies INPUT to OUTPUT, and prints when it begins and ends a transaction. `reports` has those lines, and
+`reports.wire` the requests and logs that the cluster saw. An `Identity` is a record's key and value. The result has the
+number of comparisons and the findings of each rule, and the gaps.
 """
 
 from collections.abc import Iterator

@@ -1,8 +1,8 @@
 """MetadataMatchesRecords: what nodes keep of the metadata equals a replay of the committed records or znodes.
 
-A node reports its state in a `DerivedState` event, as *rows*: names with values, such as "topic/orders" with its id.
-`MetadataReplay` builds the same rows from the committed records, and lists each change of a row. `compare` reports the
-rows that differ. A *branch* is one line of the metadata log; there are several only if a quorum has lost its disks.
+A node reports its state as rows, such as "topic/orders" with its id. `MetadataReplay` builds the same rows from the
+committed records, and lists each change of a row. `compare` reports the rows that differ. A *branch* is one line of the
+metadata log; there are several only if a quorum has lost its disks.
 
 *MetadataMatchesRecords.* Example: every image keeps the settings of a deleted topic, and a new topic of that name
 inherits them. `StateMachineDeterminism` misses that, because it compares nodes with each other.

@@ -1,9 +1,8 @@
 """GroupEventuallyConverges: after the faults, one consumer owns each subscribed partition.
 
-The *heal* is the event that ends the faults. The recovery period follows it, lasts `quiet_us`, and ends with
-`quiet-end`. The handlers only note what has changed in a group, and when. From the heal on, `before` asks `_problem`
-how each group differs from a converged one, and reports a difference that has lasted too long. A *snapshot* is a
-coordinator's report of a whole group of the consumer protocol (KIP-848).
+The recovery period lasts `quiet_us`, and ends with `quiet-end`. The handlers only note what has changed in a group, and
+when. From the heal on, `before` asks `_problem` how each group differs from a converged one, and reports a difference
+that has lasted too long.
 
 *GroupEventuallyConverges.* In the consumer protocol, the group must also be Stable, and each consumer must own its
 target. Example: a consumer never sends a heartbeat again after an error. It is removed, and goes on reading what

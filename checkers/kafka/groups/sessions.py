@@ -1,6 +1,6 @@
 """Compares the removal of a group's members, in both protocols, with what these members sent.
 
-A removal can be too late or too early. For the first, each member has a *clock* that every response to it starts again.
+A removal can be too late or too early. For the first, each member has a clock that every response to it starts again.
 The base class reports a clock that passes its `Deadline` while the nodes from `_needs` are healthy. For the second,
 each removal is compared with the request that asked for it, or with the member's timeout.
 

@@ -1,8 +1,7 @@
 """Finds the promised records that a final log lacks.
 
-A *send* is one attempt to produce a batch. Its *promise* is the event after which its records must stay: the
-acknowledgement, or the commit of its transaction. A *final log* is what a partition holds at the end of the run, as a
-client or a broker has read it. A send is *due* in such a log if it was promised before that read began.
+A *final log* is what a partition holds at the end of the run, as a client or a broker has read it. A send is *due* in
+such a log if it was promised before that read began.
 
 *NoAckedRecordLost.* Example: "p1-7" is acknowledged at offset 57 of orders-0, and the final read has "p2-9" there.
 

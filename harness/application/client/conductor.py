@@ -1,9 +1,8 @@
 """Leads one test run of a client library, in real or in virtual time. It has no clock, socket or pipe of its own.
 
-A *driver* is a small program that uses the library and prints what it does. Each of its instances has a *role*:
-producer, consumer or transactional pipeline. The caller passes their lines to `hear`, and calls `look` until the run is
-over. A *period* is a time in which the cluster serves clients, so that every role must make progress ("go on"). Its
-*outage* is the fault that keeps a broker down meanwhile, if there is one.
+The caller passes the drivers' lines to `hear`, and calls `look` until the run is over. A *period* is a time in which
+the cluster serves clients, so that every role must make progress ("go on"). Its *outage* is the fault that keeps a
+broker down meanwhile, if there is one.
 
 The faults of the seed come first. Then every role must go on twice: once without any fault, and once while a broker
 stays down. If the seed has left a broker down, that part is first. Otherwise the conductor stops one.

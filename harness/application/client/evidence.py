@@ -3,7 +3,7 @@
 For a wrong record, these are the requests that had it, and the errors just before. For a stall, they are the requests
 from the last success on. Equal ones are shown once, with their number.
 
-This serves `fencepost client`, in which each *instance* of a driver program uses the library under test. An *exchange*
+This serves `fencepost client`, in which each instance of a driver program uses the library under test. An *exchange*
 is one request with its response and its events. A `DriverLine` is what the driver printed about a call.
 
 A violation lists the history's events that prove it (`involved`), and the last of them is the `decisive` one. Its `key`

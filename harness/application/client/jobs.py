@@ -1,9 +1,6 @@
 """What each instance of a driver has to do. The seed varies the settings and the steps, as applications vary.
 
-A *driver* is a small program that uses the client library under test. Its *job* is a JSON object with its role
-(producer, consumer or pipeline), the clients' settings, and a list of *steps* that it repeats: what to send, whether to
-wait or to commit, and how long to pause. *Habits* are the less usual ways to call a library, such as a deadline so
-short that it ends a call half-way.
+*Habits* are the less usual ways to call a library, such as a deadline so short that it ends a call half-way.
 """
 
 from collections.abc import Collection, Mapping

@@ -1,7 +1,7 @@
 """Performs one run of `fencepost client`, in which a driver uses a client library under faults.
 
-A *driver* is a small program that does a *job* with the library, and prints what it does. To the rest of the harness it
-is an application like any other, so campaigns and shrinking work unchanged; `ClientPlan` only says what differs.
+To the rest of the harness a driver is an application like any other, so campaigns and shrinking work unchanged;
+`ClientPlan` only says what differs.
 
 A run starts one instance for each job, and feeds their input topics. The `Conductor` puts their lines into the history,
 and decides when the faults end and when the run is over. Afterwards each violation gets the requests that led to it,

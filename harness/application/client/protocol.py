@@ -1,8 +1,8 @@
 """Turns the lines of a driver into events. docs/libraries/test-a-library.md defines the lines.
 
-A *driver* is a small program that uses the client library under test. It prints one JSON object on a line for each
-call, result, record and error; the field `name` says which. Each becomes an event of the history, with hashes in place
-of keys and values. A line that is wrong becomes an event too, so that the run is UNKNOWN and the library is not blamed.
+A driver prints one JSON object on a line for each call, result, record and error; the field `name` says which. Each
+becomes an event of the history, with hashes in place of keys and values. A line that is wrong becomes an event too, so
+that the run is UNKNOWN and the library is not blamed.
 """
 
 import json

@@ -1,8 +1,7 @@
 """Adds up which guarantees a client library has kept, over one run or a campaign, and prints them as a table.
 
-A *guarantee* is one rule for one role of the library (producer, consumer or pipeline), such as that an acknowledged
-send is in the log. It is violated if any run broke it, and has held if a run compared something for it. It is not
-applicable if no run could test it, for example because the library has no transactions. Otherwise it was not checked.
+A guarantee is violated if any run broke it, and has held if a run compared something for it. It is not applicable if no
+run could test it, for example because the library has no transactions. Otherwise it was not checked.
 """
 
 from collections.abc import Iterable, Mapping, Sequence

@@ -1,6 +1,6 @@
 """Runs the instances of an application as processes, and passes the faults of their simulated hosts on to them.
 
-Each *instance* runs on a host of the simulated cluster. When a fault kills, stops or pauses that host, the supervisor
+Each instance runs on a host of the simulated cluster. When a fault kills, stops or pauses that host, the supervisor
 sends the same to the real process, as a signal. When the host is back, it starts the process again. It also restarts a
 process that fails by itself, as often as the user allows.
 

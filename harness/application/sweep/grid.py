@@ -1,8 +1,5 @@
 """The result of a sweep: its cells by row, its failures by cause, and its verdict.
 
-A *sweep* fails each request of an application in each way, one short run for each *case*. A *cell* is a case with its
-outcome, and a *row* has the cases of one request.
-
 One mistake usually fails many cases. So failures are grouped by their *cause*: the service, the rule that was broken,
 and the *area* that the fault hit, such as writes or commits. The sweep is VALID only if it ran to its end, reached its
 required cases, and had few others that proved nothing.

@@ -1,8 +1,7 @@
 """The cases of one request: each class of error that is declared for it, its response, and its sender.
 
-A *sweep* fails each request of a service in each way, one short run for each *case*. The `target` is that service, with
-what its run without faults has shown. A `Blow` is one way to fail a request: an error once or for long, a lost or a
-late response, or a kill, stop or pause just before or after it.
+The `target` is one service, with what its run without faults has shown. A `Blow` is one way to fail a request: an error
+once or for long, a lost or a late response, or a kill, stop or pause just before or after it.
 
 The public functions differ in when the service sends the request, and so in the run that can reach it: during its work,
 only at its start, or only after another case's fault.

@@ -1,9 +1,8 @@
 """One service as a sweep sees it after the run without faults, and the runs and faults that are aimed at it.
 
-A *sweep* fails each step of a service in each way, one short run for each *case*. To build those runs, it must know how
-often the service reaches each *point* (a step that a fault can wait for), and how long a fault must last to outlast its
-timeouts. `Target` answers that from the run without faults. A `Blow` is one way to fail a step, and one column of the
-sweep's grid.
+To build its runs, a sweep must know how often the service reaches each point, and how long a fault must last to outlast
+its timeouts. `Target` answers that from the run without faults. A `Blow` is one way to fail a step, and one column of
+the sweep's grid.
 """
 
 from collections.abc import Iterator, Sequence

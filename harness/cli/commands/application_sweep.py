@@ -1,9 +1,6 @@
 """`fencepost exec --sweep`: the run without faults, the sweep, and its output.
 
-A *sweep* tests an application systematically. A first run without faults shows what the application does. From that,
-the `Planner` makes the *cases*: each is a run with one disturbance, such as one error of one request. The `Grid` holds
-the results, a *cell* for each case. Failures are grouped by their *cause*: what they have in common that one mistake
-probably explains, such as the service and the broken rule.
+The `Planner` of `application.sweep` makes the cases, and its `Grid` holds their results.
 
 The grid is printed, and written as an HTML page. Lines go to a `Screen`, which leaves out those of a low `Rank` if they
 do not fit.

@@ -1,12 +1,11 @@
 """The output of `campaign` and `soak`: progress, the verdict, the failures by rule, and what to try next.
 
-A *campaign* is many runs, one for each seed, and each leaves a `SeedOutcome`. This module only presents them: on the
-terminal, as JSON and as JUnit XML. Terminal lines are added to a `Screen`, each with a `Rank`. The screen leaves out
-the lowest ranks until the rest fits, unless `--verbose` is given. A seed that is *set aside* tested nothing by chance,
-and does not count against the verdict.
+This module only presents the `SeedOutcome` of each run: on the terminal, as JSON and as JUnit XML. Terminal lines are
+added to a `Screen`, each with a `Rank`. The screen leaves out the lowest ranks until the rest fits, unless `--verbose`
+is given.
 
-A campaign with a *subject* tests a user's program or real servers instead of the simulated clients. With `--bug`, the
-*sought* rules are those that must catch that bug. A *branch* is a copy of a seed's run with further faults.
+A campaign with a subject tests a user's program or real servers instead of the simulated clients. With `--bug`, the
+*sought* rules are those that must catch that bug.
 """
 
 from collections.abc import Callable, Iterator, Mapping, Sequence

@@ -1,9 +1,8 @@
 """`fencepost client`: test a Kafka client library.
 
-The library is tested through a *driver*, a small program that uses it and prints what it does. This command is
-`fencepost exec` with that driver as the application, so it shares most options. It starts the driver once to learn the
-library's features, and then runs a campaign. The first runs are the *sweep*, which gives each request each of its
-errors; the later ones have random faults.
+This command is `fencepost exec` with the library's driver as the application, so it shares most options. It starts the
+driver once to learn the library's features, and then runs a campaign. The first runs are the sweep, which gives each
+request each of its errors; the later ones have random faults.
 """
 
 import shutil

@@ -1,6 +1,6 @@
 """`fencepost real kafka`: test a Kafka cluster that Fencepost starts, or an existing one.
 
-The options choose one of three *targets*: brokers that are started here (`_managed`), a cluster that runs already
+The options choose one of three targets: brokers that are started here (`_managed`), a cluster that runs already
 (`_existing`, with `--bootstrap-server`), or the scripted reproduction of a flaw (`--flaw`). The first two are returned
 as a function that makes the target, because a campaign makes a new one for each run, in another process.
 """

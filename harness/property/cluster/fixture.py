@@ -6,7 +6,7 @@ assert still fails.
 A failing run is stored before the assertion is raised, so that the replay command in the message works.
 
 Under Hypothesis, one example may test nothing by chance, as when none of its generated faults could be injected. Such
-an example is *set aside* and passes. `defer` counts it, and `note_tested` counts the others; the test fails at its end
+an example is set aside and passes. `defer` counts it, and `note_tested` counts the others; the test fails at its end
 if too many were set aside.
 """
 

@@ -3,8 +3,7 @@
 `data` is the run's result, as in `results.json`. The `add_` functions put rows on a screen, each with a rank, by which
 the screen drops rows if room is short. The `print_` functions print at once.
 
-In `data`, `away` is the downtime, `judged` the configuration, and `excused` the expected losses. A *claim* is something
-that the run was to show, and a *gap* is a reason why the verdict cannot be valid.
+In `data`, `away` is the downtime, `judged` the configuration, and `excused` the expected losses.
 """
 
 import shlex

@@ -1,8 +1,7 @@
 """DescribeConfigs (32), AlterConfigs (33) and IncrementalAlterConfigs (44), for topics, brokers and groups.
 
-A *call* is one request at a simulated broker, and `call.image` is that broker's metadata. Changes go to the model of
-the cluster as admin requests. A `Refusal` is an error that the handler gives by itself; `Refusal(None)` is a success. A
-*scope* is "topic", "broker" or "group". The *own* settings of a resource are those that override the defaults.
+Changes go to the model of the cluster as admin requests. A `Refusal` is an error that the handler gives by itself;
+`Refusal(None)` is a success. `broker.settings` explains scopes, and which value applies.
 
 Every valid setting is stored, and the result names those without an effect (`unused_settings`). The settings of one
 resource are validated together and then changed one by one, where Kafka changes them in one record batch.

@@ -1,6 +1,6 @@
 """`--expect baseline` and `--expect final`: compares the output of a pipeline with that of a run without faults.
 
-That run's output is the *baseline*, which the header has as hashes. The application is *done* if its consumer groups
+That run's output is the baseline, which the header has as hashes. The application is *done* if its consumer groups
 have no record left, or if it commits no offsets and has ended as planned.
 
 *SameOutput.* Records are compared by key and value. `baseline` wants the same records, and those of a key in the same

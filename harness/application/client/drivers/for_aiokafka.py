@@ -1,9 +1,4 @@
-"""The driver for aiokafka. It is plain asyncio without threads, so that it also runs in virtual time.
-
-A *driver* uses a client library as its *job* says, as a producer, a consumer or a transactional pipeline. It prints a
-line of JSON for each thing that it does (`say`), and wraps each call in `calling`, which prints its begin and its end.
-Fencepost compares these lines with what the cluster saw. The job's *steps* vary the sizes, pauses and commits.
-"""
+"""The driver for aiokafka. It is plain asyncio without threads, so that it also runs in virtual time."""
 
 from __future__ import annotations
 

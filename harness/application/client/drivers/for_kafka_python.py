@@ -1,9 +1,4 @@
-"""The driver for kafka-python. Before 2.2 it has no idempotence and no transactions.
-
-A *driver* uses a client library as its *job* says, as a producer, a consumer or a transactional pipeline. It prints a
-line of JSON for each thing that it does (`say`), and wraps each call in `calling`, which prints its begin and its end.
-Fencepost compares these lines with what the cluster saw. The job's *steps* vary the sizes, pauses and commits.
-"""
+"""The driver for kafka-python. Before 2.2 it has no idempotence and no transactions."""
 
 from __future__ import annotations
 

@@ -1,9 +1,6 @@
 """What the drivers share: their job, and the lines that they print. See docs/libraries/test-a-library.md.
 
-A *driver* is a small program that uses the client library under test. It prints a line of JSON for each thing that it
-does, and Fencepost compares these lines with what the cluster saw. Its *job* comes in the variable FENCEPOST_JOB. That
-has its role (producer, consumer or transactional pipeline), its topics and settings, and a list of *steps* that it
-repeats. A step says which records to send, whether to commit, and how long to pause.
+The job comes in the variable FENCEPOST_JOB.
 """
 
 from __future__ import annotations

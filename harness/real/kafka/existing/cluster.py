@@ -5,9 +5,8 @@ injected only through the user's commands.
 
 `ExistingTarget` inspects the cluster, and gives the code that all real runs share its clients, its random faults and
 the history's header. `ExistingCluster` runs the commands. A command may succeed without any effect, so an `Observer`
-polls every broker. If the target has kept answering, `amend_fault` marks the fault as not injected. A *gap* is a reason
-why the run cannot be valid. `give_up` adds one, and also cancels the check that the clients recover. `observe` writes
-an event to the history.
+polls every broker. If the target has kept answering, `amend_fault` marks the fault as not injected. `give_up` adds one,
+and also cancels the check that the clients recover. `observe` writes an event to the history.
 """
 
 import threading
