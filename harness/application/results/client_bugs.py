@@ -51,6 +51,7 @@ class _Traffic:
         """A library gives its name in ApiVersions (KIP-511), or in its default client id."""
         frames = [tally.last for tally in self.tallies.values()]
         names = [f"{one.header.client_id} {one.message.get('client_software_name')}".lower() for one in frames]
+        names = [name.replace("confluent-kafka-python", "confluent-kafka") for name in names]  # not kafka-python
         return any(alias in name for name in names for alias in _ALIASES.get(library, [library.lower()]))
 
     def of(self, request: str) -> dict[str, Tally]:

@@ -78,6 +78,10 @@ def test_a_bug_of_sequence_numbers_needs_a_troubled_write(bug: str) -> None:
     assert named(bug, {}, Run().produce("a", producer=[7, 0, 0])) == []
 
 
+def test_confluent_kafka_python_is_not_kafka_python() -> None:
+    assert named("confluent-kafka-python", {"FindCoordinator transaction": (5, FINE)}, Run()) == []
+
+
 def test_an_exception_that_is_the_symptom_does_not_rule_a_bug_out() -> None:
     run = Run().produce("a", FAIL, producer=[7, 0, 3], error="OUT_OF_ORDER_SEQUENCE_NUMBER")
     assert named("aiokafka", {}, run, "OutOfOrderSequenceNumber") == ["aiokafka-sequence-gap"]
