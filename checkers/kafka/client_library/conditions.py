@@ -16,7 +16,7 @@ _SHORT_US = 2_500_000
 AFTERMATH_US = 15_000_000
 #: These break connections or move leaders, and leave no request waiting.
 _OF_SERVERS = ("kill", "shutdown")
-_OF_CONNECTIONS = ("reset", "close-idle", "evict-fetch-sessions", "stale-metadata")
+_OTHERS = ("reset", "close-idle", "evict-fetch-sessions", "stale-metadata", "reassign-partition", "elect-leader")
 
 
 def short_condition(reports: Reports, role: Role, time_us: int) -> list[Injected]:
@@ -50,5 +50,5 @@ def _is_retriable(reports: Reports, fault: Injected) -> bool:
         is_late = fault.delay_us >= _SHORT_US
         return condition_name(fault) in facts.retriable and not (is_late or facts.documents(condition_name(fault)))
     # Such a fault can lead to any retriable error, also to one that the library documents as fatal.
-    is_mild = fault.f in _OF_CONNECTIONS or (fault.f in _OF_SERVERS and fault.node not in reports.wire.facts.hosts)
+    is_mild = fault.f in _OTHERS or (fault.f in _OF_SERVERS and fault.node not in reports.wire.facts.hosts)
     return is_mild and not facts.documented

@@ -68,11 +68,11 @@ def compare_endurance(reports: Reports, role: Role, result: Comparison) -> None:
 
 
 def _internal_error(reports: Reports, instance: Instance, result: Comparison) -> Damage | None:
-    """Without faults, a wrong setting or the driver is the likelier cause, so that is a gap."""
+    """Without faults and before any request, a wrong setting or the driver is the likelier cause, so that is a gap."""
     if (error := instance.internal_error) is None:
         return None
     what = f"{seconds(error.time_us)} the {instance.role} met a programming error inside its library: {error.message}"
-    if reports.facts.has_faults:
+    if reports.facts.has_faults or instance.has_requests:
         return Damage(f"At {what}", NO_BLAME, error, details=Details(symptom=(error_kind(error.message),)))
     result.gaps.append(f"at {what}; no fault was injected, so check the driver and its properties first")
     return None

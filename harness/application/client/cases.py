@@ -27,14 +27,15 @@ from fencepost.nemesis.core.events import ANSWERED, SENDING
 _VALIDATION = "OffsetForLeaderEpoch"
 #: A broker answers so after any exception that it does not expect.
 _UNLISTED = "UNKNOWN_SERVER_ERROR"
-_MOVED, _SHORT = "moved", "retriable-short"
+_MOVED, _ELECTED, _SHORT = "moved", "elected", "retriable-short"
+_TO_LEADERS = ("Produce", "Fetch", "ListOffsets", _VALIDATION)
 #: The columns of a request's further rows.
 _FEW = (_SHORT, RETRIABLE_LONG, _MOVED, "lost", "unlisted")
 #: A request of a client's start -> the request and the error after which a working client sends it again.
 _REPEATED = {
-    Role.PRODUCER: {"Metadata": ("Produce", "NOT_LEADER_OR_FOLLOWER")},
+    Role.PRODUCER: {"Metadata": ("Produce", "UNKNOWN_TOPIC_OR_PARTITION")},
     Role.CONSUMER: {
-        "Metadata": ("Fetch", "NOT_LEADER_OR_FOLLOWER"),
+        "Metadata": ("Fetch", "UNKNOWN_TOPIC_OR_PARTITION"),
         "FindCoordinator": ("OffsetCommit", "NOT_COORDINATOR"),
         **dict.fromkeys(("JoinGroup", "SyncGroup", "OffsetFetch"), ("Heartbeat", "ILLEGAL_GENERATION")),
     },
@@ -124,10 +125,11 @@ def _cases_of_step(target: RoleTarget, step: _Step) -> Iterator[Case]:
         if cause is not None:
             fault["at_point"]["after"] = "cause"
             faults.insert(0, cause | {"name": "cause"})
-        if blow.column == _MOVED:
+        if blow.column in (_MOVED, _ELECTED):
             fault["name"] = "error"
             trigger = {"point": f"{ANSWERED}:{request.name}", "after": "error"}
-            faults.append(MOVE | {"target": _server_of(target, request), "at_point": trigger})
+            move = MOVE | {"target": _server_of(target, request), "at_point": trigger}
+            faults += [move] if blow.column == _MOVED else target.elections(trigger)
         case = replace(target.case(title, blow, faults), is_required=title in WORK)
         yield replace(case, likelihood=max(case.likelihood, Likelihood.MEDIUM)) if suffix else case
 
@@ -145,7 +147,10 @@ def _blows(target: RoleTarget, request: Request) -> Iterator[Blow]:
     retriable = [one for one in request.errors if one.error_class is ErrorClass.RETRIABLE and not one.is_applied]
     if retriable and target.facts.can_fail_over:
         moved = failures.lasting(retriable[0], _MOVED, SHORT_US)
-        yield moved._replace(what=f"{moved.what}, and its broker changes meanwhile", likelihood=Likelihood.HIGH)
+        moved = moved._replace(what=f"{moved.what}, and its broker changes meanwhile", likelihood=Likelihood.HIGH)
+        yield moved
+        if title in _TO_LEADERS and target.role is not Role.PIPELINE:
+            yield moved._replace(column=_ELECTED)
     unlisted = failures.once(ErrorCase(title, _UNLISTED, ErrorClass.FINAL), "unlisted")
     yield unlisted._replace(fault=unlisted.fault | {"realistic": False})
     for place, error in enumerate(retriable):

@@ -8,7 +8,8 @@ from fencepost.harness.application.client.variants import CLOSING, COOPERATIVE, 
 from fencepost.harness.application.sweep.cases import Area, Case, Likelihood
 from fencepost.harness.application.sweep.target import KILL, Blow, Fault
 from fencepost.harness.wire.broker.census import has_fetch_sessions
-from fencepost.nemesis.core.events import ANSWERED, APPLICATION
+from fencepost.harness.wire.error_cases import cases_by_title
+from fencepost.nemesis.core.events import ANSWERED, APPLICATION, FAULT_BEGAN
 from fencepost.nemesis.kinds.protocol import CloseIdle, EvictFetchSessions, StaleMetadata, Throttle
 
 #: By this occurrence of its work, a role has used each partition.
@@ -52,12 +53,26 @@ def _of_brokers(target: RoleTarget) -> Iterator[Case]:
     yield _at_work(target, "connections/silent-long", "its open connections deliver nothing", silent)
     reset = {"kind": "reset", "target": "peer", "others": "brokers"}
     yield _at_work(target, "connections/reset", "all its connections are reset", reset)
+    yield from _of_open_requests(target, silent, reset)
     briefly = {"delay": "300ms", "duration_us": SHORT_US}
     yield _at_work(target, "connections/idle", "idle connections are closed", {"kind": CloseIdle.name, **briefly})
     yield _at_work(target, "connections/throttled", "it is throttled", {"kind": Throttle.name, **briefly})
     if target.role is Role.CONSUMER and has_fetch_sessions(target.tallies):
         eviction = {"kind": EvictFetchSessions.name, "duration_us": SHORT_US}
         yield _at_work(target, "fetch-session/evicted", "its fetch sessions are evicted", eviction)
+
+
+def _of_open_requests(target: RoleTarget, silent: Fault, reset: Fault) -> Iterator[Case]:
+    """Requests pile up, and then the client cannot know which have taken effect. A producer's retry may fail too."""
+    what = "its connections break with several requests open"
+    later = {"at_point": {"point": FAULT_BEGAN, "after": "held", "delay": "1.5s"}}
+    error = cases_by_title("Produce")[0].fault() | later | {"times": 1, "duration_us": LONG_US}
+    for column, direction in (("requests-lost", "out"), ("responses-lost", "in")):
+        held = silent | {"name": "held", "direction": direction, "duration_us": 1_600_000}
+        faults = held, reset | later | {"target": "struck held"}
+        yield _at_work(target, f"connections/{column}", what, *faults, is_likely=True)
+        if target.role is Role.PRODUCER:
+            yield _at_work(target, f"connections:again/{column}", f"{what}, and a retry fails", *faults, error)
 
 
 def _of_one_broker(target: RoleTarget) -> Iterator[Case]:
@@ -69,9 +84,11 @@ def _of_one_broker(target: RoleTarget) -> Iterator[Case]:
     stale = {"kind": StaleMetadata.name, "duration_us": 2 * SHORT_US}
     yield _at_work(target, "leader/stale", "a leader moves, and all metadata is stale", stale, MOVE)
     if target.role is not Role.PIPELINE:
+        elections = target.elections({"point": target.work_point, "count": WARM})
+        yield _at_work(target, "leader/elected", "its partitions get other leaders", *elections, is_likely=True)
         for broker in target.watched.run.header.brokers:  # the client chooses whom it asks
-            what = f"a leader moves, and the metadata of broker {broker} is stale"
-            yield _at_work(target, f"leader/stale-{broker}", what, stale | {"target": f"node {broker}"}, MOVE)
+            what = f"the leaders move, and the metadata of broker {broker} is stale"
+            yield _at_work(target, f"leader/stale-{broker}", what, stale | {"target": f"node {broker}"}, *elections)
     rolling = {"kind": "rolling-restart", "others": "brokers", "period": "3s"}
     rolling["duration"] = f"{3 * len(target.watched.run.header.brokers)}s"
     yield _at_work(target, "brokers/rolling-restart", "the brokers restart in turn", rolling, is_likely=True)

@@ -4,7 +4,13 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from fencepost.checkers.kafka.application.facts import Facts
-from fencepost.checkers.kafka.client_library.facts import GROUPS, TRANSACTION_TIMEOUT_MS, WORK_TOPICS, ClientFacts
+from fencepost.checkers.kafka.client_library.facts import (
+    GROUPS,
+    TRANSACTION_TIMEOUT_MS,
+    WORK_TOPICS,
+    ClientFacts,
+    partitions_of,
+)
 from fencepost.checkers.kafka.client_library.rules import Role
 from fencepost.harness.application.client.conductor import UNTIL_HEALED_US
 from fencepost.harness.application.client.variants import PREFIX
@@ -14,6 +20,7 @@ from fencepost.harness.application.sweep.cases import Case, Row
 from fencepost.harness.application.sweep.target import Blow, Fault
 from fencepost.harness.wire.broker.census import Tallies
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, group_partition
+from fencepost.histories.vocabulary import LeaderStart
 from fencepost.nemesis.core.events import APPLICATION
 
 #: The first outlasts several polls and none of the driver's timeouts. The second outlasts all.
@@ -64,6 +71,18 @@ class RoleTarget:
         if self.role is Role.PIPELINE:
             found["transaction-coordinator"] = f"transaction-coordinator {self.role}-0"
         return found
+
+    def elections(self, trigger: Fault) -> list[Fault]:
+        """Return the faults that give each of its partitions another leader, while the old one keeps running."""
+        first = {one.key: one.replicas for one in reversed(self.watched.events) if isinstance(one, LeaderStart)}
+        faults: list[Fault] = []
+        for key in partitions_of(WORK_TOPICS[self.role]):
+            # Of three replicas, the first leads a new log, and the last one that has a past.
+            order = [*first[key][1:], first[key][0]]
+            faults.append({"kind": "reassign-partition", "partition": key, "replicas": order, "at_point": trigger})
+            election = {"kind": "elect-leader", "partition": key, "election": "preferred"}
+            faults.append(election | {"at_point": trigger | {"delay": "200ms"}})
+        return faults
 
     def case(self, title: str, blow: Blow, faults: Sequence[Fault]) -> Case:
         """Return the case of a row and a column, in which the role runs alone."""

@@ -30,6 +30,8 @@ _DEFECTS = (
 )
 #: With an assertion below these calls, aiokafka refuses a producer whose transaction has failed in the background.
 _REFUSALS = ("begin_transaction", "committing_transaction", "aborting_transaction")
+#: With these, a constructor refuses a setting.
+_OF_SETTINGS = (AssertionError, TypeError, ValueError)
 _MOST_CAUSES = 10
 
 
@@ -53,6 +55,8 @@ def _place_in_library(error: BaseException) -> str | None:
         if module.startswith("aiokafka") and code.co_name in _REFUSALS and isinstance(error, AssertionError):
             return None
         if module.partition(".")[0] in _LIBRARIES:
+            if place is None and code.co_name == "__init__" and type(error) in _OF_SETTINGS:
+                return None
             place = f"{code.co_name} ({os.path.basename(code.co_filename)}:{line})"
         elif module.rpartition(".")[0] == __name__.rpartition(".")[0]:
             place = None

@@ -98,7 +98,8 @@ def test_a_restart_does_not_hide_a_programming_error() -> None:
         return fatal(run).say("exit", code=75).say("start")
 
     assert broken(restarted()) == ["PipelineSurvives"]
-    assert restarted().result(has_faults=False).verdict == "unknown"
+    assert broken(restarted(), has_faults=False) == ["PipelineSurvives"]
+    assert restarted().result(facts={"last_event": 0}, has_faults=False).verdict == "unknown"
 
 
 def test_after_an_unlisted_error_a_consumer_may_stop_only_if_it_says_so() -> None:

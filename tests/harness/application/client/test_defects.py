@@ -14,9 +14,11 @@ class KafkaError(RuntimeError):
 
 
 def raised(statement: str, module: str = "kafka.fetcher", function: str = "poll") -> BaseException:
-    source = compile(f"def {function}(): {statement}\n{function}()", "fetcher.py", "exec")
+    source = compile(f"def {function}(): {statement}", "fetcher.py", "exec")
+    names = {"__name__": module, "KafkaError": KafkaError, "job": job}
+    exec(source, names)
     with pytest.raises((AssertionError, KeyError, TypeError, KafkaError)) as caught:
-        exec(source, {"__name__": module, "KafkaError": KafkaError, "job": job})
+        names[function]()
     return caught.value
 
 
@@ -29,6 +31,7 @@ def test_a_programming_error_counts_also_if_it_is_wrapped() -> None:
 def test_intended_errors_and_those_of_the_driver_do_not() -> None:
     refusal = raised("assert False", "aiokafka.producer", "begin_transaction")
     errors = [raised("raise KafkaError"), raised("{}[3]", "other"), raised("job.limit_s(None, '')"), refusal, None]
+    errors.append(raised("assert False", function="__init__"))
     assert set(map(defect_in, errors)) == {None}
 
 
