@@ -3,7 +3,14 @@
 from collections.abc import Iterable
 
 from docs.generate.markdown import names_in_code, page, table
-from fencepost.harness.simulation.operations.kinds import COMMON, GENERATED, KINDS, REPETITION, Field, OperationKind
+from fencepost.harness.simulation.operations.kinds import (
+    COMMON,
+    GENERATED,
+    KINDS,
+    REPETITION,
+    OperationField,
+    OperationKind,
+)
 from fencepost.harness.simulation.operations.values import STEP_FORMS, step_words
 
 _INTRODUCTION = """\
@@ -61,7 +68,7 @@ def render() -> str:
     )
 
 
-def _table(needs: Iterable[Field], may: Iterable[Field] = ()) -> str:
+def _table(needs: Iterable[OperationField], may: Iterable[OperationField] = ()) -> str:
     return table(
         ("Field", "Values", "Meaning"),
         [

@@ -20,7 +20,7 @@ from fencepost.harness.wire.broker.client_sessions import ClientSessions
 from fencepost.harness.wire.broker.denials import Denials
 from fencepost.harness.wire.broker.faults import ProtocolFaults
 from fencepost.harness.wire.broker.operations import Operations
-from fencepost.harness.wire.broker.shared import Session, SharedContext, Step
+from fencepost.harness.wire.broker.shared import LoginStage, Session, SharedContext
 from fencepost.harness.wire.broker.subjects import subjects_of
 from fencepost.harness.wire.codec.reader import MalformedError, Message, Reader, UnsupportedRequestError
 from fencepost.harness.wire.codec.schemas import request_title
@@ -143,7 +143,7 @@ class Gateway:
         connection = self._connections[number] = ClientConnection(Session(number, host.index, broker_id), host, channel)
         callbacks = partial(self._on_response, connection), partial(self._drop, connection)
         connection.stream = host.network.open(host, broker_id, f"application {channel}", *callbacks)
-        connection.session.login.step = Step.VERSIONS if self._context.users else Step.DONE
+        connection.session.login.step = LoginStage.VERSIONS if self._context.users else LoginStage.DONE
         self._faults.on_open(connection.session, connection.stream)
 
     def identify(self, number: int, principal: str, is_logged_in: bool) -> None:
@@ -151,7 +151,7 @@ class Gateway:
         if (connection := self._connections.get(number)) is not None:
             connection.session.principal = principal
             if is_logged_in:
-                connection.session.login.step = Step.DONE
+                connection.session.login.step = LoginStage.DONE
 
     def receive(self, number: int, data: bytes) -> None:
         """Take bytes from a client, and send each complete request to the broker."""
@@ -201,7 +201,7 @@ class Gateway:
             if frame.is_own:
                 connection.session.is_own = True
                 self.own_connections.add(connection.session.number)
-            if connection.session.login.step == Step.DONE or frame.api.name in LOGIN_REQUESTS:
+            if connection.session.login.step == LoginStage.DONE or frame.api.name in LOGIN_REQUESTS:
                 self.requests[frame.header.client_id, frame.api.name, frame.header.version] += 1
             for observer in self.observers:
                 observer.on_request(frame)

@@ -1,8 +1,6 @@
 """The topics and groups of a run with a driver, and what the header's `client` says about it.
 
-A *driver* is a small program that uses the client library under test, in one of three roles: producer, consumer or
-pipeline. A *guarantee* is a rule for one role. It does not apply if the library lacks a feature that it needs, or if
-the run cannot test it. A *sweep* is a series of short runs, each of which fails one step in one way.
+A guarantee does not apply if the library lacks a feature that it needs, or if the run cannot test it.
 """
 
 from collections.abc import Sequence

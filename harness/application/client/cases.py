@@ -1,9 +1,8 @@
 """The cases of a library's sweep: each request of each role, failed in each way.
 
-A client library is tested through a *driver*, a small program that uses it in one *role*: producer, consumer or
-pipeline. A *sweep* runs the driver once for each *case*. The requests come from the driver's run without faults
-(`watched`). Each gets the lasting errors and the lost and late responses of an application's sweep. But a library
-treats every error in its own way, so it gets all of them, and not one of each class.
+The requests come from the driver's run without faults (`watched`). Each gets the lasting errors and the lost and late
+responses of an application's sweep. But a library treats every error in its own way, so it gets all of them, and not
+one of each class.
 """
 
 from collections.abc import Iterator
@@ -16,7 +15,7 @@ from fencepost.harness.application.client.other_cases import WARM, other_cases
 from fencepost.harness.application.client.target import LONG_US, MOVE, SHORT_US, STAY_DOWN, RoleTarget
 from fencepost.harness.application.client.variants import AUTO, ON_CLOSE
 from fencepost.harness.application.results.verdict import ApplicationResult
-from fencepost.harness.application.sweep.cases import RETRIABLE_LONG, Area, Case, Likelihood
+from fencepost.harness.application.sweep.cases import RETRIABLE_LONG, Area, Likelihood, SweepCase
 from fencepost.harness.application.sweep.request_cases import WORK, Failures, one_of_each_class
 from fencepost.harness.application.sweep.requests import Request
 from fencepost.harness.application.sweep.target import Blow, Fault
@@ -58,9 +57,9 @@ class _Step(NamedTuple):
     cause: Fault | None = None
 
 
-def cases_of(watched: ApplicationResult) -> list[Case]:
+def cases_of(watched: ApplicationResult) -> list[SweepCase]:
     """Return the cases for what a driver has sent in its run without faults, row by row."""
-    cases, consumed = list[Case](), set[str]()
+    cases, consumed = list[SweepCase](), set[str]()
     for instance, role in enumerate(map(Role, ClientFacts.of(watched.run.header).roles)):
         target = RoleTarget(role, instance, watched)
         # A pipeline's consumer is an ordinary one. But its producer has a coordinator of its own.
@@ -114,7 +113,7 @@ def _occurrence(title: str) -> int:
     return WARM if title in ("Produce", "Fetch") else 3 if title in WORK or title.endswith("Heartbeat") else 1
 
 
-def _cases_of_step(target: RoleTarget, step: _Step) -> Iterator[Case]:
+def _cases_of_step(target: RoleTarget, step: _Step) -> Iterator[SweepCase]:
     request, suffix, cause = step
     title = f"{request.title}:{suffix}" if suffix else request.title
     for blow in _blows(target, request):

@@ -7,7 +7,7 @@ broker down meanwhile, if there is one.
 The faults of the seed come first. Then every role must go on twice: once without any fault, and once while a broker
 stays down. If the seed has left a broker down, that part is first. Otherwise the conductor stops one.
 If none of the seed's faults has happened, that broker then returns, so that there is a fault to recover from.
-A *case* of the sweep has only its own faults.
+A case of the sweep has only its own faults.
 """
 
 from collections.abc import Sequence

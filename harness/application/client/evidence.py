@@ -57,7 +57,7 @@ _GIVE_UPS = {rule.name for rule in (*RETRIES.values(), *SURVIVES.values())}
 _ROLES = {rule.name: guarantee.role for rule, guarantee in GUARANTEES.items()}
 
 
-class Summary(NamedTuple):
+class ExchangeSummary(NamedTuple):
     """A request and its response.
 
     sent_us: when it and the equal ones after it were sent.
@@ -209,7 +209,7 @@ def _signature(exchange: Exchange) -> tuple[object, ...]:
     return broker, exchange.api, exchange.coordinator, is_commit, tuple(exchange.errors), exchange.ended_us is None
 
 
-def _summary(group: list[Exchange], partition: str | None) -> Summary:
+def _summary(group: list[Exchange], partition: str | None) -> ExchangeSummary:
     first = group[0]
     events = [one for one in first.events if _about(one, partition)]
     request = "; ".join(filter(None, (_request(one) for one in events if one.type == INVOKE)))
@@ -219,7 +219,7 @@ def _summary(group: list[Exchange], partition: str | None) -> Summary:
     # The other partitions of a Produce request have errors of their own.
     is_own = first.errors != [CLOSED] and any(isinstance(one, AppProduce) for one in events)
     errors = list(dict.fromkeys(one.error for one in events if one.error)) if is_own else first.errors
-    return Summary(
+    return ExchangeSummary(
         instance=first.session.instance,
         broker=first.session.broker_id,
         api=first.api,

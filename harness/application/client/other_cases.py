@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from fencepost.checkers.kafka.client_library.rules import Feature, Role
 from fencepost.harness.application.client.target import LONG_US, MOVE, SHORT_US, STAY_DOWN, RoleTarget
 from fencepost.harness.application.client.variants import CLOSING, COOPERATIVE, EAGER, IDLE
-from fencepost.harness.application.sweep.cases import Area, Case, Likelihood
+from fencepost.harness.application.sweep.cases import Area, Likelihood, SweepCase
 from fencepost.harness.application.sweep.target import KILL, Blow, Fault
 from fencepost.harness.wire.broker.census import has_fetch_sessions
 from fencepost.harness.wire.error_cases import cases_by_title
@@ -17,7 +17,7 @@ WARM = 8
 _PAUSE: Fault = {"kind": "pause", "duration_us": LONG_US}
 
 
-def other_cases(target: RoleTarget) -> Iterator[Case]:
+def other_cases(target: RoleTarget) -> Iterator[SweepCase]:
     """Yield the cases of a role."""
     yield from _of_brokers(target)
     if target.facts.can_fail_over:
@@ -25,7 +25,7 @@ def other_cases(target: RoleTarget) -> Iterator[Case]:
     yield from _of_instances(target)
 
 
-def _at_work(target: RoleTarget, cell: str, what: str, *faults: Fault, is_likely: bool = False) -> Case:
+def _at_work(target: RoleTarget, cell: str, what: str, *faults: Fault, is_likely: bool = False) -> SweepCase:
     """Return a case whose faults begin together, between two requests."""
     title, column = cell.split("/")
     likelihood = Likelihood.HIGH if is_likely else Likelihood.MEDIUM
@@ -34,7 +34,7 @@ def _at_work(target: RoleTarget, cell: str, what: str, *faults: Fault, is_likely
     return target.case(title, blow, [trigger | fault for fault in faults])
 
 
-def _of_brokers(target: RoleTarget) -> Iterator[Case]:
+def _of_brokers(target: RoleTarget) -> Iterator[SweepCase]:
     brokers = target.watched.run.header.brokers
     down = [{"kind": "kill", "target": f"node {one}", "duration_us": LONG_US} for one in brokers]
     yield _at_work(target, "brokers/down-long", "all brokers are down", *down, is_likely=True)
@@ -62,7 +62,7 @@ def _of_brokers(target: RoleTarget) -> Iterator[Case]:
         yield _at_work(target, "fetch-session/evicted", "its fetch sessions are evicted", eviction)
 
 
-def _of_open_requests(target: RoleTarget, silent: Fault, reset: Fault) -> Iterator[Case]:
+def _of_open_requests(target: RoleTarget, silent: Fault, reset: Fault) -> Iterator[SweepCase]:
     """Requests pile up, and then the client cannot know which have taken effect. A producer's retry may fail too."""
     what = "its connections break with several requests open"
     later = {"at_point": {"point": FAULT_BEGAN, "after": "held", "delay": "1.5s"}}
@@ -75,7 +75,7 @@ def _of_open_requests(target: RoleTarget, silent: Fault, reset: Fault) -> Iterat
             yield _at_work(target, f"connections:again/{column}", f"{what}, and a retry fails", *faults, error)
 
 
-def _of_one_broker(target: RoleTarget) -> Iterator[Case]:
+def _of_one_broker(target: RoleTarget) -> Iterator[SweepCase]:
     for name, server in target.servers.items():
         aim = {"target": server}
         leaving = STAY_DOWN | aim | {"kind": MOVE["kind"]}
@@ -94,7 +94,7 @@ def _of_one_broker(target: RoleTarget) -> Iterator[Case]:
     yield _at_work(target, "brokers/rolling-restart", "the brokers restart in turn", rolling, is_likely=True)
 
 
-def _of_instances(target: RoleTarget) -> Iterator[Case]:
+def _of_instances(target: RoleTarget) -> Iterator[SweepCase]:
     """With a second member, the partitions go to that one, and some come back."""
     titles = ["instance"]
     if target.role is Role.CONSUMER or (

@@ -5,7 +5,7 @@ To the rest of the harness a driver is an application like any other, so campaig
 
 A run starts one instance for each job, and feeds their input topics. The `Conductor` puts their lines into the history,
 and decides when the faults end and when the run is over. Afterwards each violation gets the requests that led to it,
-from the `Transcript`. A *case* is a short run of the sweep, in which one role runs alone.
+from the `Transcript`. In a case of the sweep, one role runs alone.
 """
 
 from collections.abc import Mapping, Sequence

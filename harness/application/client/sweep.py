@@ -14,7 +14,7 @@ from fencepost.harness.application.client.cases import cases_of
 from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.application.running.campaign import ApplicationSubject, run_in_worker
 from fencepost.harness.application.running.plan import Plan, Run
-from fencepost.harness.application.sweep.cases import Case
+from fencepost.harness.application.sweep.cases import SweepCase
 from fencepost.harness.application.sweep.cells import Cell, State
 from fencepost.harness.application.sweep.grid import Grid
 from fencepost.harness.application.sweep.order import in_turns
@@ -39,7 +39,7 @@ class SweepingSubject(ApplicationSubject):
     is_demanded: the campaign cannot be VALID without all of them.
     """
 
-    cases: Sequence[Case]
+    cases: Sequence[SweepCase]
     is_limited: bool = False
     is_demanded: bool = True
     #: The campaign's own outcomes of the cases, by name.
@@ -72,7 +72,7 @@ class SweepingSubject(ApplicationSubject):
         )
 
 
-def _run_case(plan: Plan, case: Case, delay_s: float, keeping: Keeping) -> SeedOutcome:
+def _run_case(plan: Plan, case: SweepCase, delay_s: float, keeping: Keeping) -> SeedOutcome:
     outcome = run_in_worker(plan, case.run, keeping, delay_s=delay_s)
     # If the only gap is that the request never came, say so. The campaign tolerates NOT_TRIGGERED.
     if outcome.gaps and all(gap.kind.reported == GapKind.FAULT_MISSED for gap in outcome.gaps):

@@ -39,7 +39,7 @@ def outcomes_of(run: RunResult) -> dict[str, Any]:
     }
 
 
-class Row(NamedTuple):
+class GuaranteeRow(NamedTuple):
     """How one guarantee of a client library has fared in all runs.
 
     held, violated: in how many runs.
@@ -102,7 +102,7 @@ class Table:
             screen.listed("note", [f"not applicable: {'; '.join(reasons)}"], Rank.NOTE)
 
 
-def _row(rule: Rule, runs: Sequence[Mapping[str, Any]]) -> Row:
+def _row(rule: Rule, runs: Sequence[Mapping[str, Any]]) -> GuaranteeRow:
     violating = [run for run in runs if rule.name in run["violated"]]
     holding = [run for run in runs if rule.name in run["compared"] and rule.name not in run["violated"]]
     reason = _why_not_applicable(rule, runs)
@@ -112,7 +112,7 @@ def _row(rule: Rule, runs: Sequence[Mapping[str, Any]]) -> Row:
         result = HELD
     else:
         result = NOT_APPLICABLE if reason else NOT_CHECKED
-    return Row(
+    return GuaranteeRow(
         role=GUARANTEES[rule].role.value,
         rule=rule.name,
         guarantee=GUARANTEES[rule].title,
@@ -132,7 +132,7 @@ def _why_not_applicable(rule: Rule, runs: Sequence[Mapping[str, Any]]) -> str | 
     return str(next(with_role, runs[0])["not_applicable"][rule.name])
 
 
-def _role_words(rows: Sequence[Row]) -> str:
+def _role_words(rows: Sequence[GuaranteeRow]) -> str:
     """Return "4 of 6 guarantees held; not checked: SendOrder; 1 not applicable"."""
     results = [row.result for row in rows]
     compared = sum(row.compared for row in rows if row.result == HELD)

@@ -16,7 +16,7 @@ from fencepost.harness.application.client.conductor import UNTIL_HEALED_US
 from fencepost.harness.application.client.variants import PREFIX
 from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.application.running.plan import Run
-from fencepost.harness.application.sweep.cases import Case, Row
+from fencepost.harness.application.sweep.cases import Row, SweepCase
 from fencepost.harness.application.sweep.target import Blow, Fault
 from fencepost.harness.wire.broker.census import Tallies
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, group_partition
@@ -84,10 +84,10 @@ class RoleTarget:
             faults.append(election | {"at_point": trigger | {"delay": "200ms"}})
         return faults
 
-    def case(self, title: str, blow: Blow, faults: Sequence[Fault]) -> Case:
+    def case(self, title: str, blow: Blow, faults: Sequence[Fault]) -> SweepCase:
         """Return the case of a row and a column, in which the role runs alone."""
         name = f"{PREFIX}{self.role}/{title}/{blow.column}"
-        return Case(
+        return SweepCase(
             row=Row(self.role.value, title),
             column=blow.column,
             what=blow.what,

@@ -22,7 +22,7 @@ from fencepost.harness.application.cluster.unusual_input import UnusualWriter
 from fencepost.harness.application.cluster.watch import Status
 from fencepost.harness.application.deployment.course import Course
 from fencepost.harness.application.deployment.feeds import Feed
-from fencepost.harness.application.deployment.script import Action, Script, Step
+from fencepost.harness.application.deployment.script import Action, Script, ScriptStep
 from fencepost.harness.application.deployment.unusual import Unusual
 from fencepost.harness.application.processes.cluster_server import ClusterServer
 from fencepost.harness.application.processes.command import Command
@@ -54,7 +54,7 @@ def fixed_amount_us(course: Course) -> int | None:
     return course.deployment.duration_us or (least_us(course.feeds) if is_fixed else None)
 
 
-def fitted(steps: Sequence[Step], course: Course) -> list[Step]:
+def fitted(steps: Sequence[ScriptStep], course: Course) -> list[ScriptStep]:
     """Return the steps with their amounts scaled, so that they add up to the amount of input that the run has."""
     if steps and steps[-1].action is Action.PROLONG:
         return [*fitted(steps[:-1], course), steps[-1]]
@@ -144,7 +144,7 @@ class ScriptedServices(RunningServices):
     def _new_feeder(self) -> Feeder:
         return _PacedFeeder(self._server, self._course, sum(step.amount_us for step in self._script.steps))
 
-    def _take(self, step: Step) -> bool:
+    def _take(self, step: ScriptStep) -> bool:
         """Return whether the run can go on."""
         match step.action:
             case Action.FEED | Action.RUSH | Action.BURST | Action.PROLONG:
@@ -176,7 +176,7 @@ class ScriptedServices(RunningServices):
                 self._server.end_faults()
         return True
 
-    def _feed(self, step: Step) -> bool:
+    def _feed(self, step: ScriptStep) -> bool:
         feeder, script = self._feeder, self._script
         assert isinstance(feeder, _PacedFeeder)
         is_due = step.action is Action.BURST and self._course.unusual is None
@@ -196,7 +196,7 @@ class ScriptedServices(RunningServices):
         began_us = self._now_us
         return self._until(lambda status: status.is_drained and status.time_us > began_us)
 
-    def _disturb(self, step: Step) -> None:
+    def _disturb(self, step: ScriptStep) -> None:
         """Inject the step's faults. The first time, note the request counts, to set later requests apart."""
         self._read_events()
         self._earlier_moves = len(self._moves.found)

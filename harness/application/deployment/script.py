@@ -50,7 +50,7 @@ class Action(StrEnum):
     AWAIT_MOVE = "await-move"
 
 
-class Step(NamedTuple):
+class ScriptStep(NamedTuple):
     """One step of a script. `Action` says which fields it has."""
 
     action: Action
@@ -74,7 +74,7 @@ class Script(NamedTuple):
     unusual, topic: the input that is to be among the first burst for that topic.
     """
 
-    steps: Sequence[Step] = ()
+    steps: Sequence[ScriptStep] = ()
     service: str = ""
     restart: Restart = Restart.NEVER
     unusual: Unusual | None = None
@@ -103,7 +103,7 @@ def script_from_json(data: Sequence[Any]) -> Script:
     """Return a script that JSON has turned into lists. Raises TypeError or ValueError for other data."""
     steps, service, restart, unusual, topic = data
     read = [
-        Step(Action(action), int(amount_us), faults_from_json(faults), *map(int, rest))
+        ScriptStep(Action(action), int(amount_us), faults_from_json(faults), *map(int, rest))
         for action, amount_us, faults, *rest in steps
     ]
     return Script(read, str(service), Restart(restart), unusual and Unusual(unusual), str(topic))

@@ -35,7 +35,7 @@ _BACKOFF_STEPS = 5
 HOST_EVENTS = ("node-started", "node-stopped", "node-paused", "node-resumed")
 
 
-class Process(Protocol):
+class SupervisedProcess(Protocol):
     """The part of `subprocess.Popen` that a supervisor uses."""
 
     @property
@@ -60,7 +60,7 @@ class Instance:
     number: int
     is_up: bool
     is_paused: bool
-    process: Process | None = None
+    process: SupervisedProcess | None = None
     is_killed: bool = False
     is_done: bool = False
     starts: int = 0
@@ -195,7 +195,7 @@ class Supervisor(ABC):
         """Ask the processes to end, then kill what is left. From now on, faults do not reach them."""
 
     @abstractmethod
-    def _spawn(self, instance: Instance, words: list[str], variables: Mapping[str, str]) -> Process:
+    def _spawn(self, instance: Instance, words: list[str], variables: Mapping[str, str]) -> SupervisedProcess:
         """Start a process with these further environment variables. Raises InputError."""
 
     @abstractmethod
@@ -333,7 +333,7 @@ class Supervisor(ABC):
                 self._signal(instance, signal.SIGKILL if instance.is_killed else signal.SIGSTOP)
         self._on_processes_changed()
 
-    def _wait_for_exit(self, process: Process, deadline_s: float) -> int:
+    def _wait_for_exit(self, process: SupervisedProcess, deadline_s: float) -> int:
         """Return the exit code. Raises TimeoutExpired."""
         return process.wait(max(0.0, deadline_s - self._server.monotonic_s()))
 

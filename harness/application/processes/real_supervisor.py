@@ -31,7 +31,7 @@ from fencepost.harness.application.processes.instances import (
     HOST_EVENTS,
     CpuUse,
     Instance,
-    Process,
+    SupervisedProcess,
     Supervisor,
     start_program,
 )
@@ -177,7 +177,7 @@ class RealSupervisor(Supervisor):
         else:
             self._command.listener(number, lines)
 
-    def _wait_for_exit(self, process: Process, deadline_s: float) -> int:
+    def _wait_for_exit(self, process: SupervisedProcess, deadline_s: float) -> int:
         while process.poll() is None and (left_s := deadline_s - self._server.monotonic_s()) > 0:
             self._is_due.wait(left_s if _CAN_AWAIT_EXIT else _POLL_S)
             self._is_due.clear()
@@ -253,7 +253,7 @@ class RealSupervisor(Supervisor):
         if instance is not None and event.f in HOST_EVENTS:
             self._is_due.set()
 
-    def _spawn(self, instance: Instance, words: list[str], variables: Mapping[str, str]) -> Process:
+    def _spawn(self, instance: Instance, words: list[str], variables: Mapping[str, str]) -> SupervisedProcess:
         if self.hosts:
             if instance.number not in self._hosts:
                 self._hosts[instance.number] = FixedHosts(self.hosts, placeholders_in(variables))

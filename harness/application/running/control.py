@@ -6,7 +6,7 @@ from pathlib import Path
 from fencepost.checkers.core.gaps import GapKind
 from fencepost.harness.application.cluster.scripted_services import stretch_of
 from fencepost.harness.application.deployment.course import Course
-from fencepost.harness.application.deployment.script import Action, Script, Step
+from fencepost.harness.application.deployment.script import Action, Script, ScriptStep
 from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.application.running.plan import Run, run_directory
 from fencepost.harness.runtime.progress_listener import ProgressListener
@@ -48,15 +48,15 @@ def _asks_for(kind: GapKind, result: ApplicationResult) -> bool:
     return is_sound and any(gap.kind is kind for gap in result.run.gaps)
 
 
-def _prolongation(run: Run) -> list[Step]:
+def _prolongation(run: Run) -> list[ScriptStep]:
     return [step for step in (run.script or Script()).steps if step.action is Action.PROLONG]
 
 
-def _at_own_rate(amount_us: int) -> list[Step]:
-    return [Step(Action.PROLONG, amount_us, period_us=amount_us)] if amount_us > 0 else []
+def _at_own_rate(amount_us: int) -> list[ScriptStep]:
+    return [ScriptStep(Action.PROLONG, amount_us, period_us=amount_us)] if amount_us > 0 else []
 
 
-def _script(run: Run, course: Course, steps: Sequence[Step]) -> Script:
+def _script(run: Run, course: Course, steps: Sequence[ScriptStep]) -> Script:
     return Script(steps, run.service or course.deployment.services[0].name)
 
 
@@ -71,6 +71,6 @@ def _prolonged(run: Run, course: Course) -> Run:
     # Without a script, the faults may have outlasted the input.
     wait_us = course.limit_us + (0 if run.script else max(0, (course.ended_us or 0) - course.fed_us))
     most_us = round(_MOST_RECORDS / max(feed.per_second for feed in course.feeds) * 1_000_000)
-    waiting = Step(Action.PROLONG, min(wait_us, most_us), period_us=wait_us)
+    waiting = ScriptStep(Action.PROLONG, min(wait_us, most_us), period_us=wait_us)
     last = _at_own_rate(round(_LAST_US * stretch_of(course.feeds)))
     return run._replace(script=script._replace(steps=[*script.steps, waiting, *last]))

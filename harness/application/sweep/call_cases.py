@@ -8,7 +8,7 @@ is refused, its answer is lost or late, or the service is killed, stopped or pau
 import math
 from collections.abc import Iterator
 
-from fencepost.harness.application.sweep.cases import RETRIABLE_LONG, Area, Case, Likelihood, Row
+from fencepost.harness.application.sweep.cases import RETRIABLE_LONG, Area, Likelihood, Row, SweepCase
 from fencepost.harness.application.sweep.reach import work_in
 from fencepost.harness.application.sweep.target import Blow, Target
 from fencepost.histories.durations import rough_duration
@@ -18,12 +18,12 @@ from fencepost.nemesis.core.events import CALLED, CALLING
 from fencepost.nemesis.kinds.dependencies import MOST_PLACES, LoseAnswers, RefuseCalls, SlowCalls
 
 
-def of_calls(target: Target) -> Iterator[Case]:
+def of_calls(target: Target) -> Iterator[SweepCase]:
     """Yield the cases of each dependency that the service calls at work."""
     for name in target.profile.dependencies:
         for place, occurrence in _occurrences(target, name).items():
             for blow in _blows(target, name, f"call {place} to {name}"):
-                yield Case(
+                yield SweepCase(
                     row=Row(target.name, f"{name}:call-{place}", has_columns=True, is_call=True),
                     column=blow.column,
                     what=blow.what,
@@ -38,7 +38,7 @@ def of_calls(target: Target) -> Iterator[Case]:
                     yield from target.ends_during(name, blow, occurrence)
 
 
-def without_kafka(target: Target) -> list[Case]:
+def without_kafka(target: Target) -> list[SweepCase]:
     """Return the cases of a service that only calls dependencies. Nothing could show that a signal has hit it.
 
     One that has a pipeline and makes no call gets a case that cannot be reached, so that the sweep is not VALID.
@@ -48,7 +48,7 @@ def without_kafka(target: Target) -> list[Case]:
         return cases
     row, run = Row(target.name, "calls"), target.run_at_work([])
     return [
-        Case(
+        SweepCase(
             row=row,
             column="any",
             what="a call fails",

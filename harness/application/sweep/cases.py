@@ -86,7 +86,7 @@ class Area(StrEnum):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Case:
+class SweepCase:
     """One cell of the grid.
 
     what: the fault, as a part of a sentence.
@@ -110,7 +110,7 @@ class Case:
     is_slow: bool = False
     can_provoke: bool = True
     never: str | None = None
-    under: "Case | None" = None
+    under: "SweepCase | None" = None
 
     @property
     def cell(self) -> str:

@@ -14,7 +14,7 @@ from fencepost.harness.application.results.load import was_only_late
 from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.application.running.campaign import outcome_of
 from fencepost.harness.application.running.plan import Plan
-from fencepost.harness.application.sweep.cases import Case
+from fencepost.harness.application.sweep.cases import SweepCase
 from fencepost.harness.application.sweep.reach import why_not_reached
 from fencepost.harness.application.sweep.requests import Request, request_from_json, requests_in
 from fencepost.harness.runtime.pool import ending_cleanly
@@ -43,7 +43,7 @@ class State(StrEnum):
 class Cell:
     """A case with its outcome, which is None until it has been run."""
 
-    case: Case
+    case: SweepCase
     outcome: SeedOutcome | None = None
 
     @property
@@ -75,7 +75,7 @@ class Cell:
         return [] if self.outcome is None else list(map(request_from_json, self.outcome.extra.get("requests", ())))
 
 
-def run_case(plan: Plan, case: Case, keeping: Keeping) -> SeedOutcome:
+def run_case(plan: Plan, case: SweepCase, keeping: Keeping) -> SeedOutcome:
     """Perform and check the run of a case. Raises InputError."""
     began_s, cpu_s = time.monotonic(), time.process_time()
     with ending_cleanly():
@@ -100,7 +100,7 @@ def run_case(plan: Plan, case: Case, keeping: Keeping) -> SeedOutcome:
     return outcome
 
 
-def _why_missed(case: Case, result: ApplicationResult) -> Gap | None:
+def _why_missed(case: SweepCase, result: ApplicationResult) -> Gap | None:
     """Return why the case was not reached, or None. A violation or another reason for UNKNOWN takes precedence."""
     if result.verdict == "invalid" or any(gap.kind.reported != GapKind.FAULT_MISSED for gap in result.run.gaps):
         return None

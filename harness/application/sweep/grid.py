@@ -14,7 +14,7 @@ from fencepost.checkers.core.conclusion import Conclusion
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.notes import Note, NoteKind
 from fencepost.checkers.core.series import OF_SCENARIOS, Series
-from fencepost.harness.application.sweep.cases import Area, Case, Row
+from fencepost.harness.application.sweep.cases import Area, Row, SweepCase
 from fencepost.harness.application.sweep.cells import Cell, State
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.histories.plurals import count
@@ -23,7 +23,7 @@ from fencepost.histories.plurals import count
 _MOST_SET_ASIDE = 1 / 3
 
 
-class Cause(NamedTuple):
+class CommonCause(NamedTuple):
     """What failures have in common that one mistake probably explains.
 
     area: None for a known bug of a client, whose id says all.
@@ -50,7 +50,7 @@ class Grid:
     cells: list[Cell] = field(default_factory=list)
     stopped: str | None = None
     limits: list[str] = field(default_factory=list)
-    left: list[Case] = field(default_factory=list)
+    left: list[SweepCase] = field(default_factory=list)
 
     @property
     def outcomes(self) -> list[SeedOutcome]:
@@ -93,9 +93,9 @@ class Grid:
             row: rows[row] for row in sorted(rows, key=lambda row: (services.index(row.service), not row.has_columns))
         }
 
-    def causes(self) -> dict[Cause, list[Cell]]:
+    def causes(self) -> dict[CommonCause, list[Cell]]:
         """Return the failures by their cause, the likeliest first."""
-        failed, causes = self.having(State.FAILED), dict[Cause, list[Cell]]()
+        failed, causes = self.having(State.FAILED), dict[CommonCause, list[Cell]]()
         direct = set(map(_cause_of, failed))
         for cell in failed:
             assert cell.outcome is not None
@@ -123,9 +123,9 @@ class Grid:
         return series.conclude([whole])
 
 
-def _cause_of(cell: Cell) -> Cause:
+def _cause_of(cell: Cell) -> CommonCause:
     """A known bug is the cause only if it explains all violations."""
     assert cell.outcome is not None
     violation = min(cell.outcome.violations, key=lambda one: bool(one.get("client_bug")))
     bug = violation.get("client_bug")
-    return Cause(cell.case.row.service, violation["rule"], None if bug else cell.case.area, bug)
+    return CommonCause(cell.case.row.service, violation["rule"], None if bug else cell.case.area, bug)

@@ -3,15 +3,15 @@
 from collections.abc import Callable, Hashable, Iterable
 from itertools import groupby, zip_longest
 
-from fencepost.harness.application.sweep.cases import Case, Likelihood
+from fencepost.harness.application.sweep.cases import Likelihood, SweepCase
 
 
-def is_quick(case: Case) -> bool:
+def is_quick(case: SweepCase) -> bool:
     """Return whether a case is both likely and cheap."""
     return _tier(case) == (Likelihood.HIGH, False)
 
 
-def in_turns(cases: Iterable[Case]) -> list[Case]:
+def in_turns(cases: Iterable[SweepCase]) -> list[SweepCase]:
     """Return the likely and cheap cases first. Among equals, services take turns, and so do their areas and rows."""
     return [
         case
@@ -20,15 +20,15 @@ def in_turns(cases: Iterable[Case]) -> list[Case]:
     ]
 
 
-def _tier(case: Case) -> tuple[Likelihood, bool]:
+def _tier(case: SweepCase) -> tuple[Likelihood, bool]:
     return case.likelihood, case.is_slow
 
 
-def _alternating(cases: list[Case], *keys: Callable[[Case], Hashable]) -> list[Case]:
+def _alternating(cases: list[SweepCase], *keys: Callable[[SweepCase], Hashable]) -> list[SweepCase]:
     """Take one case for each value of the first key in turn. Those of one value alternate by the other keys."""
     if not keys:
         return cases
-    groups: dict[Hashable, list[Case]] = {}
+    groups: dict[Hashable, list[SweepCase]] = {}
     for case in cases:
         groups.setdefault(keys[0](case), []).append(case)
     turns = zip_longest(*(_alternating(group, *keys[1:]) for group in groups.values()))

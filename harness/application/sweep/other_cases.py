@@ -18,7 +18,7 @@ from fencepost.harness.application.deployment.scenarios import SCENARIOS, Schedu
 from fencepost.harness.application.deployment.unusual import Unusual, spoilt
 from fencepost.harness.application.running.campaign import applicable
 from fencepost.harness.application.sweep import scripts
-from fencepost.harness.application.sweep.cases import Area, Case, Likelihood, Proof, Row
+from fencepost.harness.application.sweep.cases import Area, Likelihood, Proof, Row, SweepCase
 from fencepost.harness.application.sweep.target import BEYOND_US, Target
 from fencepost.harness.wire.broker.census import has_fetch_sessions
 from fencepost.nemesis.core.events import APPLICATION
@@ -49,16 +49,18 @@ _FLOOD_RECORDS = 1_000
 _MOST_RATIO = 10
 
 
-def restart(target: Target) -> Case | None:
+def restart(target: Target) -> SweepCase | None:
     """Return the case in which an idle instance is replaced. It then repeats the requests of its start."""
     if not (target.deployment.feeds and target.keeps_position):
         return None
     host = target.hosts()[0]
     run = target.run_at_work([target.stop([host]) | {"target": f"node {host}"}])
-    return Case(row=Row(target.name, "instance"), column="restart", what="it is restarted", area=Area.RESTART, run=run)
+    return SweepCase(
+        row=Row(target.name, "instance"), column="restart", what="it is restarted", area=Area.RESTART, run=run
+    )
 
 
-def evictions(target: Target) -> Iterator[Case]:
+def evictions(target: Target) -> Iterator[SweepCase]:
     """Yield the cases in which the brokers evict the fetch sessions of its consumers, if they have any."""
     own = target.deployment.numbers_of(target.name)
     tallies = {sender: tally for sender, tally in target.watched.course.requests.items() if sender.instance in own}
@@ -67,7 +69,7 @@ def evictions(target: Target) -> Iterator[Case]:
     at_work = {"point": f"{APPLICATION}fetched", "peers": target.hosts()}
     fault = {"kind": EvictFetchSessions.name, "peers": target.hosts(), "duration_us": target.long_us}
     for column, what, times in (("once", "once", {"times": 1}), ("long", "again and again", {})):
-        yield Case(
+        yield SweepCase(
             row=Row(target.name, "fetch-session"),
             column=f"evicted-{column}",
             what=f"its fetch session is evicted {what}",
@@ -77,7 +79,7 @@ def evictions(target: Target) -> Iterator[Case]:
         )
 
 
-def moves(target: Target) -> Iterator[Case]:
+def moves(target: Target) -> Iterator[SweepCase]:
     """Yield the cases in which another instance takes partitions, and perhaps gives them back."""
     if not target.times_of("assigned"):
         return
@@ -86,7 +88,7 @@ def moves(target: Target) -> Iterator[Case]:
         leaving = [target.stop([spare]) | {"target": f"node {spare}"}] if is_returned else []
         steps = scripts.moving(has_backlog, leaving) if has_feed else scripts.moving_without_feed(leaving)
         verb, how = ("returned", "taken away and given back") if is_returned else ("taken", "taken away")
-        yield Case(
+        yield SweepCase(
             row=Row(target.name, "partition"),
             column=f"{verb}-{'backlog' if has_backlog else 'idle'}",
             what=f"a partition is {how} {'with a backlog' if has_backlog else 'while it is idle'}",
@@ -97,7 +99,7 @@ def moves(target: Target) -> Iterator[Case]:
         )
 
 
-def unusual_input(target: Target, never: Never) -> Iterator[Case]:
+def unusual_input(target: Target, never: Never) -> Iterator[SweepCase]:
     """Yield the cases of each fed topic that the service reads."""
     course = target.watched.course
     for feed in [one for one in course.feeds if one.endpoint is None and target.times_of(f"fetched:{one.topic}")]:
@@ -126,12 +128,12 @@ def _is_possible(target: Target, kind: Unusual, feed: Feed) -> bool:
     return any(spoilt(record, kind) != record for record in records)
 
 
-def _unusual_record(target: Target, row: Row, kind: Unusual, topic: str) -> Case:
+def _unusual_record(target: Target, row: Row, kind: Unusual, topic: str) -> SweepCase:
     run, (what, area) = target.run(scripts.around()), _RECORDS[kind]
     assert run.script is not None
     baseline = None if kind in _WITH_CONTENT and target.deployment.expected.expect == "final" else run.baseline
     run = run._replace(script=run.script._replace(unusual=kind, topic=topic), baseline=baseline)
-    return Case(
+    return SweepCase(
         row=row,
         column=kind,
         what=f"{topic} has {what}",
@@ -143,9 +145,9 @@ def _unusual_record(target: Target, row: Row, kind: Unusual, topic: str) -> Case
     )
 
 
-def _flood(target: Target, row: Row, feed: Feed) -> Case:
+def _flood(target: Target, row: Row, feed: Feed) -> SweepCase:
     amount_s = _FLOOD_RECORDS / feed.per_second / stretch_of(target.watched.course.feeds)
-    return Case(
+    return SweepCase(
         row=row,
         column=Unusual.FLOOD,
         what=f"{feed.topic} gets {_FLOOD_RECORDS:,} records at once",
@@ -155,9 +157,9 @@ def _flood(target: Target, row: Row, feed: Feed) -> Case:
     )
 
 
-def _new_partition(target: Target, row: Row, topic: str, has_backlog: bool) -> Case:
+def _new_partition(target: Target, row: Row, topic: str, has_backlog: bool) -> SweepCase:
     fault = {"kind": "add-partition", "topic": topic, "duration_us": _METADATA_AGE_US + BEYOND_US}
-    return Case(
+    return SweepCase(
         row=row,
         column=f"{Unusual.NEW_PARTITION}-{'backlog' if has_backlog else 'idle'}",
         what=f"{topic} gets a new partition{', which has records at once' if has_backlog else ''}",
@@ -169,7 +171,7 @@ def _new_partition(target: Target, row: Row, topic: str, has_backlog: bool) -> C
     )
 
 
-def of_brokers(target: Target) -> Iterator[Case]:
+def of_brokers(target: Target) -> Iterator[SweepCase]:
     """Yield the scenarios in which brokers fail, for a service that has worked for a while."""
     wanted = [Schedule(name, [name], is_optional=True) for name, one in SCENARIOS.items() if one.hits_brokers]
     for schedule in applicable(target.plan, target.reference, wanted)[0]:
@@ -178,7 +180,7 @@ def of_brokers(target: Target) -> Iterator[Case]:
         scenario, group = SCENARIOS[schedule.name], schedule.aim.group
         faults = target.reference.run_of(target.plan, schedule, target.seed, turn=1).faults
         needs_backlog = scenario.deletes_input and target.deployment.feeds
-        yield Case(
+        yield SweepCase(
             row=Row(target.name, f"brokers:{group}" if group else "brokers"),
             column=schedule.name,
             what=f"the scenario {schedule.name} happens",

@@ -20,7 +20,7 @@ from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.application.running.plan import Plan
 from fencepost.harness.application.running.series import Reference
 from fencepost.harness.application.sweep import call_cases, other_cases, request_cases, scenario_cases, scripts
-from fencepost.harness.application.sweep.cases import Area, Case, Proof
+from fencepost.harness.application.sweep.cases import Area, Proof, SweepCase
 from fencepost.harness.application.sweep.cells import Cell, State
 from fencepost.harness.application.sweep.other_cases import Never
 from fencepost.harness.application.sweep.requests import Request, requests_in
@@ -34,7 +34,7 @@ def watching_script(deployment: Deployment) -> Script | None:
     return Script(scripts.around(), deployment.services[0].name)
 
 
-class Planner:
+class SweepPlanner:
     """Knows the run without faults.
 
     requests: those of that run.
@@ -52,7 +52,7 @@ class Planner:
         ]
         self.restarts = [case for target in self._targets.values() if (case := other_cases.restart(target))]
 
-    def first_round(self) -> Iterator[Case]:
+    def first_round(self) -> Iterator[SweepCase]:
         """Yield its cases in the order of the grid."""
         for name, target in self._targets.items():
             for request in self.requests:
@@ -69,7 +69,7 @@ class Planner:
             yield from call_cases.without_kafka(target)
             yield from (case for case in scenario_cases.of_scenarios(target) if case.area is Area.CALL)
 
-    def second_round(self, cells: Sequence[Cell]) -> Iterator[Case]:
+    def second_round(self, cells: Sequence[Cell]) -> Iterator[SweepCase]:
         """Yield its cases.
 
         cells: those of the first round. A case that has not passed is no cause, because all under it would fail.
@@ -110,7 +110,7 @@ class Planner:
             limits.append(f"{', '.join(f'{kind}:{topic}' for kind, topic in sorted(self._never))} (--never)")
         return limits + [f"signals to service {one.name} (it sent no request to Kafka)" for one in self._others]
 
-    def _provoked(self, causes: Sequence[Cell], known: set[tuple[str, str]]) -> Iterator[Case]:
+    def _provoked(self, causes: Sequence[Cell], known: set[tuple[str, str]]) -> Iterator[SweepCase]:
         """Yield the cases of the requests that these causes have provoked, unless `known`. Add them to `known`."""
         for cause in causes:
             for request in cause.requests:
@@ -118,7 +118,7 @@ class Planner:
                     known.add(request.key)
                     yield from request_cases.under(self._targets[request.service], request, cause.case)
 
-    def _takes_faults(self, case: Case) -> bool:
+    def _takes_faults(self, case: SweepCase) -> bool:
         """Whether a further fault can be checked. It cannot if its input is not that of a needed baseline."""
         if case.area is Area.TOO_LARGE:  # any exit would pass
             return False

@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from fencepost.checkers.kafka.run.requested_faults import injected_faults
 from fencepost.harness.application.results.moves import Move, Moves
 from fencepost.harness.application.results.verdict import ApplicationResult
-from fencepost.harness.application.sweep.cases import Case, Proof
+from fencepost.harness.application.sweep.cases import Proof, SweepCase
 from fencepost.histories.event import OK, Event
 from fencepost.histories.vocabulary import (
     OWN_CLIENT_ID,
@@ -37,7 +37,7 @@ def work_in(result: ApplicationResult) -> list[AppRequest]:
     ]
 
 
-def why_not_reached(case: Case, result: ApplicationResult) -> str | None:
+def why_not_reached(case: SweepCase, result: ApplicationResult) -> str | None:
     """Return why the run says nothing about its case, or None."""
     course, events = result.course, result.events
     own = course.deployment.numbers_of(case.row.service)
@@ -71,7 +71,7 @@ def why_not_reached(case: Case, result: ApplicationResult) -> str | None:
     return _why_not_moved(case, events, own)
 
 
-def _why_not_moved(case: Case, events: Sequence[Event], own: Sequence[int]) -> str | None:
+def _why_not_moved(case: SweepCase, events: Sequence[Event], own: Sequence[int]) -> str | None:
     """Check that a partition went to the instance that joined late, or came back from it, if the case needs that.
 
     own: the instances of the service. The last is the one that joined late.

@@ -13,7 +13,7 @@ from dataclasses import dataclass, replace
 from fencepost.harness.application.deployment.script import Action
 from fencepost.harness.application.running.plan import Run
 from fencepost.harness.application.sweep import scripts
-from fencepost.harness.application.sweep.cases import RETRIABLE_LONG, Area, Case, Likelihood, Row
+from fencepost.harness.application.sweep.cases import RETRIABLE_LONG, Area, Likelihood, Row, SweepCase
 from fencepost.harness.application.sweep.requests import Request
 from fencepost.harness.application.sweep.target import BEYOND_US, Blow, Fault, Target
 from fencepost.harness.wire.error_cases import ErrorCase, ErrorClass
@@ -78,7 +78,7 @@ class Failures:
         return Blow(column, what, self._area, fault | timing, f"{SENDING}:{request.name}")
 
 
-def at_work(target: Target, request: Request) -> Iterator[Case]:
+def at_work(target: Target, request: Request) -> Iterator[SweepCase]:
     """Yield the cases of a request that the service keeps sending."""
     is_work = request.title in WORK and (
         request.title not in _FETCHES or bool(target.times_of(f"fetched:{request.subject}"))
@@ -105,11 +105,11 @@ def at_work(target: Target, request: Request) -> Iterator[Case]:
             yield _refused_record(target, request, blow)
 
 
-def _refused_record(target: Target, request: Request, write: Blow) -> Case:
+def _refused_record(target: Target, request: Request, write: Blow) -> SweepCase:
     """Return the case in which a final error stays with one record. Its loss leaves no baseline to compare with."""
     error = {"request": request.title, "subject": request.subject, "error": "MESSAGE_TOO_LARGE", "sticky": True}
     fault = {"kind": Fail.name, "peers": target.hosts(), "duration": "24h", **error}
-    return Case(
+    return SweepCase(
         row=Row(target.name, f"output:{request.subject}"),
         column="too-large",
         what=f"{request.subject} refuses one record for good, with MESSAGE_TOO_LARGE",
@@ -118,13 +118,13 @@ def _refused_record(target: Target, request: Request, write: Blow) -> Case:
     )
 
 
-def at_start(target: Target, request: Request) -> Iterator[Case]:
+def at_start(target: Target, request: Request) -> Iterator[SweepCase]:
     """Yield the cases of a request that the service sends only when it first starts."""
     for blow in _blows(target, request, target.hosts()):
         yield _case(request, blow, target.run(scripts.around(), [blow.aimed(target.hosts())]))
 
 
-def under(target: Target, request: Request, cause: Case) -> Iterator[Case]:
+def under(target: Target, request: Request, cause: SweepCase) -> Iterator[SweepCase]:
     """Yield the cases of a request that the service has sent because of another case."""
     hosts = target.hosts(cause.run.instances)
     for blow in _blows(target, request, hosts):
@@ -143,9 +143,9 @@ def _with_fault(run: Run, fault: Fault) -> Run:
     return run._replace(faults=[*run.faults, fault])
 
 
-def _case(request: Request, blow: Blow, run: Run) -> Case:
+def _case(request: Request, blow: Blow, run: Run) -> SweepCase:
     row = Row(request.service, request.name, has_columns=True)
-    return Case(
+    return SweepCase(
         row=row,
         column=blow.column,
         what=blow.what,

@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from fencepost.harness.application.deployment.scenarios import GROUPS, SCENARIOS, Scenario, Schedule
 from fencepost.harness.application.running.campaign import applicable
 from fencepost.harness.application.sweep import scripts
-from fencepost.harness.application.sweep.cases import Area, Case, Likelihood, Row
+from fencepost.harness.application.sweep.cases import Area, Likelihood, Row, SweepCase
 from fencepost.harness.application.sweep.target import Target
 
 #: What these do is in no other likely case: a write that only its leader has, a kill with writes in memory or before
@@ -17,7 +17,7 @@ from fencepost.harness.application.sweep.target import Target
 _LIKELY = ("unreplicated-tail", "crash-before-send", "crash-before-commit", "deploy", "zombie")
 
 
-def of_scenarios(target: Target) -> Iterator[Case]:
+def of_scenarios(target: Target) -> Iterator[SweepCase]:
     """Yield each scenario that applies to the service, for each of its groups and dependencies."""
     # Steady input leaves nothing for `retention` to delete. The row `brokers` has it, with a backlog.
     wanted = [Schedule(name, [name], is_optional=True) for name, one in SCENARIOS.items() if not one.deletes_input]
@@ -26,7 +26,7 @@ def of_scenarios(target: Target) -> Iterator[Case]:
         if aim.service != target.name:
             continue
         faults = target.reference.run_of(target.plan, schedule, target.seed, turn=target.seed).faults
-        yield Case(
+        yield SweepCase(
             row=Row(target.name, ":".join(filter(None, ("scenario", aim.group, aim.dependency)))),
             column=schedule.name,
             what=f"the scenario {schedule.name} happens",

@@ -15,82 +15,82 @@ it at that rate, RUSH five times as fast, and BURST all at once.
 from collections.abc import Sequence
 from typing import Any
 
-from fencepost.harness.application.deployment.script import Action, Step
+from fencepost.harness.application.deployment.script import Action, ScriptStep
 
 _SECOND_US = 1_000_000
 
 #: Wait until the consumer groups have committed all input so far.
-_DRAIN = Step(Action.DRAIN)
+_DRAIN = ScriptStep(Action.DRAIN)
 #: Wait until the faults have begun and ended.
-_AWAIT_FAULTS = Step(Action.SETTLE)
+_AWAIT_FAULTS = ScriptStep(Action.SETTLE)
 #: Start one more instance of the service, which causes a rebalance.
-_JOIN = Step(Action.JOIN)
+_JOIN = ScriptStep(Action.JOIN)
 #: Wait until a partition has been assigned to a new owner.
-_AWAIT_MOVE = Step(Action.AWAIT_MOVE)
-_BATCH = Step(Action.BURST, 2 * _SECOND_US)
+_AWAIT_MOVE = ScriptStep(Action.AWAIT_MOVE)
+_BATCH = ScriptStep(Action.BURST, 2 * _SECOND_US)
 _WARM_UP = (_BATCH, _DRAIN)
 #: Input for longer than the default of auto.commit.interval.ms, so that a commit falls into it.
-_STEADY = Step(Action.FEED, 6 * _SECOND_US)
+_STEADY = ScriptStep(Action.FEED, 6 * _SECOND_US)
 #: A little more input, to see that the service still works.
-_TAIL = Step(Action.RUSH, 3 * _SECOND_US)
-_BACKLOG = Step(Action.BURST, 12 * _SECOND_US)
+_TAIL = ScriptStep(Action.RUSH, 3 * _SECOND_US)
+_BACKLOG = ScriptStep(Action.BURST, 12 * _SECOND_US)
 #: Keeps a backlog up for 3 s, the default of heartbeat.interval.ms, within which a member learns of a rebalance.
-_SURGE = Step(Action.RUSH, 15 * _SECOND_US)
+_SURGE = ScriptStep(Action.RUSH, 15 * _SECOND_US)
 
 
-def around(faults: Sequence[Any] = ()) -> list[Step]:
+def around(faults: Sequence[Any] = ()) -> list[ScriptStep]:
     """Return the steps for faults that hit a service at work."""
-    return [*_WARM_UP, Step(Action.INJECT, faults=faults), _BATCH, _STEADY, _AWAIT_FAULTS, _TAIL]
+    return [*_WARM_UP, ScriptStep(Action.INJECT, faults=faults), _BATCH, _STEADY, _AWAIT_FAULTS, _TAIL]
 
 
-def steady() -> list[Step]:
+def steady() -> list[ScriptStep]:
     """Return the steps for faults that wait from the start. As in a run without a script, input keeps its rate."""
-    return [Step(Action.FEED, 15 * _SECOND_US), _AWAIT_FAULTS, Step(Action.FEED, 5 * _SECOND_US)]
+    return [ScriptStep(Action.FEED, 15 * _SECOND_US), _AWAIT_FAULTS, ScriptStep(Action.FEED, 5 * _SECOND_US)]
 
 
-def busy(faults: Sequence[Any], period_us: int | None) -> list[Step]:
+def busy(faults: Sequence[Any], period_us: int | None) -> list[ScriptStep]:
     """Return the steps for faults at an offset commit, while fetched records are still unprocessed.
 
     period_us: the interval of the commits, if a timer makes them. The backlog is then written just before the next.
     """
-    timer = [Step(Action.AWAIT_TIMER, period_us=period_us)] if period_us else []
-    return [*_WARM_UP, *timer, Step(Action.INJECT, faults=faults), _BACKLOG, _TAIL, _AWAIT_FAULTS, _TAIL]
+    timer = [ScriptStep(Action.AWAIT_TIMER, period_us=period_us)] if period_us else []
+    return [*_WARM_UP, *timer, ScriptStep(Action.INJECT, faults=faults), _BACKLOG, _TAIL, _AWAIT_FAULTS, _TAIL]
 
 
-def behind(faults: Sequence[Any]) -> list[Step]:
+def behind(faults: Sequence[Any]) -> list[ScriptStep]:
     """Return the steps for faults that need a backlog."""
-    return [*_WARM_UP, Step(Action.INJECT, faults=faults), _BACKLOG, _SURGE, _AWAIT_FAULTS, _TAIL]
+    return [*_WARM_UP, ScriptStep(Action.INJECT, faults=faults), _BACKLOG, _SURGE, _AWAIT_FAULTS, _TAIL]
 
 
-def flooded(amount_us: int) -> list[Step]:
+def flooded(amount_us: int) -> list[ScriptStep]:
     """Return the steps in which so much input comes at once."""
     # INJECT without faults only marks the moment at which the disturbance begins.
-    return [*_WARM_UP, Step(Action.INJECT), Step(Action.BURST, amount_us), _DRAIN, _TAIL]
+    return [*_WARM_UP, ScriptStep(Action.INJECT), ScriptStep(Action.BURST, amount_us), _DRAIN, _TAIL]
 
 
-def moving(has_backlog: bool, leaving: Sequence[Any]) -> list[Step]:
+def moving(has_backlog: bool, leaving: Sequence[Any]) -> list[ScriptStep]:
     """Return the steps for a rebalance in which a new instance takes over partitions.
 
     has_backlog: the partitions move while they have unprocessed records. Otherwise the service is idle.
     leaving: the faults that stop the new instance for good, so that the partitions move back; or none.
     """
 
-    def move(cause: Step) -> list[Step]:
+    def move(cause: ScriptStep) -> list[ScriptStep]:
         if has_backlog:
             return [_BACKLOG, cause, _BACKLOG, _SURGE, _AWAIT_MOVE, _TAIL]
         return [_DRAIN, cause, _AWAIT_MOVE, _BATCH, _TAIL]
 
-    back = move(Step(Action.LEAVE, faults=leaving)) if leaving else []
+    back = move(ScriptStep(Action.LEAVE, faults=leaving)) if leaving else []
     return [*_WARM_UP, *move(_JOIN), *back]
 
 
-def moving_without_feed(leaving: Sequence[Any]) -> list[Step]:
+def moving_without_feed(leaving: Sequence[Any]) -> list[ScriptStep]:
     """Like `moving`, for input that is all there at the start. The new instance joins after the first fetch."""
-    back = [Step(Action.LEAVE, faults=leaving)] if leaving else []
-    return [Step(Action.AWAIT_WORK), _JOIN, _AWAIT_MOVE, *back]
+    back = [ScriptStep(Action.LEAVE, faults=leaving)] if leaving else []
+    return [ScriptStep(Action.AWAIT_WORK), _JOIN, _AWAIT_MOVE, *back]
 
 
-def growing(has_backlog: bool, faults: Sequence[Any]) -> list[Step]:
+def growing(has_backlog: bool, faults: Sequence[Any]) -> list[ScriptStep]:
     """Return the steps in which `faults` add a partition to an input topic.
 
     The fault lasts while the service may not know the partition. HEAL ends it once the partition is assigned.
@@ -98,4 +98,4 @@ def growing(has_backlog: bool, faults: Sequence[Any]) -> list[Step]:
     has_backlog: the partition gets records before it is assigned, and not only afterwards.
     """
     early = [_STEADY] if has_backlog else []
-    return [*_WARM_UP, Step(Action.INJECT, faults=faults), *early, _AWAIT_MOVE, Step(Action.HEAL), _STEADY]
+    return [*_WARM_UP, ScriptStep(Action.INJECT, faults=faults), *early, _AWAIT_MOVE, ScriptStep(Action.HEAL), _STEADY]

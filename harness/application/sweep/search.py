@@ -1,7 +1,7 @@
 """A sweep as the subject of a campaign.
 
-The `Planner` makes its cases in two rounds. The first has the requests of a run without faults. The second has those
-that the application sent only because of a fault in the first, such as a search for a new coordinator.
+The `SweepPlanner` makes its cases in two rounds. The first has the requests of a run without faults. The second has
+those that the application sent only because of a fault in the first, such as a search for a new coordinator.
 """
 
 from collections.abc import Iterator, Sequence
@@ -9,11 +9,11 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 
 from fencepost.harness.application.running.campaign import ApplicationSubject
-from fencepost.harness.application.sweep.cases import UNDER, Case
+from fencepost.harness.application.sweep.cases import UNDER, SweepCase
 from fencepost.harness.application.sweep.cells import Cell, run_case
 from fencepost.harness.application.sweep.grid import Grid
 from fencepost.harness.application.sweep.order import in_turns, is_quick
-from fencepost.harness.application.sweep.planner import Planner
+from fencepost.harness.application.sweep.planner import SweepPlanner
 from fencepost.harness.search import subject
 from fencepost.harness.search.results import Campaign
 from fencepost.harness.search.subject import About, Round
@@ -29,12 +29,12 @@ class Sweep(ApplicationSubject):
     is_quick: it has only the likely and cheap cases of the first round.
     """
 
-    planner: Planner
+    planner: SweepPlanner
     seed: int
     patterns: Sequence[str] = ()
     is_quick: bool = False
     #: Those of the rounds so far, by name, in the order of the grid.
-    _cases: dict[str, Case] = field(default_factory=dict, init=False)
+    _cases: dict[str, SweepCase] = field(default_factory=dict, init=False)
 
     @property
     def about(self) -> About:
@@ -63,19 +63,19 @@ class Sweep(ApplicationSubject):
         stopped = None if campaign.config.until_failure and campaign.found() else campaign.stopped
         return Grid(cells, stopped, limits, left)
 
-    def _round(self, title: str, cases: Sequence[Case]) -> Round:
+    def _round(self, title: str, cases: Sequence[SweepCase]) -> Round:
         new = {case.name: case for case in cases if case.name not in self._cases}
         self._cases |= new
         ordered = in_turns(new.values())
         return Round.of(title, [subject.Case(case.name, partial(run_case, self.plan, case)) for case in ordered])
 
-    def _chosen(self, cases: Sequence[Case], causes: Sequence[Case] = ()) -> list[Case]:
+    def _chosen(self, cases: Sequence[SweepCase], causes: Sequence[SweepCase] = ()) -> list[SweepCase]:
         if not (patterns := self.patterns):
             return list(cases)
         chosen = [one for one in cases if one in causes or any(map(one.matches, patterns))]
         return [replace(one, is_required=True) if one.name in patterns and one not in causes else one for one in chosen]
 
-    def _causes_for_patterns(self, first: Sequence[Case]) -> list[Case]:
+    def _causes_for_patterns(self, first: Sequence[SweepCase]) -> list[SweepCase]:
         """Return the cases of the first round that those of the second need, if the user has chosen any."""
         causes = []
         for pattern in self.patterns:
@@ -84,7 +84,7 @@ class Sweep(ApplicationSubject):
         return causes
 
 
-def require_matches(patterns: Sequence[str], cases: Sequence[Case], tested: str, command: str) -> None:
+def require_matches(patterns: Sequence[str], cases: Sequence[SweepCase], tested: str, command: str) -> None:
     """Raise InputError if a text of `--case` names none of these cases."""
     for pattern in patterns:
         if not any(case.matches(pattern) for case in cases):

@@ -13,13 +13,13 @@ from typing import Any, NamedTuple
 
 from fencepost.checkers.kafka.application.facts import Facts
 from fencepost.harness.application.deployment.description import Deployment, Service
-from fencepost.harness.application.deployment.script import Restart, Script, Step
+from fencepost.harness.application.deployment.script import Restart, Script, ScriptStep
 from fencepost.harness.application.results.profile import Profile
 from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.application.running.plan import Plan, Run
 from fencepost.harness.application.running.series import Reference
 from fencepost.harness.application.sweep import scripts
-from fencepost.harness.application.sweep.cases import SLOW_COLUMNS, Area, Case, Likelihood, Row
+from fencepost.harness.application.sweep.cases import SLOW_COLUMNS, Area, Likelihood, Row, SweepCase
 from fencepost.harness.application.sweep.reach import work_in
 from fencepost.histories.durations import rough_duration
 from fencepost.histories.event import INVOKE
@@ -128,7 +128,7 @@ class Target:
         first = Facts.of(self.watched.run.header).hosts[0]
         return [first + one for one in self.deployment.with_instances(instances, self.name).numbers_of(self.name)]
 
-    def run(self, steps: Sequence[Step], faults: Sequence[Any] = (), instances: int = 1) -> Run:
+    def run(self, steps: Sequence[ScriptStep], faults: Sequence[Any] = (), instances: int = 1) -> Run:
         """Return a run with these steps.
 
         faults: those that are there from its start.
@@ -150,7 +150,7 @@ class Target:
         exited = {"point": EXITED, "peers": list(hosts), "delay": "200ms"}
         return {"kind": "shutdown", "duration_us": self.service.command.grace_us, "until": exited}
 
-    def ends_during(self, output: str, refusal: Blow, occurrence: int = 1) -> Iterator[Case]:
+    def ends_during(self, output: str, refusal: Blow, occurrence: int = 1) -> Iterator[SweepCase]:
         """Yield a kill and a stop while a topic or dependency refuses its work, which loses what waits in memory.
 
         A client that retries without a limit hides an early commit from each of these faults alone.
@@ -164,7 +164,7 @@ class Target:
         aims = {host: {"target": f"node {host}", "at_point": when} for host in hosts}
         kills, stops = [KILL | aims[host] for host in hosts], [self.stop([host]) | aims[host] for host in hosts]
         for column, verb, ends in (("kill", "is killed", kills), ("stop", "gets SIGTERM", stops)):
-            yield Case(
+            yield SweepCase(
                 row=Row(self.name, f"blocked:{output}"),
                 column=column,
                 what=f"it {verb} after {output} has been unavailable for {rough_duration(self.long_us)}",

@@ -17,7 +17,7 @@ from typing import TypeVar
 
 from fencepost.harness.application.processes.output_tail import without_secrets
 from fencepost.harness.application.results.verdict import ApplicationResult
-from fencepost.harness.results.runs.output_lines import MOST_LINES, Line, read_lines
+from fencepost.harness.results.runs.output_lines import MOST_LINES, OutputLine, read_lines
 from fencepost.harness.results.runs.replay import first_difference, stored_results
 from fencepost.harness.wire.recording import Input, Kind, read_recording
 from fencepost.histories.durations import duration, seconds
@@ -34,7 +34,7 @@ _SHOWN = 60
 _VERBS = {Kind.OPEN: "connected to", Kind.DATA: "sent a request to", Kind.CLOSE: "disconnected from"}
 
 
-def difference(run_directory: Path, result: ApplicationResult, lines: Sequence[Line]) -> str | None:
+def difference(run_directory: Path, result: ApplicationResult, lines: Sequence[OutputLine]) -> str | None:
     """Return where a run first differs from a stored one, or None if they have the same history and verdict.
 
     lines: what the application printed. Raises InputError if the stored run cannot be read.
@@ -59,11 +59,11 @@ def _first_pair(before: Sequence[T], now: Sequence[T]) -> Iterator[tuple[T | Non
             return
 
 
-def _earliest_us(*pair: Line | Input | Event | None) -> int:
+def _earliest_us(*pair: OutputLine | Input | Event | None) -> int:
     return min(one.time_us for one in pair if one is not None)
 
 
-def _in_lines(before: Sequence[Line], now: Sequence[Line]) -> Iterator[tuple[int, str]]:
+def _in_lines(before: Sequence[OutputLine], now: Sequence[OutputLine]) -> Iterator[tuple[int, str]]:
     """Only the last lines of each run are kept, so those before both begin are left out."""
     begin_us = max((lines[0].time_us for lines in (before, now) if len(lines) >= MOST_LINES), default=-1)
     before, now = (

@@ -28,7 +28,7 @@ from fencepost.harness.application.virtual.guest.unsupported import Unsupported
 from fencepost.harness.application.virtual.launch import Invocation, Launch, why_not_python
 from fencepost.harness.application.virtual.process import GuestProcess
 from fencepost.harness.application.virtual.server import Guest, VirtualServer
-from fencepost.harness.results.runs.output_lines import MOST_LINES, Line
+from fencepost.harness.results.runs.output_lines import MOST_LINES, OutputLine
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import Event
 
@@ -45,7 +45,7 @@ class Observed:
     unhandled: the class and place of the exceptions that nobody has got.
     """
 
-    lines: deque[Line] = field(default_factory=lambda: deque(maxlen=MOST_LINES))
+    lines: deque[OutputLine] = field(default_factory=lambda: deque(maxlen=MOST_LINES))
     unsupported: str | None = None
     shared_files: list[str] = field(default_factory=list)
     results: dict[int, list[bytes]] = field(default_factory=dict)
@@ -252,7 +252,7 @@ class VirtualSupervisor(Supervisor):
             return
         self._read_output(whole := text[:end].decode(errors="replace"))
         for line in whole.splitlines()[-MOST_LINES:]:
-            self._observed.lines.extend(Line(self._virtual.now_us, instance, one) for one in last_lines(line))
+            self._observed.lines.extend(OutputLine(self._virtual.now_us, instance, one) for one in last_lines(line))
         if end and self._command.output is not None:
             show(
                 without_passwords(text[:end]), self._command.output if stream == STDOUT else STDERR, self._command.guard

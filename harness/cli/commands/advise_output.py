@@ -31,7 +31,7 @@ from fencepost.harness.cli.options import (
 from fencepost.harness.cli.run_spec import RunOptions
 from fencepost.harness.results.runs.cluster_under_test import ClusterUnderTest
 from fencepost.harness.results.terminal import output
-from fencepost.harness.results.terminal.junit import Case
+from fencepost.harness.results.terminal.junit import JunitCase
 from fencepost.harness.runtime.text.fault_words import scheduled_fault_words
 from fencepost.harness.runtime.text.plain import say
 from fencepost.harness.runtime.text.printer import Printer
@@ -294,7 +294,7 @@ def to_data(answer: Answer) -> dict[str, Any]:
     }
 
 
-def junit_cases(answer: Answer) -> Iterator[Case]:
+def junit_cases(answer: Answer) -> Iterator[JunitCase]:
     """Yield a case for each row that decides the exit code: those of the gates, or else all."""
     advice, plan = answer.advice, answer.advice.plan
     table, again = advice.table, f"replay: {typed_command()}"
@@ -303,8 +303,8 @@ def junit_cases(answer: Answer) -> Iterator[Case]:
     for name in plan.must_survive if plan.gated else table:
         lost = f"{name}: acknowledged records or committed offsets are lost"
         message = lost if table[name].loss else next(iter(table[name].evidence.reasons), "")
-        yield Case(f"survives {name}", verdict_of(table, [name]), message, (message, again, *minimal))
+        yield JunitCase(f"survives {name}", verdict_of(table, [name]), message, (message, again, *minimal))
     for name in plan.must_stay_writable:
         verdict, stopped = verdict_of(table, (), [name]), f"{name}: writes do not resume without a repair"
         message = stopped if verdict == "invalid" else next(iter(table[name].evidence.reasons), "")
-        yield Case(f"stays writable in {name}", verdict, message, (message, again))
+        yield JunitCase(f"stays writable in {name}", verdict, message, (message, again))

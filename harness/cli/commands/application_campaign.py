@@ -29,7 +29,7 @@ from fencepost.harness.cli.commands.campaigns import campaign_config, run_with_p
 from fencepost.harness.cli.commands.ending import Results, conclude
 from fencepost.harness.cli.options import refuse, remark
 from fencepost.harness.results.terminal.failure import Failure
-from fencepost.harness.results.terminal.junit import Case, remove_junit
+from fencepost.harness.results.terminal.junit import JunitCase, remove_junit
 from fencepost.harness.results.terminal.layout import Rank
 from fencepost.harness.results.terminal.progress import Progress
 from fencepost.harness.results.terminal.screen import Screen
@@ -90,7 +90,7 @@ def run_and_print(plan: Plan, schedules: Sequence[Schedule], options: dict[str, 
             _add_checked(screen, done, watched.result)
         campaign_output.add_last_details(screen, done)
 
-    def junit_cases() -> Iterator[Case]:
+    def junit_cases() -> Iterator[JunitCase]:
         minimal = {rule: one.run_directory for rule, one in reduced.items() if len(one.faults) < one.before}
         return campaign_output.junit_cases(done, minimal, notes)
 

@@ -327,18 +327,18 @@ def _has_allowed_damage(data: Mapping[str, Any]) -> bool:
     return any(ALLOWED.name in claim["waived"] for claim in data["claims"])
 
 
-def junit_cases(outcomes: Sequence[ScheduleOutcome], conclusion: Conclusion) -> Iterator[junit.Case]:
+def junit_cases(outcomes: Sequence[ScheduleOutcome], conclusion: Conclusion) -> Iterator[junit.JunitCase]:
     """Yield a case for each schedule."""
     for outcome in outcomes:
         data, seconds = _data(outcome), outcome.result.wall_seconds if outcome.result else 0
         if outcome.verdict in (NOT_APPLICABLE, NOT_RUN):
-            yield junit.Case(
+            yield junit.JunitCase(
                 outcome.name, junit.SKIPPED, f"{outcome.verdict.replace('-', ' ')}: {_why(outcome)}", seconds=seconds
             )
         elif outcome.is_accepted and conclusion.verdict != "unknown":
-            yield junit.Case(outcome.name, junit.SKIPPED, "set aside by --accept", seconds=seconds)
+            yield junit.JunitCase(outcome.name, junit.SKIPPED, "set aside by --accept", seconds=seconds)
         elif outcome.data is None:
-            yield junit.Case(outcome.name, outcome.verdict, data["gaps"][0]["message"])
+            yield junit.JunitCase(outcome.name, outcome.verdict, data["gaps"][0]["message"])
         else:
             case = junit.case_of(outcome.name, data, data["replay"] or "the run was not stored", seconds)
             yield case._replace(
@@ -346,4 +346,6 @@ def junit_cases(outcomes: Sequence[ScheduleOutcome], conclusion: Conclusion) -> 
                 notes=tuple(dict.fromkeys((*case.notes, *data["application"]["notes"]))),
             )
     if conclusion.verdict == "unknown" and all(outcome.verdict != "unknown" for outcome in outcomes):
-        yield junit.Case("all scenarios", "unknown", conclusion.gaps[0].message)  # skipped cases would let the job pass
+        yield junit.JunitCase(
+            "all scenarios", "unknown", conclusion.gaps[0].message
+        )  # skipped cases would let the job pass

@@ -1,6 +1,6 @@
 """`fencepost exec --sweep`: the run without faults, the sweep, and its output.
 
-The `Planner` of `application.sweep` makes the cases, and its `Grid` holds their results.
+The `SweepPlanner` of `application.sweep` makes the cases, and its `Grid` holds their results.
 
 The grid is printed, and written as an HTML page. Lines go to a `Screen`, which leaves out those of a low `Rank` if they
 do not fit.
@@ -24,9 +24,9 @@ from fencepost.harness.application.running.plan import Plan
 from fencepost.harness.application.running.series import run_without_faults
 from fencepost.harness.application.sweep import words
 from fencepost.harness.application.sweep.cells import Cell, State
-from fencepost.harness.application.sweep.grid import Cause, Grid
+from fencepost.harness.application.sweep.grid import CommonCause, Grid
 from fencepost.harness.application.sweep.page import write_page
-from fencepost.harness.application.sweep.planner import Planner, watching_script
+from fencepost.harness.application.sweep.planner import SweepPlanner, watching_script
 from fencepost.harness.application.sweep.search import Sweep
 from fencepost.harness.cli.commands import application_campaign, application_output
 from fencepost.harness.cli.commands.campaigns import run_cases
@@ -70,7 +70,7 @@ def run_and_print(plan: Plan, options: dict[str, Any]) -> int:
     if not application_campaign.can_go_on(plan, watched, []):
         # The run without faults has not passed, or did nothing that a fault could hit.
         return application_output.conclude(plan, [application_campaign.never_valid(plan, watched)], options)
-    planner = Planner(plan, watched.reference, watched.result, seed, never)
+    planner = SweepPlanner(plan, watched.reference, watched.result, seed, never)
     sweep = Sweep(
         plan, watched.reference, planner=planner, seed=seed, patterns=options["cases"], is_quick=options["quick"]
     )
@@ -154,7 +154,7 @@ def _rows_that_fit(causes: int, verdict: str) -> int:
     return _ROWS_BESIDE_ONE if causes or verdict == "unknown" else _ROWS_ALONE
 
 
-def _add_cause(screen: Screen, cause: Cause, cells: Sequence[Cell], place: int) -> None:
+def _add_cause(screen: Screen, cause: CommonCause, cells: Sequence[Cell], place: int) -> None:
     """Each cause gets its command. The messages get the room that is left, the first before the others."""
     case, outcome = cells[0].case, cells[0].outcome
     assert outcome is not None
@@ -222,19 +222,19 @@ def _data(done: Campaign, grid: Grid, conclusion: Conclusion, page: Path | None)
     return {"verdict": conclusion.verdict, **conclusion.to_json(), "cases": cases, "causes": causes, **ending}
 
 
-def _junit_cases(grid: Grid, conclusion: Conclusion) -> Iterator[junit.Case]:
+def _junit_cases(grid: Grid, conclusion: Conclusion) -> Iterator[junit.JunitCase]:
     for cell in grid.cells:
         name, outcome = cell.case.name, cell.outcome
         if outcome is None or cell.state in (State.NOT_REACHED, State.ACCEPTED):
-            yield junit.Case(
+            yield junit.JunitCase(
                 name, junit.SKIPPED, f"{cell.state.words}: {cell.reason or grid.stopped or 'a failure was found'}"
             )
         else:
             details = (f"when {cell.case.what}", *map(str, outcome.details), f"repeat: {_repeat_line(cell)}")
-            yield junit.Case(
+            yield junit.JunitCase(
                 name, outcome.verdict, cell.reason or "", details, outcome.wall_seconds, tuple(outcome.notes)
             )
     for left in grid.left_words():
-        yield junit.Case("the rest of the sweep", junit.SKIPPED, left)
+        yield junit.JunitCase("the rest of the sweep", junit.SKIPPED, left)
     if conclusion.verdict == "unknown":  # skipped cases alone would let the job pass
-        yield junit.Case("sweep", "unknown", conclusion.gaps[0].message)
+        yield junit.JunitCase("sweep", "unknown", conclusion.gaps[0].message)

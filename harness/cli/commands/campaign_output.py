@@ -412,7 +412,7 @@ def _failing_seeds(campaign: Campaign, rule: str, kept: list[SeedOutcome]) -> li
 
 def junit_cases(
     campaign: Campaign, shrunk: Mapping[str, Path | str | None], notes: Sequence[str] = ()
-) -> Iterator[junit.Case]:
+) -> Iterator[junit.JunitCase]:
     """Yield a case for each seed, and one for the whole campaign if no seed explains why it is not valid.
 
     The seeds that were asked for, but that the time limit left out, are one skipped case.
@@ -441,13 +441,13 @@ def junit_cases(
         ]
         yield case._replace(details=(*case.details, *map(str, outcome.details), *minimal))
     if valid > _MOST_VALID_CASES:
-        yield junit.Case(count(valid - _MOST_VALID_CASES, "more valid seed"), "valid")
+        yield junit.JunitCase(count(valid - _MOST_VALID_CASES, "more valid seed"), "valid")
     if campaign.verdict == "unknown" or campaign.interrupted:
         reasons = (*campaign.conclusion().evidence.reasons, *([campaign.stopped] if campaign.stopped else []))
-        yield junit.Case("the whole campaign", "unknown", reasons[0], (*reasons, f"replay: {typed_command()}"))
+        yield junit.JunitCase("the whole campaign", "unknown", reasons[0], (*reasons, f"replay: {typed_command()}"))
     elif campaign.stopped == TIME_IS_UP and campaign.done < campaign.seeds:
         why = f"{TIME_IS_UP} after {campaign.runs_words('seed')}"
-        yield junit.Case(
+        yield junit.JunitCase(
             f"{count(campaign.seeds - campaign.done, 'seed')} not run", junit.SKIPPED, why, (why,), notes=(why,)
         )
 

@@ -165,13 +165,13 @@ def _remove_junit(junit: Path | None) -> None:
 
 
 def _write_junit(junit: Path, history: Path, data: dict[str, Any]) -> None:
-    from fencepost.harness.results.terminal.junit import Case, write_junit
+    from fencepost.harness.results.terminal.junit import JunitCase, write_junit
 
     lines = (*(data["words"].splitlines() or data["evidence"]["gaps"]), *data["notes"], f"replay: {typed_command()}")
     write_junit(
         junit,
         "check",
-        lambda: [Case(str(history), data["verdict"], lines[0], lines, data["elapsed_s"], tuple(data["notes"]))],
+        lambda: [JunitCase(str(history), data["verdict"], lines[0], lines, data["elapsed_s"], tuple(data["notes"]))],
     )
 
 

@@ -24,7 +24,7 @@ class Results(NamedTuple):
     conclusion: Conclusion
     data: Callable[[], Mapping[str, Any]]
     add_rows: Callable[[Screen], None]
-    junit_cases: Callable[[], Iterable[junit.Case]]
+    junit_cases: Callable[[], Iterable[junit.JunitCase]]
     campaign: Campaign | None = None
     shrink: Callable[[], None] = lambda: None
     unstored: Iterable[str | None] = ()

@@ -25,7 +25,7 @@ from fencepost.harness.cli.options import (
 from fencepost.harness.cli.run_spec import RunOptions
 from fencepost.harness.results.runs.cluster_under_test import cluster_under_test
 from fencepost.harness.results.terminal import output
-from fencepost.harness.results.terminal.junit import Case, remove_junit, write_junit
+from fencepost.harness.results.terminal.junit import JunitCase, remove_junit, write_junit
 from fencepost.harness.results.terminal.progress import Progress
 from fencepost.harness.runtime.text.plain import say
 from fencepost.harness.runtime.text.printer import Printer
@@ -94,7 +94,9 @@ def advise_migration(
     else:
         _print_text(advice, asked)
     details = (*_preconditions(asked, blocks=True), f"replay: {typed_command()}")
-    write_junit(junit, "advise", lambda: [Case("migration", "invalid" if is_blocked else "valid", _NOT_READY, details)])
+    write_junit(
+        junit, "advise", lambda: [JunitCase("migration", "invalid" if is_blocked else "valid", _NOT_READY, details)]
+    )
     return EXIT_INVALID if is_blocked else EXIT_VALID
 
 

@@ -30,7 +30,7 @@ from fencepost.histories.plurals import count
 
 if TYPE_CHECKING:
     from fencepost.harness.real.run.cluster import RealCluster
-    from fencepost.harness.real.run.course import RunRequest, Target
+    from fencepost.harness.real.run.course import RealTarget, RunRequest
     from fencepost.harness.real.run.spec import RealRunSpec
     from fencepost.harness.results.terminal.screen import Screen
 
@@ -132,7 +132,7 @@ def request_of(options: dict[str, Any]) -> "RunRequest":
     return request._replace(selection=options["faults"], excuses=not options["no_excuses"])
 
 
-def run_and_report(target: "Target", options: dict[str, Any]) -> int:
+def run_and_report(target: "RealTarget", options: dict[str, Any]) -> int:
     """Run the test, store it and print the verdict. Return the exit code.
 
     options: those of `REAL_RUN`.
@@ -190,7 +190,7 @@ def _without_secrets(arguments: Iterable[str]) -> list[str]:
     return [_PLACEHOLDER if before in flags else redacted(word, secrets) for before, word in pairwise(["", *words])]
 
 
-def _add_setup(screen: "Screen", target: "Target", cluster: "RealCluster", spec: "RealRunSpec") -> None:
+def _add_setup(screen: "Screen", target: "RealTarget", cluster: "RealCluster", spec: "RealRunSpec") -> None:
     """Add the cluster and, unless --flaw chooses them, the faults that it does not support."""
     from fencepost.harness.real.network.proxies import LIMITS
     from fencepost.nemesis.schedule.reading import kinds_of

@@ -18,7 +18,7 @@ from fencepost.harness.cli.commands.ending import Results, conclude
 from fencepost.harness.real.campaign.one_run import RealJob
 from fencepost.harness.real.campaign.shrinking import Shrinking
 from fencepost.harness.real.campaign.subject import RealSubject
-from fencepost.harness.real.run.course import RunRequest, Target
+from fencepost.harness.real.run.course import RealTarget, RunRequest
 from fencepost.harness.real.system.signals import interruptible
 from fencepost.harness.results.terminal.layout import Rank
 from fencepost.harness.results.terminal.progress import Progress
@@ -65,7 +65,7 @@ def _shrink(campaign: Campaign, subject: RealSubject, budget_s: float, shrinks: 
     return shrunk
 
 
-def _add_rows(campaign: Campaign, target: Target, shrunk: Mapping[str, Shrinking], screen: Screen) -> None:
+def _add_rows(campaign: Campaign, target: RealTarget, shrunk: Mapping[str, Shrinking], screen: Screen) -> None:
     smallest = {
         rule: campaign_output.failure_of(campaign, one.smallest)._replace(add_rows=partial(add_reduced, one=one.result))
         for rule, one in shrunk.items()

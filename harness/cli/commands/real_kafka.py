@@ -38,7 +38,7 @@ from fencepost.histories.errors import InputError
 if TYPE_CHECKING:
     from fencepost.harness.cli.configuration_files import Configuration
     from fencepost.harness.real.kafka.clients.choice import ClientChoice
-    from fencepost.harness.real.run.course import Target
+    from fencepost.harness.real.run.course import RealTarget
 
 #: The default release for each mode.
 _RELEASES = {"kraft": "4.4.0", "zk": "3.9.1"}
@@ -224,7 +224,7 @@ def _existing(options: dict[str, Any]) -> "partial[Any]":
     )
 
 
-def _existing_target(command_config: Path | None, commands: dict[str, str], **others: Any) -> "Target":
+def _existing_target(command_config: Path | None, commands: dict[str, str], **others: Any) -> "RealTarget":
     """Read the security settings in the process of the run, because they do not pickle."""
     from fencepost.harness.advice.cluster_files.reading.command_config import read_command_config
     from fencepost.harness.real.kafka.existing.cluster import ExistingTarget

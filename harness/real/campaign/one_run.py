@@ -3,8 +3,8 @@
 A campaign runs many seeds, and each run puts its servers into new Linux namespaces, which a process can enter only
 once. So `perform` starts a fresh Python for each, and `serve` is that child's main function.
 
-The `Target` is the system under test, and the `RunRequest` has the seed, the duration and the faults. The `SeedOutcome`
-is the summary that the campaign keeps. A shrunk run is a repetition of a failure with fewer faults.
+The `RealTarget` is the system under test, and the `RunRequest` has the seed, the duration and the faults. The
+`SeedOutcome` is the summary that the campaign keeps. A shrunk run is a repetition of a failure with fewer faults.
 
 The parent keeps the run's deadline, because a stuck client library can freeze every thread of the child. They share a
 file of notes. It names the folder with the servers' logs, and after a null byte has the child's stacks.
@@ -27,7 +27,7 @@ from typing import IO, NamedTuple
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.kafka.run.requested_faults import injected_faults
 from fencepost.harness.real.run.cluster import RealCluster
-from fencepost.harness.real.run.course import RunRequest, Target, real_run
+from fencepost.harness.real.run.course import RealTarget, RunRequest, real_run
 from fencepost.harness.real.run.execution import RealRunResult
 from fencepost.harness.real.run.redaction import redacted
 from fencepost.harness.real.system import linux, namespaces
@@ -52,7 +52,7 @@ class RealJob(NamedTuple):
     shrunk_rule: the run is stored as a shrunk one if it breaks this rule.
     """
 
-    make_target: Callable[[], Target]
+    make_target: Callable[[], RealTarget]
     has_own_servers: bool
     request: RunRequest
     store: Path

@@ -1,6 +1,6 @@
 """The course of one run on real servers: from the start of the servers to the stored verdict.
 
-A `Target` supplies what is special to the system under test, and a `RunRequest` what the user asked for. `real_run`
+A `RealTarget` supplies what is special to the system under test, and a `RunRequest` what the user asked for. `real_run`
 makes the sandbox (the hosts and their network), generates the faults unless a schedule gives them, starts the servers,
 runs the clients, cleans up, checks the history and stores it.
 """
@@ -38,7 +38,7 @@ from fencepost.nemesis.core.fields import FaultError
 from fencepost.nemesis.generators.selection import named_kinds
 
 
-class Target(Protocol):
+class RealTarget(Protocol):
     """The system under test.
 
     name: the subcommand.
@@ -121,7 +121,7 @@ def requested(schedule: GivenSchedule | None, seed: int | None, duration_us: int
 
 @contextmanager
 def real_run(
-    target: Target,
+    target: RealTarget,
     request: RunRequest,
     store: Path,
     announce: Callable[[RealCluster, RealRunSpec], None] = lambda *_: None,
@@ -180,7 +180,7 @@ def _start(cluster: RealCluster, clients: Clients, secrets: Sequence[str]) -> No
 
 
 def _stored(
-    target: Target, cluster: RealCluster, result: RealRunResult, store: Path, name: str | None
+    target: RealTarget, cluster: RealCluster, result: RealRunResult, store: Path, name: str | None
 ) -> dict[str, Any]:
     """Store the run with the servers' logs, and an HTML report if it failed. Return its report as plain data."""
     data = report(result) | {"figures": target.figures(result.header, result.events), "run_directory": None}

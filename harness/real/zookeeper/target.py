@@ -38,7 +38,7 @@ _ROLES = {
 
 
 class ZooKeeperTarget:
-    """Implements `course.Target`.
+    """Implements `course.RealTarget`.
 
     own: the settings of the user's zoo.cfg.
     """

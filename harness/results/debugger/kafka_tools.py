@@ -40,7 +40,7 @@ TOOLS: dict[str, tuple[tuple[str, ...], tuple[str, ...]]] = {
 }
 
 
-class _Partition(NamedTuple):
+class _DescribedPartition(NamedTuple):
     """One line of `kafka-topics --describe`."""
 
     number: int
@@ -111,17 +111,17 @@ def _topics(state: ClusterState, only: str | None, server: int | None) -> Iterat
                 )
 
 
-def _partitions_by_topic(state: ClusterState, image: MetadataImage | None) -> dict[str, list[_Partition]]:
+def _partitions_by_topic(state: ClusterState, image: MetadataImage | None) -> dict[str, list[_DescribedPartition]]:
     """Return the partitions in a broker's metadata, or without that the committed ones."""
-    topics: dict[str, list[_Partition]] = {}
+    topics: dict[str, list[_DescribedPartition]] = {}
     if image is None:
         for one in map(state.partition, state.partitions):
             topic, index = split_partition(one.name)
-            partition = _Partition(int(index), one.leader, one.replicas, one.isr, one.eligible_leader_replicas)
+            partition = _DescribedPartition(int(index), one.leader, one.replicas, one.isr, one.eligible_leader_replicas)
             topics.setdefault(topic, []).append(partition)
     else:
         for (topic_id, number), view in sorted(image.partitions.items()):
-            partition = _Partition(number, view.leader, view.replicas, view.isr, view.eligible_leader_replicas)
+            partition = _DescribedPartition(number, view.leader, view.replicas, view.isr, view.eligible_leader_replicas)
             topics.setdefault(image.topic_names[topic_id], []).append(partition)
     return topics
 

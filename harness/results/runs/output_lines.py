@@ -12,7 +12,7 @@ from fencepost.histories.store import OUTPUT, read_json
 MOST_LINES = 5_000
 
 
-class Line(NamedTuple):
+class OutputLine(NamedTuple):
     """A line of standard output or standard error."""
 
     time_us: int
@@ -20,12 +20,12 @@ class Line(NamedTuple):
     text: str
 
 
-def write_lines(lines: Iterable[Line], path: Path) -> None:
+def write_lines(lines: Iterable[OutputLine], path: Path) -> None:
     """Write the file. Raises OSError."""
     path.write_text('{"lines": [\n' + ",\n".join(map(json.dumps, lines)) + "\n]}\n", encoding="ascii")
 
 
-def read_lines(run_directory: Path) -> list[Line]:
+def read_lines(run_directory: Path) -> list[OutputLine]:
     """Return the lines of a stored run; none if it has no such file. Raises InputError if that is damaged."""
     if not (path := run_directory / OUTPUT).is_file():
         return []
@@ -35,4 +35,4 @@ def read_lines(run_directory: Path) -> list[Line]:
         not isinstance(row, list) or [*map(type, row)] != [int, int, str] for row in rows
     ):
         raise InputError(f"{path}: the application's output is damaged; delete this file, or run the application again")
-    return [Line(*row) for row in rows]
+    return [OutputLine(*row) for row in rows]

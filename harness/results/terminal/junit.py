@@ -27,7 +27,7 @@ _ELEMENTS = {"invalid": "failure", "unknown": "error", SKIPPED: "skipped"}
 _NOT_XML = re.compile("[\ud800-\udfff\ufffe\uffff]")
 
 
-class Case(NamedTuple):
+class JunitCase(NamedTuple):
     """One test case.
 
     message: why it is not valid, in one line.
@@ -44,7 +44,7 @@ class Case(NamedTuple):
     notes: tuple[str, ...] = ()
 
 
-def case_of(name: str, results: Mapping[str, Any], replay: str, seconds: float = 0.0) -> Case:
+def case_of(name: str, results: Mapping[str, Any], replay: str, seconds: float = 0.0) -> JunitCase:
     """Return the case for a verdict with `violations` and `evidence`, as `--json` prints it."""
     lines = []
     for violation in results["violations"]:
@@ -58,7 +58,7 @@ def case_of(name: str, results: Mapping[str, Any], replay: str, seconds: float =
         *notes_of(results),
         *expected_losses(excuse["reason"] for excuse in results.get("excused", ())),
     ]
-    return Case(
+    return JunitCase(
         name,
         results["verdict"],
         next(iter(lines), ""),
@@ -82,7 +82,7 @@ def remove_junit(path: Path | None) -> None:
         remove_output(path, JUNIT, _OPTION)
 
 
-def write_junit(path: Path | None, command: str, cases: Callable[[], Iterable[Case]]) -> None:
+def write_junit(path: Path | None, command: str, cases: Callable[[], Iterable[JunitCase]]) -> None:
     """Write one suite, unless `path` is None. `cases` is called twice, so they need not fit in memory.
 
     Raises InputError if another file has that name, and StoreError if it cannot be written.
@@ -105,7 +105,7 @@ def write_junit(path: Path | None, command: str, cases: Callable[[], Iterable[Ca
         file.write("</testsuite>\n</testsuites>\n")
 
 
-def _element(case: Case, command: str) -> Element:
+def _element(case: JunitCase, command: str) -> Element:
     element = Element("testcase", classname=f"fencepost.{command}", name=_text(case.name), time=f"{case.seconds:.3f}")
     if case.verdict != "valid":
         outcome = SubElement(element, _ELEMENTS[case.verdict], message=_text(case.message), type=case.verdict)

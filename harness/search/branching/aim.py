@@ -14,7 +14,7 @@ from dataclasses import replace
 
 from fencepost.harness.search.branching.handovers import Handover, HandoverKind
 from fencepost.harness.search.branching.tactics import Tactic
-from fencepost.harness.search.branching.trace import Trace
+from fencepost.harness.search.branching.trace import RunTrace
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.core.events import SENT
@@ -74,7 +74,7 @@ class Aim:
     from_us, to_us: the part of its trace in which faults begin.
     """
 
-    def __init__(self, spec: RunSpec, trace: Trace, rng: Stream, from_us: int, to_us: int) -> None:
+    def __init__(self, spec: RunSpec, trace: RunTrace, rng: Stream, from_us: int, to_us: int) -> None:
         self._spec, self._trace, self._rng = spec, trace, rng
         self._from_us, self._to_us = from_us, to_us
         self._messages = _by_type_and_roles(spec, trace.between(from_us, to_us))

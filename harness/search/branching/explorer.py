@@ -1,8 +1,8 @@
 """Searches for failures near one simulated run, by trying branches: copies of the run that get further faults.
 
 A copy shares the run's beginning, so it costs much less than a new seed. Its faults aim at a handover, such as a change
-of leader, and it stops soon after them. The run that is copied is the `Trunk`. A `Trace` records what a run or a branch
-did: its handovers, the protocol states that it reached, and which fencing checks refused a request.
+of leader, and it stops soon after them. The run that is copied is the `Trunk`. A `RunTrace` records what a run or a
+branch did: its handovers, the protocol states that it reached, and which fencing checks refused a request.
 
 Each round has three steps:
 
@@ -10,9 +10,9 @@ Each round has three steps:
 2. Make the branch with the rarest states the new trunk, and try the last third on that.
 3. Run that trunk to its end, with more faults until the heal is near, the checks of recovery and the final reads.
 
-A branch that fails only raises a `Suspicion`. Its spec, which is the run's input as its `Plan` changes it, is then run
-from the start like any other, and that gives the verdict. So is that of a branch that ends with work outstanding, with
-the heal moved up to that end: only the checks of recovery can tell whether the work is stuck.
+A branch that fails only raises a `Suspicion`. Its spec, which is the run's input as its `BranchPlan` changes it, is
+then run from the start like any other, and that gives the verdict. So is that of a branch that ends with work
+outstanding, with the heal moved up to that end: only the checks of recovery can tell whether the work is stuck.
 """
 
 from collections import Counter
@@ -26,10 +26,10 @@ from fencepost.harness.results.runs.run import RunResult
 from fencepost.harness.runtime.forking import ForkError
 from fencepost.harness.search.branching.counts import BranchCounts
 from fencepost.harness.search.branching.handovers import HandoverKind
-from fencepost.harness.search.branching.plan import Plan
+from fencepost.harness.search.branching.plan import BranchPlan
 from fencepost.harness.search.branching.planner import Planner
 from fencepost.harness.search.branching.rarity import state_ids
-from fencepost.harness.search.branching.trace import Trace
+from fencepost.harness.search.branching.trace import RunTrace
 from fencepost.harness.search.branching.trunk import Suspicion, Trunk
 from fencepost.harness.simulation.early_heal import healed_at
 from fencepost.harness.simulation.spec import RunSpec
@@ -65,8 +65,8 @@ class _Branch:
     rare: the worth of each state that it reached, unless that state is common or the seed's own run reached it.
     """
 
-    plan: Plan
-    trace: Trace
+    plan: BranchPlan
+    trace: RunTrace
     rare: dict[int, int]
 
 
@@ -80,7 +80,7 @@ class Explorer:
     """
 
     def __init__(
-        self, spec: RunSpec, trace: Trace, common: frozenset[int], run: Callable[[RunSpec], RunResult]
+        self, spec: RunSpec, trace: RunTrace, common: frozenset[int], run: Callable[[RunSpec], RunResult]
     ) -> None:
         self._spec, self._common, self._run = spec, common, run
         self._rng = Stream(spec.seed, "branches")
@@ -143,7 +143,7 @@ class Explorer:
             self._explored.refusals.update(followed.refusals)
         return trunk.finish()
 
-    def _try_all(self, trunk: Trunk, plans: Sequence[Plan]) -> list[_Branch]:
+    def _try_all(self, trunk: Trunk, plans: Sequence[BranchPlan]) -> list[_Branch]:
         """Return the branches that have passed."""
         explored, passed = self._explored, []
         for plan in plans:
@@ -182,6 +182,6 @@ class Explorer:
         return sum((Fraction(worth, reached[state]) for state, worth in branch.rare.items()), Fraction())
 
 
-def worths(trace: Trace) -> dict[int, int]:
+def worths(trace: RunTrace) -> dict[int, int]:
     """Return the worth of each state of a trace, by its id. A fencing check that has refused counts as a state."""
     return dict.fromkeys(trace.states, 1) | dict.fromkeys(state_ids(trace.refusals), _REFUSAL_WORTH)

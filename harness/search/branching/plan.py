@@ -12,7 +12,7 @@ from fencepost.nemesis.schedule.reading import references
 
 
 @dataclass(frozen=True, slots=True)
-class Plan:
+class BranchPlan:
     """A branch that is to be tried.
 
     kind: the handover that its faults meet or cause.

@@ -14,9 +14,9 @@ from dataclasses import replace
 from fencepost.harness.search.branching import focus
 from fencepost.harness.search.branching.aim import START_US, UNAIMED, Aim
 from fencepost.harness.search.branching.handovers import PROTOCOLS, Handover, HandoverKind, weight_of
-from fencepost.harness.search.branching.plan import Plan, earliest_us, later_faults
+from fencepost.harness.search.branching.plan import BranchPlan, earliest_us, later_faults
 from fencepost.harness.search.branching.tactics import Tactic
-from fencepost.harness.search.branching.trace import Trace
+from fencepost.harness.search.branching.trace import RunTrace
 from fencepost.harness.simulation.contention import Contention
 from fencepost.harness.simulation.features import VOTER_KINDS
 from fencepost.harness.simulation.generation import fault_timing_of, has_generated_cluster, suited_to_settings
@@ -56,7 +56,7 @@ class Planner:
     trace: the part of the run in which branches begin.
     """
 
-    def __init__(self, spec: RunSpec, trace: Trace, rng: Stream) -> None:
+    def __init__(self, spec: RunSpec, trace: RunTrace, rng: Stream) -> None:
         self._spec, self._trace, self._rng = spec, trace, rng
         self._schedule = [fault_from_data(fault, "the run") for fault in spec.faults or ()]
         config = self._config = config_of(spec)
@@ -80,12 +80,12 @@ class Planner:
         """Return whether the run has such a handover while branches may begin."""
         return bool(self._handovers.get(kind))
 
-    def plans(self, number: int) -> list[Plan]:
+    def plans(self, number: int) -> list[BranchPlan]:
         """Return up to this many branches, in the order of their beginnings."""
         plans = [self._plan() for _ in range(number)]
         return sorted(filter(None, plans), key=lambda plan: plan.begin_us)
 
-    def next_plan(self, spec: RunSpec, at_us: int) -> Plan | None:
+    def next_plan(self, spec: RunSpec, at_us: int) -> BranchPlan | None:
         """Return further faults for a branch that has settled at this time, or None if the heal is near."""
         if at_us >= self._to_us:
             return None
@@ -112,7 +112,7 @@ class Planner:
             by_kind.setdefault(HandoverKind.VOTER_SET, [])
         return by_kind
 
-    def _plan(self) -> Plan | None:
+    def _plan(self) -> BranchPlan | None:
         for _ in range(_ATTEMPTS):
             kind, tactic = self._kind_and_tactic()
             is_early = tactic in UNAIMED and self._may_begin_early and self._rng.chance(3, 4)
@@ -133,7 +133,9 @@ class Planner:
         kind = self._rng.weighted([(kind, weight_of(kind, self._timing)) for kind in self._handovers])
         return kind, self._rng.weighted(list(PROTOCOLS[kind].tactics.items()))
 
-    def _plan_with(self, spec: RunSpec, kind: HandoverKind, context: Context, faults: Sequence[Fault]) -> Plan | None:
+    def _plan_with(
+        self, spec: RunSpec, kind: HandoverKind, context: Context, faults: Sequence[Fault]
+    ) -> BranchPlan | None:
         """Return the plan that adds to the spec those of the faults that `--faults` allows. None if it allows none."""
         faults = only_kinds(faults, further_kinds(context.timing, self._kinds))
         if not faults:
@@ -141,7 +143,7 @@ class Planner:
         # No other fault of the run has these names and random streams.
         first = max((fault.get("draws", place) + 1 for place, fault in enumerate(spec.faults or ())), default=0)
         own = [replace(one, draws=place) for place, one in enumerate(renamed(faults, f"b{first}"), first)]
-        return Plan(
+        return BranchPlan(
             kind,
             own,
             settle_us=max(context.timeout_us // 2, _LEAST_SETTLE_US),
@@ -149,14 +151,14 @@ class Planner:
             notice_us=0 if context.group.is_quorum else context.timeout_us,
         )
 
-    def _undisturbed(self, plan: Plan, context: Context, handover: Handover | None) -> Plan:
+    def _undisturbed(self, plan: BranchPlan, context: Context, handover: Handover | None) -> BranchPlan:
         """Leave out the run's faults after the plan's first, except for those that lead up to a handover nearby."""
         aim_us = plan.begin_us + SLACK_US
         if handover is not None and aim_us < handover.time_us < aim_us + 2 * context.timeout_us:
             aim_us = handover.time_us
         return replace(plan, left_out=later_faults(self._schedule, self._trace.fired_us, aim_us))
 
-    def _with_bursts(self, plan: Plan, context: Context, handover: Handover | None) -> Plan:
+    def _with_bursts(self, plan: BranchPlan, context: Context, handover: Handover | None) -> BranchPlan:
         """In half of the branches, several clients act on one object of the attacked group as the faults hit it."""
         rng, spec, group = self._rng, self._spec, context.group
         if not has_generated_cluster(spec) or rng.chance(1, 2):

@@ -24,7 +24,7 @@ _PlainMoment = tuple[int, str, int, int | None]
 
 
 @dataclass(frozen=True, slots=True)
-class Trace:
+class RunTrace:
     """A part of a run.
 
     from_us, to_us: its first and last instant.
@@ -77,7 +77,7 @@ class Tracer:
     def arrived(self, connection: Any, direction: int, item: tuple[int, Any]) -> None:
         """An arrival follows from the sending."""
 
-    def finish(self) -> Trace:
+    def finish(self) -> RunTrace:
         """Stop watching, and return what has happened."""
         self._scheduler.tracer = None
         execution = self._execution
@@ -101,7 +101,7 @@ class Tracer:
             if event.node in servers and event.f not in ROUTINE
         ]
         messages = {message for _, message, _ in self._sent}
-        return Trace(
+        return RunTrace(
             from_us=self._from_us,
             to_us=cluster.now_us,
             epoch_fields=Counter(

@@ -1,8 +1,8 @@
 """Runs branches: copies of a simulated run that get further faults, and stop soon after them.
 
-The trunk is the original run. For each branch's `Plan`, in the order of their start times, it advances to just before
-the plan's first fault and forks. The child applies the plan, goes on for a short time, and asks the checkers. It
-returns a `Trace` of what happened, or a `Suspicion`, which the caller confirms with a full run.
+The trunk is the original run. For each branch's `BranchPlan`, in the order of their start times, it advances to just
+before the plan's first fault and forks. The child applies the plan, goes on for a short time, and asks the checkers. It
+returns a `RunTrace` of what happened, or a `Suspicion`, which the caller confirms with a full run.
 
 Only one child is alive at a time. Without `fork`, the run is repeated for each branch. `drive` advances a run, and
 returns None unless the simulation has crashed.
@@ -19,8 +19,8 @@ from fencepost.checkers.suite.conclusion import conclude
 from fencepost.harness.results.runs.run import begin_search_run, drive
 from fencepost.harness.runtime import forking
 from fencepost.harness.search.branching.handovers import HandoverKind
-from fencepost.harness.search.branching.plan import Plan
-from fencepost.harness.search.branching.trace import Trace, Tracer
+from fencepost.harness.search.branching.plan import BranchPlan
+from fencepost.harness.search.branching.trace import RunTrace, Tracer
 from fencepost.harness.simulation.recovered import outstanding_work
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.event import FAULT, Event
@@ -73,21 +73,21 @@ class Trunk:
         """The virtual time that it has reached."""
         return self._execution.cluster.now_us
 
-    def try_branch(self, plan: Plan) -> Trace | Suspicion:
+    def try_branch(self, plan: BranchPlan) -> RunTrace | Suspicion:
         """Continue a copy with the plan's faults. Return its trace if it passes. Raises ForkError."""
         if not forking.CAN_FORK:
             return Trunk(self.spec)._advanced_to(plan)._branch(plan)
-        tried: Trace | Suspicion = forking.run_in_fork(self._advanced_to(plan)._branch_in_fork, plan)
+        tried: RunTrace | Suspicion = forking.run_in_fork(self._advanced_to(plan)._branch_in_fork, plan)
         return tried
 
-    def follow(self, plan: Plan) -> Trace | Suspicion:
+    def follow(self, plan: BranchPlan) -> RunTrace | Suspicion:
         """Continue the trunk itself with a plan that leaves out no fault. Its `spec` has that plan afterwards."""
         assert not plan.left_out
         followed = self._advanced_to(plan)._continue(plan)
         self.spec = plan.applied_to(self.spec)
         return followed
 
-    def trace(self) -> Trace | Suspicion:
+    def trace(self) -> RunTrace | Suspicion:
         """Run to the heal without checks, and return what has happened. Only a crash raises a suspicion."""
         tracer = Tracer(self._execution)
         return tracer.finish() if drive(self._execution, self._execution.phases.heal_us) is None else self._suspicion()
@@ -101,16 +101,16 @@ class Trunk:
                 return None
         return self._suspicion()
 
-    def _advanced_to(self, plan: Plan) -> Self:
+    def _advanced_to(self, plan: BranchPlan) -> Self:
         self._execution.run_until(plan.begin_us - 1)
         self._check()
         return self
 
-    def _branch_in_fork(self, plan: Plan) -> Trace | Suspicion:
+    def _branch_in_fork(self, plan: BranchPlan) -> RunTrace | Suspicion:
         gc.disable()  # A collection would copy every page that the process shares with its parent.
         return self._branch(plan)
 
-    def _branch(self, plan: Plan) -> Trace | Suspicion:
+    def _branch(self, plan: BranchPlan) -> RunTrace | Suspicion:
         """Follow the plan. Then wait a little for the work that is under way, and note what is still left of it."""
         tried = self._continue(plan)
         if isinstance(tried, Suspicion):
@@ -122,14 +122,14 @@ class Trunk:
             work &= self._outstanding_work(plan)
         return replace(tried, outstanding=work) if self._passes() else self._suspicion()
 
-    def _outstanding_work(self, plan: Plan) -> frozenset[str]:
+    def _outstanding_work(self, plan: BranchPlan) -> frozenset[str]:
         """The workload keeps some group rebalancing, so groups count only if the plan attacks them."""
         of_groups = plan.kind in (HandoverKind.GROUP_COORDINATOR, HandoverKind.REBALANCE)
         return frozenset(
             outstanding_work(self._execution.cluster.describe(), self._execution.injector.outside(), of_groups)
         )
 
-    def _continue(self, plan: Plan) -> Trace | Suspicion:
+    def _continue(self, plan: BranchPlan) -> RunTrace | Suspicion:
         for place in plan.left_out:
             self._execution.injector.leave_out(place)
         self._execution.add_faults(plan.faults)
@@ -141,7 +141,7 @@ class Trunk:
     def _suspicion(self) -> Suspicion:
         return Suspicion.of(self._execution.recorder.events)
 
-    def _passes_until_settled(self, plan: Plan) -> bool:
+    def _passes_until_settled(self, plan: BranchPlan) -> bool:
         """Run until no added fault has been active for `plan.settle_us`. Return whether the checkers found nothing."""
         execution = self._execution
         first_added = len(self.spec.faults or ())  # a position in the schedule

@@ -27,7 +27,7 @@ _LATER_US = 2_000_000
 
 
 @dataclass(frozen=True, slots=True)
-class Candidate:
+class CandidateSpec:
     """A spec to run until it breaks the rule.
 
     until_us: the virtual time at which to give up; None means the end.
@@ -39,7 +39,7 @@ class Candidate:
 
 
 @dataclass(frozen=True, slots=True)
-class Failure:
+class FailedRun:
     """A run that broke the rule.
 
     spec: the complete spec.
@@ -54,7 +54,7 @@ class Failure:
     injected: dict[int, tuple[int, int | None]]
 
 
-def attempt(candidate: Candidate) -> Failure | None:
+def attempt(candidate: CandidateSpec) -> FailedRun | None:
     """Run a candidate. Return None if it does not break the rule or cannot be run."""
     try:
         check_spec(candidate.spec, candidate.spec.name)
@@ -64,16 +64,16 @@ def attempt(candidate: Candidate) -> Failure | None:
     return None if result is None else _failure(result)
 
 
-def _failure(result: RunResult) -> Failure:
+def _failure(result: RunResult) -> FailedRun:
     injected = {
         event.fault: (event.time_us, event.node)
         for event in result.events
         if isinstance(event, Injected) and event.error is None and event.fault is not None
     }
-    return Failure(result.spec, result.end_us, result.stopped_at is not None, injected)
+    return FailedRun(result.spec, result.end_us, result.stopped_at is not None, injected)
 
 
-class CandidateRunner(Workers[Candidate, Failure | None]):
+class CandidateRunner(Workers[CandidateSpec, FailedRun | None]):
     """Runs candidates in order, so the number of processes does not matter. A candidate whose worker died passes."""
 
     def __init__(self, jobs: int = 1) -> None:
@@ -110,7 +110,7 @@ class Shrinker:
     """
 
     rule: str
-    best: Failure
+    best: FailedRun
     budget_seconds: float
     progress: Callable[["Shrinker"], None]
     before: Size
@@ -158,7 +158,7 @@ class Shrinker:
                 return number
         return None
 
-    def _untried(self, candidates: Iterable[dict[str, Any]], begun: list[tuple[int, str]]) -> Iterator[Candidate]:
+    def _untried(self, candidates: Iterable[dict[str, Any]], begun: list[tuple[int, str]]) -> Iterator[CandidateSpec]:
         """Yield untried candidates until the time is over, and append each one's index and key to `begun`."""
         best, keys = self.best, set[str]()
         until_us = best.end_us + best.end_us // 4 + _LATER_US if best.detected_early else None
@@ -170,7 +170,7 @@ class Shrinker:
             for seed in [best.spec.seed, *others][: self.seeds]:
                 if not self.seconds_left:
                     return
-                candidate = Candidate(replace(changed, seed=seed), self.rule, until_us)
+                candidate = CandidateSpec(replace(changed, seed=seed), self.rule, until_us)
                 key = json.dumps(candidate.spec.to_data(), sort_keys=True)
                 if key not in self._tried and key not in keys:
                     keys.add(key)
@@ -235,7 +235,7 @@ def begin(
     # `draws` is the number of a fault's random stream, by default its position. Pin it, so that removing one fault does
     # not change the random choices of the others.
     numbered = [{**fault, "draws": fault.get("draws", place)} for place, fault in enumerate(spec.faults or ())]
-    failure = attempt(Candidate(replace(spec, faults=numbered), rule))
+    failure = attempt(CandidateSpec(replace(spec, faults=numbered), rule))
     if failure is None:
         raise FencepostError(f"{spec.name}: the replay does not break {rule}; `fencepost replay` shows what differs")
     return Shrinker(rule, failure, budget_seconds, progress, size_of(failure.spec), runner, first_seed=spec.seed)

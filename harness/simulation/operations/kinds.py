@@ -45,7 +45,7 @@ ACL_OPERATIONS = (
 )
 
 
-class Field(NamedTuple):
+class OperationField(NamedTuple):
     """One field of an operation.
 
     examples: the values that the strategies generate, the simplest first.
@@ -67,105 +67,114 @@ class OperationKind:
     """
 
     meaning: str
-    needs: tuple[Field, ...] = ()
-    may: tuple[Field, ...] = ()
-    ignores: tuple[Field, ...] = ()
+    needs: tuple[OperationField, ...] = ()
+    may: tuple[OperationField, ...] = ()
+    ignores: tuple[OperationField, ...] = ()
     conflict: Callable[[Mapping[str, Any]], str | None] = lambda _: None
 
     @cached_property
-    def fields(self) -> dict[str, Field]:
+    def fields(self) -> dict[str, OperationField]:
         """All fields but `f`, by name."""
         return {field.name: field for field in (*COMMON, *GENERATED, *self.needs, *self.may, *self.ignores)}
 
 
 #: The fields of every operation.
 COMMON = (
-    Field("at_us", time_from(0), "When it starts, from the start of the run. It waits for the client's previous one."),
-    Field("client", values.INDEX, "The client's number. Each runs one operation at a time."),
+    OperationField(
+        "at_us", time_from(0), "When it starts, from the start of the run. It waits for the client's previous one."
+    ),
+    OperationField("client", values.INDEX, "The client's number. Each runs one operation at a time."),
 )
 #: The fields with which generated workloads describe their recovery period.
 GENERATED = (
-    Field(
+    OperationField(
         "quiet",
         one_of("load", "service"),
         "After the heal: load ends, and a service test starts, as soon as the cluster has recovered.",
     ),
-    Field("pause_us", time_from(0), "The longest wait before a service test that starts early."),
+    OperationField("pause_us", time_from(0), "The longest wait before a service test that starts early."),
 )
 #: The fields with which a hand-written operation is repeated. They are not stored.
 REPETITION = (
-    Field("times", whole(1, 100_000), "How often it is run; once by default."),
-    Field("every_us", time_from(0), "The time between these runs; 0 by default."),
+    OperationField("times", whole(1, 100_000), "How often it is run; once by default."),
+    OperationField("every_us", time_from(0), "The time between these runs; 0 by default."),
 )
 
 #: Marks an operation that the user relies on, so that it does not go unnoticed if it tests nothing.
-ASKED = Field(
+ASKED = OperationField(
     "asked",
     FLAG,
     "Whether it [must test something](#operations-that-test-nothing). The default is true if it is hand-written.",
 )
-_TOPIC = Field("topic", values.TOPIC, "The topic.")
-_PARTITION = Field("partition", values.INDEX, "The partition.")
-_GROUP = Field("group", text("the name of a group"), "`group.id`.")
-_TOPICS = Field("topics", values.TOPIC_LIST, "The subscription.")
-_PARTITIONS = Field("partitions", values.PARTITION_LIST, "The partitions.")
-_ISOLATION = Field("isolation_level", one_of(READ_COMMITTED, "read_uncommitted"), "`isolation.level`.")
-_SECOND = Field("second_consumer", FLAG, "Use the client's second consumer, so that it can be in two groups.")
+_TOPIC = OperationField("topic", values.TOPIC, "The topic.")
+_PARTITION = OperationField("partition", values.INDEX, "The partition.")
+_GROUP = OperationField("group", text("the name of a group"), "`group.id`.")
+_TOPICS = OperationField("topics", values.TOPIC_LIST, "The subscription.")
+_PARTITIONS = OperationField("partitions", values.PARTITION_LIST, "The partitions.")
+_ISOLATION = OperationField("isolation_level", one_of(READ_COMMITTED, "read_uncommitted"), "`isolation.level`.")
+_SECOND = OperationField("second_consumer", FLAG, "Use the client's second consumer, so that it can be in two groups.")
 _MEMBER = (
-    Field("instance", or_null(text("a name")), "`group.instance.id`."),
-    Field("protocol", one_of(CLASSIC, CONSUMER), "`group.protocol`."),
-    Field(
+    OperationField("instance", or_null(text("a name")), "`group.instance.id`."),
+    OperationField("protocol", one_of(CLASSIC, CONSUMER), "`group.protocol`."),
+    OperationField(
         "assignor",
         text("a text such as cooperative-sticky"),
         "`partition.assignment.strategy`, or `group.remote.assignor`.",
     ),
-    Field("restart", one_of("leave", "crash"), "First replace the consumer with a new one."),
+    OperationField("restart", one_of("leave", "crash"), "First replace the consumer with a new one."),
 )
-_AUTO_COMMIT = Field("auto_commit", FLAG, "`enable.auto.commit`.")
+_AUTO_COMMIT = OperationField("auto_commit", FLAG, "`enable.auto.commit`.")
 _CONSUMER = (*_MEMBER, _AUTO_COMMIT, _SECOND)
 #: Tests pass the same consumer settings to all of a consumer's operations, so those that need none ignore them.
 #: The slice leaves out `restart`, which is an action and not a setting.
 _OF_CONSUMER = (_TOPICS, *_MEMBER[:3], _AUTO_COMMIT, _ISOLATION)
-_ANSWERS = Field(
+_ANSWERS = OperationField(
     "answers",
     values.list_of(one_of(ACCEPT, RELEASE, REJECT, RENEW), "a list of accept, release, reject and renew"),
     "Acknowledge the held records. Offset n gets the answer at n modulo their number.",
     ([ACCEPT], [RELEASE], [ACCEPT, REJECT, RENEW]),
 )
-_STABLE = Field("require_stable", FLAG, "Wait for pending transactional offsets; true by default.", (True, False))
-_TRANSACTIONAL_ID = Field("key", text("the transactional id"), "`transactional.id`.")
+_STABLE = OperationField(
+    "require_stable", FLAG, "Wait for pending transactional offsets; true by default.", (True, False)
+)
+_TRANSACTIONAL_ID = OperationField("key", text("the transactional id"), "`transactional.id`.")
 _TRANSACTION = (
-    Field("timeout_us", time_from(1), "`transaction.timeout.ms` of a new producer."),
-    Field("attempts", whole(1, 1000), "How often it is tried; once by default."),
+    OperationField("timeout_us", time_from(1), "`transaction.timeout.ms` of a new producer."),
+    OperationField("attempts", whole(1, 1000), "How often it is tried; once by default."),
 )
 _RETRY = (
-    Field("retry", FLAG, "Repeat the request until the controller decides or the client times out."),
-    Field("repeat_until_us", time_from(0), "Start again after a timeout, until this time."),
+    OperationField("retry", FLAG, "Repeat the request until the controller decides or the client times out."),
+    OperationField("repeat_until_us", time_from(0), "Start again after a timeout, until this time."),
 )
 #: Generated workloads try to create a topic with an illegal name, and then read it.
-_ANY_TOPIC_KEY = Field("key", text("a name"), "The topic.")
+_ANY_TOPIC_KEY = OperationField("key", text("a name"), "The topic.")
 _TOPIC_KEY = _TOPIC._replace(name="key")
-_PARTITION_KEY = Field("key", values.PARTITION_NAME, "The partition.")
-_NODE_KEY = Field("key", values.NODE_ID, "The node.")
-_ENTITY_KEY = Field("key", values.resource(*CLIENT_ENTITIES, needs_name=False), "Without a name: the default.")
-_RESOURCE_KEY = Field("key", values.resource("topic", "group", "cluster", "transactional-id"), "The name may be `*`.")
-_VALUE = Field("value", or_null(values.SETTING), "The new value; null removes it.")
+_PARTITION_KEY = OperationField("key", values.PARTITION_NAME, "The partition.")
+_NODE_KEY = OperationField("key", values.NODE_ID, "The node.")
+_ENTITY_KEY = OperationField("key", values.resource(*CLIENT_ENTITIES, needs_name=False), "Without a name: the default.")
+_RESOURCE_KEY = OperationField(
+    "key", values.resource("topic", "group", "cluster", "transactional-id"), "The name may be `*`."
+)
+_VALUE = OperationField("value", or_null(values.SETTING), "The new value; null removes it.")
 _ACL = (
     _RESOURCE_KEY,
-    Field(
+    OperationField(
         "principal",
         text("a principal such as User:client0", lambda name: name.startswith("User:")),
         "Client n is `User:clientn`; `User:*` is everyone.",
     ),
-    Field(
+    OperationField(
         "operation",
         one_of(*ACL_OPERATIONS),
         "What it is about.",
     ),
-    Field("permission", one_of("ALLOW", "DENY"), "Its effect."),
+    OperationField("permission", one_of("ALLOW", "DENY"), "Its effect."),
 )
-_VOTER = (_NODE_KEY, Field("directory", text("the id of a log directory"), "The voter's directory id."))
-_VOTER_OPTIONS = (*_RETRY, Field("describe_first", FLAG, "Ask the same broker for the quorum first; true by default."))
+_VOTER = (_NODE_KEY, OperationField("directory", text("the id of a log directory"), "The voter's directory id."))
+_VOTER_OPTIONS = (
+    *_RETRY,
+    OperationField("describe_first", FLAG, "Ask the same broker for the quorum first; true by default."),
+)
 
 
 def _produce_conflict(operation: Mapping[str, Any]) -> str | None:
@@ -194,17 +203,17 @@ KINDS: dict[str, OperationKind] = {
         (
             _TOPIC,
             _PARTITION,
-            Field("count", whole(1, MAX_RECORDS), "The records in a batch.", (1, 3)),
-            Field("acks", values.ACKS, "`acks`.", (-1, 1, 0)),
-            Field("idempotent", FLAG, "`enable.idempotence`. It needs `acks=all`.", (False, True)),
+            OperationField("count", whole(1, MAX_RECORDS), "The records in a batch.", (1, 3)),
+            OperationField("acks", values.ACKS, "`acks`.", (-1, 1, 0)),
+            OperationField("idempotent", FLAG, "`enable.idempotence`. It needs `acks=all`.", (False, True)),
         ),
         (
-            Field(
+            OperationField(
                 "batches", whole(1, MAX_RECORDS), "If idempotent: send this many batches without waiting for answers."
             ),
-            Field("linger_us", time_from(0), "The time between these batches."),
-            Field("retries", FLAG, "Retry without idempotence, which may write a batch twice."),
-            Field("restart", one_of("close", "bump"), "First get a new producer id, or a new epoch."),
+            OperationField("linger_us", time_from(0), "The time between these batches."),
+            OperationField("retries", FLAG, "Retry without idempotence, which may write a batch twice."),
+            OperationField("restart", one_of("close", "bump"), "First get a new producer id, or a new epoch."),
             ASKED,
         ),
         conflict=_produce_conflict,
@@ -215,21 +224,21 @@ KINDS: dict[str, OperationKind] = {
         (
             *_CONSUMER,
             _ISOLATION,
-            Field("max_bytes", whole(1, 2**31 - 1), "`max.partition.fetch.bytes`; 1 MiB by default."),
-            Field("busy_us", time_from(0), "The client does nothing for this long afterwards."),
+            OperationField("max_bytes", whole(1, 2**31 - 1), "`max.partition.fetch.bytes`; 1 MiB by default."),
+            OperationField("busy_us", time_from(0), "The client does nothing for this long afterwards."),
             ASKED,
         ),
     ),
     "subscribe": OperationKind("Join a group, or change the topics.", (_GROUP, _TOPICS), _CONSUMER, (_ISOLATION,)),
     "unsubscribe": OperationKind(
-        "Leave the group.", (_GROUP,), (Field("keep", FLAG, "Keep the consumer open."), _SECOND), _OF_CONSUMER
+        "Leave the group.", (_GROUP,), (OperationField("keep", FLAG, "Keep the consumer open."), _SECOND), _OF_CONSUMER
     ),
     "commit-offsets": OperationKind(
         "Commit the consumer's position. It is skipped if there is nothing to commit.",
         (_GROUP,),
         (
-            Field("offsets", values.OFFSET_LIST, "Commit these instead, without being a member."),
-            Field("retention_us", time_from(0), "The offsets expire after this time."),
+            OperationField("offsets", values.OFFSET_LIST, "Commit these instead, without being a member."),
+            OperationField("retention_us", time_from(0), "The offsets expire after this time."),
             _SECOND,
         ),
         _OF_CONSUMER,
@@ -241,7 +250,11 @@ KINDS: dict[str, OperationKind] = {
     "describe-group": OperationKind(
         "Read a group's members and their partitions.",
         (_GROUP,),
-        (Field("protocol", one_of(CLASSIC, CONSUMER), "That of the group; by default, the run's `group.protocol`."),),
+        (
+            OperationField(
+                "protocol", one_of(CLASSIC, CONSUMER), "That of the group; by default, the run's `group.protocol`."
+            ),
+        ),
     ),
     "list-groups": OperationKind("List the groups that any one broker coordinates."),
     "list-offsets": OperationKind(
@@ -249,14 +262,18 @@ KINDS: dict[str, OperationKind] = {
         (_TOPIC, _PARTITION),
         (
             _ISOLATION,
-            Field("timestamp", one_of(*TIMESTAMPS), "Which offset; the latest by default."),
-            Field("ago_us", time_from(0), "Instead, find the first record that is at most this old."),
+            OperationField("timestamp", one_of(*TIMESTAMPS), "Which offset; the latest by default."),
+            OperationField("ago_us", time_from(0), "Instead, find the first record that is at most this old."),
         ),
         conflict=lambda one: "give either timestamp or ago" if {"timestamp", "ago_us"} <= one.keys() else None,
     ),
     "delete-records": OperationKind(
         "Delete the start of a partition.",
-        (_TOPIC, _PARTITION, Field("offset", whole(-1, 2**63 - 1), "The new start; -1 is the high watermark.")),
+        (
+            _TOPIC,
+            _PARTITION,
+            OperationField("offset", whole(-1, 2**63 - 1), "The new start; -1 is the high watermark."),
+        ),
     ),
     "final-read": OperationKind("Read a whole partition after the heal.", (_TOPIC, _PARTITION), (_ISOLATION,)),
     "init-transactions": OperationKind(
@@ -266,9 +283,11 @@ KINDS: dict[str, OperationKind] = {
         "Run a transaction. The producer is initialised first if necessary.",
         (_TRANSACTIONAL_ID,),
         (
-            Field("steps", values.STEP_LIST, "See [below](#steps-of-a-transaction)."),
-            Field("end", one_of("commit", "abort", "crash"), "The default is commit."),
-            Field("output", values.TOPIC, "Be a pipeline's worker: poll, and write one record here for each input."),
+            OperationField("steps", values.STEP_LIST, "See [below](#steps-of-a-transaction)."),
+            OperationField("end", one_of("commit", "abort", "crash"), "The default is commit."),
+            OperationField(
+                "output", values.TOPIC, "Be a pipeline's worker: poll, and write one record here for each input."
+            ),
             _GROUP,
             _TOPICS,
             *_MEMBER,
@@ -283,35 +302,39 @@ KINDS: dict[str, OperationKind] = {
         (_GROUP, _TOPICS),
         (
             _ANSWERS,
-            Field("max_records", whole(1, MAX_RECORDS), "`max.poll.records`. Whole batches may exceed it."),
-            Field("strict", FLAG, "Never exceed it: `share.acquire.mode=record_limit`."),
-            Field("final", FLAG, "Go on until each assigned partition has answered. After the heal, it must succeed."),
+            OperationField("max_records", whole(1, MAX_RECORDS), "`max.poll.records`. Whole batches may exceed it."),
+            OperationField("strict", FLAG, "Never exceed it: `share.acquire.mode=record_limit`."),
+            OperationField(
+                "final", FLAG, "Go on until each assigned partition has answered. After the heal, it must succeed."
+            ),
         ),
     ),
     "share-acknowledge": OperationKind("Acknowledge records. It is skipped if none are held.", (_GROUP, _ANSWERS)),
     "share-close": OperationKind(
         "Close the share consumer, which releases its records.",
         (_GROUP,),
-        (Field("crash", FLAG, "Only drop its connections, without leaving the group."),),
+        (OperationField("crash", FLAG, "Only drop its connections, without leaving the group."),),
     ),
     "alter-share-offsets": OperationKind(
         "Move the start offsets of a share group that has no members.",
         (
             _GROUP,
             _TOPIC,
-            Field("offset", or_null(whole(0, 2**63 - 1)), "For all partitions; null deletes their state.", (0, None)),
+            OperationField(
+                "offset", or_null(whole(0, 2**63 - 1)), "For all partitions; null deletes their state.", (0, None)
+            ),
         ),
     ),
     "create-topic": OperationKind(
         "Create a topic.",
         (
             _ANY_TOPIC_KEY,
-            Field("partitions", whole(-1, values.MAX_ITEMS), "-1 is the brokers' default."),
-            Field("replication_factor", whole(-1, values.MAX_ITEMS), "-1 is the brokers' default."),
-            Field("configs", values.CONFIGS, "The topic's settings."),
+            OperationField("partitions", whole(-1, values.MAX_ITEMS), "-1 is the brokers' default."),
+            OperationField("replication_factor", whole(-1, values.MAX_ITEMS), "-1 is the brokers' default."),
+            OperationField("configs", values.CONFIGS, "The topic's settings."),
         ),
         (
-            Field(
+            OperationField(
                 "assignments",
                 values.list_of(values.BROKER_LIST, "a list of lists of broker ids"),
                 "The replicas of each partition, instead of Kafka's placement.",
@@ -320,27 +343,31 @@ KINDS: dict[str, OperationKind] = {
         ),
     ),
     "create-partitions": OperationKind(
-        "Add partitions to a topic.", (_TOPIC_KEY, Field("count", whole(1, values.MAX_ITEMS), "The new total.")), _RETRY
+        "Add partitions to a topic.",
+        (_TOPIC_KEY, OperationField("count", whole(1, values.MAX_ITEMS), "The new total.")),
+        _RETRY,
     ),
     "delete-topic": OperationKind("Delete a topic.", (_TOPIC_KEY,), _RETRY),
     "describe-topics": OperationKind("List the topics."),
     "alter-config": OperationKind(
         "Change a topic's setting.",
-        (_TOPIC_KEY, Field("name", values.TOPIC_PROPERTY, "The setting."), _VALUE),
+        (_TOPIC_KEY, OperationField("name", values.TOPIC_PROPERTY, "The setting."), _VALUE),
         (
             *_RETRY,
-            Field("as_client", FLAG, "Send it as `User:clientn`, to whom ACLs apply, and not as the super user."),
+            OperationField(
+                "as_client", FLAG, "Send it as `User:clientn`, to whom ACLs apply, and not as the super user."
+            ),
         ),
     ),
     "alter-group-config": OperationKind(
         "Change a group's own setting, in KRaft mode.",
-        (_GROUP._replace(name="key"), Field("name", text("the name of a setting"), "The setting."), _VALUE),
+        (_GROUP._replace(name="key"), OperationField("name", text("the name of a setting"), "The setting."), _VALUE),
         _RETRY,
     ),
     "describe-config": OperationKind("Read a topic's settings.", (_ANY_TOPIC_KEY,)),
     "alter-client": OperationKind(
         "Change a quota or a SCRAM credential.",
-        (_ENTITY_KEY, Field("name", one_of(*QUOTAS, *SCRAM_MECHANISMS), "The quota or mechanism."), _VALUE),
+        (_ENTITY_KEY, OperationField("name", one_of(*QUOTAS, *SCRAM_MECHANISMS), "The quota or mechanism."), _VALUE),
         _RETRY,
     ),
     "describe-client": OperationKind("Read quotas and credentials.", (_ENTITY_KEY,)),
@@ -349,12 +376,18 @@ KINDS: dict[str, OperationKind] = {
     "describe-acls": OperationKind("Read a resource's ACLs.", (_RESOURCE_KEY,)),
     "elect-leader": OperationKind(
         "Request a leader election.",
-        (_PARTITION_KEY, Field("election_type", one_of("preferred", "unclean"), "Who may win.", ("preferred",))),
+        (
+            _PARTITION_KEY,
+            OperationField("election_type", one_of("preferred", "unclean"), "Who may win.", ("preferred",)),
+        ),
         _RETRY,
     ),
     "reassign": OperationKind(
         "Move a partition's replicas.",
-        (_PARTITION_KEY, Field("replicas", or_null(values.BROKER_LIST), "The new replicas; null cancels a move.")),
+        (
+            _PARTITION_KEY,
+            OperationField("replicas", or_null(values.BROKER_LIST), "The new replicas; null cancels a move."),
+        ),
         _RETRY,
     ),
     "unregister-broker": OperationKind("Remove a broker's registration, in KRaft mode.", (_NODE_KEY,), _RETRY),

@@ -9,7 +9,14 @@ from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
-from fencepost.harness.simulation.operations.kinds import ASKED, COMMON, KINDS, REPETITION, Field, OperationKind
+from fencepost.harness.simulation.operations.kinds import (
+    ASKED,
+    COMMON,
+    KINDS,
+    REPETITION,
+    OperationField,
+    OperationKind,
+)
 from fencepost.harness.simulation.operations.values import WrongValueError
 from fencepost.histories.errors import InputError
 from fencepost.histories.header import Header
@@ -116,7 +123,7 @@ def _with_stored_times(written: Mapping[str, Any], kind: OperationKind, where: s
     return stored_times(dict(written), _TIMES, where) if others else written
 
 
-def _read(field: Field, value: Any, where: str) -> Any:
+def _read(field: OperationField, value: Any, where: str) -> Any:
     try:
         return field.type.read(value)
     except WrongValueError as error:

@@ -5,7 +5,7 @@ is then done. The fault `ExpireLogin` shortens its lifetime; `meet` notes that t
 """
 
 from fencepost.harness.wire.broker.call import Call
-from fencepost.harness.wire.broker.shared import Step
+from fencepost.harness.wire.broker.shared import LoginStage
 from fencepost.harness.wire.codec.schemas import RESPONSE, schema
 from fencepost.harness.wire.security.vault import API_VERSIONS, AUTHENTICATE, HANDSHAKE
 from fencepost.nemesis.kinds.protocol import ExpireLogin
@@ -18,23 +18,23 @@ _FAILURE_DELAY_US = 100_000
 def admit(call: Call) -> None:
     """Pass a request to its handler if the connection's login allows it. Otherwise close the connection."""
     login, api = call.frame.session.login, call.frame.api
-    if login.step == Step.DONE:
+    if login.step == LoginStage.DONE:
         # Without SASL there is no mechanism, and nothing expires. An expired login may still be renewed.
         is_renewal = api.key == HANDSHAKE and login.expires_us is not None
         if login.mechanism and not is_renewal and _has_expired(call):
             call.hang_up()
         else:
             api.handle(call)
-    elif login.step == Step.AUTHENTICATE and api.key != AUTHENTICATE:
+    elif login.step == LoginStage.AUTHENTICATE and api.key != AUTHENTICATE:
         why = f"it sent {api.title} in the middle of its login"
         if any(field.name == "error_code" for field in schema(api.name, call.version, RESPONSE).fields):
             refuse(call, why, error_code=ILLEGAL_SASL_STATE)
         else:
             refuse(call, why)
     elif (
-        login.step == Step.AUTHENTICATE
+        login.step == LoginStage.AUTHENTICATE
         or api.key == HANDSHAKE
-        or (api.key == API_VERSIONS and login.step == Step.VERSIONS)
+        or (api.key == API_VERSIONS and login.step == LoginStage.VERSIONS)
     ):
         api.handle(call)
     elif api.key in (API_VERSIONS, AUTHENTICATE):
@@ -71,7 +71,7 @@ def begin_session(call: Call) -> int:
     lifetimes_us = [fault.fault.delay_us or ExpireLogin.lifetime_us for fault in faults]
     lifetimes_us.append(1000 * int(call.context.properties["connections.max.reauth.ms"]))
     lifetime_us = min((max(1000, one) for one in lifetimes_us if one > 0), default=0)
-    login.step, login.began_us = Step.DONE, call.node.now_us
+    login.step, login.began_us = LoginStage.DONE, call.node.now_us
     login.expires_us = login.began_us + lifetime_us if lifetime_us else None
     return lifetime_us
 

@@ -172,7 +172,7 @@ class BrokerProcess:
             wake()
 
 
-class Step(Enum):
+class LoginStage(Enum):
     """What a login waits for. In `VERSIONS`, a client may also go on to the handshake."""
 
     VERSIONS = auto()
@@ -191,7 +191,7 @@ class Login:
     renewed_us: when the client last began to log in again.
     """
 
-    step: Step = Step.DONE
+    step: LoginStage = LoginStage.DONE
     wanted: str = ""
     mechanism: str = ""
     began_us: int = 0

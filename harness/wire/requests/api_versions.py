@@ -8,7 +8,7 @@ behaves as.
 
 from fencepost.harness.wire.broker.api import APIS, Api, api, request_frames
 from fencepost.harness.wire.broker.call import Call, Refusal, error_values
-from fencepost.harness.wire.broker.shared import SharedContext, Step
+from fencepost.harness.wire.broker.shared import LoginStage, SharedContext
 from fencepost.harness.wire.codec.reader import Message
 from fencepost.harness.wire.security.vault import API_VERSIONS
 from fencepost.model.configuration.known import TRANSACTION_VERSION
@@ -32,8 +32,8 @@ def handle(call: Call) -> None:
         call.respond(error_code=errors.INVALID_REQUEST)
         return
     levels, login = _feature_levels(call.context), call.frame.session.login
-    if login.step == Step.VERSIONS:
-        login.step = Step.HANDSHAKE
+    if login.step == LoginStage.VERSIONS:
+        login.step = LoginStage.HANDSHAKE
     call.respond(
         api_keys=[_versions(frame.api, call.context.release) for frame in request_frames(call.context.mode).values()],
         finalized_features_epoch=max(0, call.broker.metadata_offset()),

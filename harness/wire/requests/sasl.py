@@ -10,7 +10,7 @@ is a re-authentication (KIP-368). `refuse` notes a reason for the user, sends an
 from fencepost.harness.wire.broker.api import api
 from fencepost.harness.wire.broker.call import Call
 from fencepost.harness.wire.broker.login import ILLEGAL_SASL_STATE, begin_session, refuse
-from fencepost.harness.wire.broker.shared import Login, Step
+from fencepost.harness.wire.broker.shared import Login, LoginStage
 from fencepost.harness.wire.security.mechanisms import MECHANISMS, LoginOutcome
 from fencepost.harness.wire.security.vault import AUTHENTICATE, HANDSHAKE, read_outcome
 
@@ -23,7 +23,7 @@ _RENEWAL_INTERVAL_US = 1_000_000
 def handle_handshake(call: Call) -> None:
     """Begin a login, or a new one for a session that has a lifetime."""
     login, mechanism = call.frame.session.login, call.request.mechanism
-    if login.step == Step.DONE and not _may_renew(login, call.node.now_us):
+    if login.step == LoginStage.DONE and not _may_renew(login, call.node.now_us):
         if not call.context.users:
             call.context.refuse_client("the client uses SASL; add --user NAME:PASSWORD")
         call.respond(error_code=ILLEGAL_SASL_STATE)
@@ -31,9 +31,9 @@ def handle_handshake(call: Call) -> None:
         why = f"the client asked for the SASL mechanism {mechanism!r:.30}; use {', '.join(MECHANISMS)}"
         refuse(call, why, error_code="UNSUPPORTED_SASL_MECHANISM", mechanisms=MECHANISMS)
     else:
-        if login.step == Step.DONE:
+        if login.step == LoginStage.DONE:
             login.renewed_us = call.node.now_us
-        login.step, login.wanted = Step.AUTHENTICATE, mechanism
+        login.step, login.wanted = LoginStage.AUTHENTICATE, mechanism
         call.respond(mechanisms=MECHANISMS)
 
 
@@ -49,7 +49,7 @@ def handle_authenticate(call: Call) -> None:
     """Answer one token. After SaslHandshake version 0 the answer is a bare token, and a failure has none."""
     session = call.frame.session
     login, (outcome, is_bare) = session.login, read_outcome(call.request.auth_bytes)
-    if login.step == Step.DONE:
+    if login.step == LoginStage.DONE:
         message = "SaslAuthenticate request received after successful authentication"
         call.respond(error_code=ILLEGAL_SASL_STATE, error_message=message)
     elif login.mechanism not in ("", login.wanted):

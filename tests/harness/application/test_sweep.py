@@ -28,11 +28,11 @@ from fencepost.harness.application.results.client_bugs import BUG_IDS
 from fencepost.harness.application.running import real_time
 from fencepost.harness.application.running.plan import Plan
 from fencepost.harness.application.running.series import run_without_faults
-from fencepost.harness.application.sweep.cases import Case, Proof
+from fencepost.harness.application.sweep.cases import Proof, SweepCase
 from fencepost.harness.application.sweep.cells import Cell, State, run_case
 from fencepost.harness.application.sweep.grid import Grid
 from fencepost.harness.application.sweep.order import in_turns, is_quick
-from fencepost.harness.application.sweep.planner import Planner, watching_script
+from fencepost.harness.application.sweep.planner import SweepPlanner, watching_script
 from fencepost.harness.application.sweep.reach import why_not_reached
 from fencepost.harness.application.sweep.words import grid_lines
 from fencepost.harness.application.virtual.launch import close_fork_servers
@@ -78,11 +78,11 @@ class Planned:
             self.plan, 1, lambda _: nullcontext(NO_PROGRESS), script=watching_script(deployment)
         )
         self.watched, self.reference = watched.result, watched.reference
-        self.planner = Planner(self.plan, self.reference, self.watched, 1, [("tombstone", "orders")])
+        self.planner = SweepPlanner(self.plan, self.reference, self.watched, 1, [("tombstone", "orders")])
         self.cases = {case.name: case for case in self.planner.first_round()}
         self.restart = self.run(self.cases["instance/restart"])
 
-    def run(self, case: Case) -> Cell:
+    def run(self, case: SweepCase) -> Cell:
         return Cell(case, run_case(self.plan, case, Keeping()))
 
 
@@ -177,7 +177,7 @@ def test_input_that_the_run_cannot_have_is_no_case(planned: Planned, monkeypatch
     course = planned.watched.course
     monkeypatch.setitem(planned.watched.run.header.application, "compacted", ["orders"])
     monkeypatch.setattr(course, "feeds", [replace(course.feeds[0], headers=())])
-    names = {case.name for case in Planner(planned.plan, planned.reference, planned.watched, 1, []).first_round()}
+    names = {case.name for case in SweepPlanner(planned.plan, planned.reference, planned.watched, 1, []).first_round()}
     assert planned.cases.keys() - names == {"input:orders/no-key", "input:orders/no-headers"}
 
 
@@ -379,6 +379,6 @@ def test_a_service_with_a_pipeline_that_no_case_can_hit_prevents_valid(planned: 
     deployment = planned.plan.deployment
     api = Service(deployment.services[0].command._replace(service="api"), pipelines=deployment.expected.pipelines)
     plan = replace(planned.plan, deployment=replace(deployment, services=(*deployment.services, api)))
-    cases = Planner(plan, planned.reference, planned.watched, 1, []).first_round()
+    cases = SweepPlanner(plan, planned.reference, planned.watched, 1, []).first_round()
     [case] = [one for one in cases if one.row.service == "api"]
     assert (case.is_required, "declare its database" in why_not_reached(case, planned.watched)) == (True, True)

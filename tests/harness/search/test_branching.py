@@ -20,7 +20,7 @@ from fencepost.harness.search.branching import focus, planner
 from fencepost.harness.search.branching.aim import START_US
 from fencepost.harness.search.branching.explorer import Explorer
 from fencepost.harness.search.branching.handovers import PROTOCOLS, Handover, HandoverKind, handovers
-from fencepost.harness.search.branching.plan import Plan, later_faults
+from fencepost.harness.search.branching.plan import BranchPlan, later_faults
 from fencepost.harness.search.branching.rarity import (
     COMMON_SEEDS,
     LAG,
@@ -31,7 +31,7 @@ from fencepost.harness.search.branching.rarity import (
     last_known_seed,
 )
 from fencepost.harness.search.branching.tactics import Tactic
-from fencepost.harness.search.branching.trace import Trace, Tracer
+from fencepost.harness.search.branching.trace import RunTrace, Tracer
 from fencepost.harness.search.branching.trunk import Suspicion, Trunk
 from fencepost.harness.search.campaign import run_campaign
 from fencepost.harness.search.outcome import SeedOutcome
@@ -131,7 +131,7 @@ def test_a_quiet_sender_has_its_exchanges_broken_although_busy_ones_send_the_sam
     spec = begin_search_run(replace(SMALL, mode="migration", draw_from="all", duration_us=6_000_000)).spec
     moments = [(2_000_000 + place, "sent:ClientReply", 201, 101 if place == 500 else 1) for place in range(1001)]
     step = Handover(HandoverKind.MIGRATION_STEP, 4_000_000, (101,))
-    trace = Trace(0, 6_000_000, Counter(), [step], moments, frozenset(), Counter())
+    trace = RunTrace(0, 6_000_000, Counter(), [step], moments, frozenset(), Counter())
     monkeypatch.setattr(planner.Planner, "_kind_and_tactic", lambda _: (step.kind, Tactic.INTERRUPT))
     openings = [plan.faults[0] for plan in planner.Planner(spec, trace, Stream(0, "plans")).plans(60)]
     broken = [one for one in openings if one.at_point and one.at_point.peers == (101,) and one.others == "zookeepers"]
@@ -148,7 +148,7 @@ def test_a_migration_that_its_faults_hold_up_is_branched_at_the_takeover_all_the
 
 def plan_only(monkeypatch, kind: str) -> None:
     """Give every seed one branch, in which this kind of fault hits the controller."""
-    plan = Plan(HandoverKind.CONTROLLER, [Fault(kind, 3_000_000, 1_600_000, target="active-controller")], 400_000)
+    plan = BranchPlan(HandoverKind.CONTROLLER, [Fault(kind, 3_000_000, 1_600_000, target="active-controller")], 400_000)
     monkeypatch.setattr(planner.Planner, "plans", lambda *_: [plan])
 
 
@@ -188,7 +188,7 @@ def test_a_copy_has_the_history_of_its_spec(monkeypatch):
     fault = Fault("pause", 300_000, at_point=Trigger("sent:RaftFetchRequest", from_us=2_000_000), target="peer")
     whole = end_search_run(begin_search_run(replace(spec, faults=[*spec.faults, fault.to_data()])), None)
     monkeypatch.setattr(CheckerSet, "has_crashed", True)
-    suspicion = Trunk(spec).try_branch(Plan(HandoverKind.CONTROLLER, [fault], 400_000))
+    suspicion = Trunk(spec).try_branch(BranchPlan(HandoverKind.CONTROLLER, [fault], 400_000))
     assert whole.events[suspicion.events].time_us > 2_300_000
     assert suspicion.is_repeated_by(whole.events)
 
@@ -197,7 +197,7 @@ def test_a_copy_has_the_history_of_its_spec(monkeypatch):
 def test_a_fault_at_the_instant_of_an_event_comes_first_in_a_copy_too(monkeypatch):
     own = run(SMALL)
     at_us = next(event.time_us for event in own.events if event.f == "raft-fetch" and event.time_us > 1_000_000)
-    plan = Plan(HandoverKind.CONTROLLER, [Fault("pause", 100_000, at_us, target="broker")], 400_000)
+    plan = BranchPlan(HandoverKind.CONTROLLER, [Fault("pause", 100_000, at_us, target="broker")], 400_000)
     monkeypatch.setattr(CheckerSet, "has_crashed", True)
     suspicion = Trunk(own.spec).try_branch(plan)
     assert suspicion.is_repeated_by(run(plan.applied_to(own.spec)).events)
@@ -208,7 +208,9 @@ def test_a_fault_at_the_instant_of_an_event_comes_first_in_a_copy_too(monkeypatc
 def test_a_copy_with_other_operations_has_the_history_of_its_spec(turn, monkeypatch):
     spec = begin_search_run(replace(SMALL, shape=Shape(), draw_from="reset")).spec
     operations = turn(spec, Stream(0, "focus"), range(1_500_000, 2_500_000))
-    plan = Plan(HandoverKind.CONTROLLER, [Fault("pause", 900_000, 1_500_000, target="broker")], 400_000, operations)
+    plan = BranchPlan(
+        HandoverKind.CONTROLLER, [Fault("pause", 900_000, 1_500_000, target="broker")], 400_000, operations
+    )
     branch = plan.applied_to(spec)
     check_spec(branch, "the branch")
     monkeypatch.setattr(CheckerSet, "has_crashed", True)
@@ -232,7 +234,7 @@ def test_later_faults_are_left_out_unless_an_earlier_one_refers_to_them():
 
 def test_a_branch_does_not_begin_with_a_fault_that_waits_for_another():
     faults = [Fault("kill", 1, 300, name="first"), Fault("pause", 1, at_point=Trigger("fault:began", after="first"))]
-    assert Plan(HandoverKind.CONTROLLER, faults, 0).begin_us == 300
+    assert BranchPlan(HandoverKind.CONTROLLER, faults, 0).begin_us == 300
 
 
 @pytest.mark.soak
@@ -254,7 +256,7 @@ def test_a_copy_without_later_faults_and_a_trunk_with_more_have_the_histories_of
 def test_a_branch_lasts_until_a_brief_crash_has_been_noticed():
     spec = begin_search_run(replace(SMALL, faults=[])).spec
     crash, pause = (
-        Plan(HandoverKind.CONTROLLER, [Fault(kind, 1000, 1_000_000, target="broker")], 400_000, notice_us=900_000)
+        BranchPlan(HandoverKind.CONTROLLER, [Fault(kind, 1000, 1_000_000, target="broker")], 400_000, notice_us=900_000)
         for kind in ("kill", "pause")
     )
     assert Trunk(spec).try_branch(crash).to_us - Trunk(spec).try_branch(pause).to_us == 900_000
@@ -349,7 +351,7 @@ def test_the_first_seeds_are_plain_and_then_unusual_ones_get_branches():
 def test_a_branch_that_leaves_work_outstanding_is_healed_and_finished(hangs, monkeypatch):
     if hangs:
         monkeypatch.setattr(TopicDeletionManager, "complete_replicas", lambda *_: None)
-    plan = Plan(HandoverKind.CONTROLLER, [Fault("delete-topic", 0, 1_600_000, topic="t")], 400_000)
+    plan = BranchPlan(HandoverKind.CONTROLLER, [Fault("delete-topic", 0, 1_600_000, topic="t")], 400_000)
     monkeypatch.setattr(planner.Planner, "plans", lambda *_: [plan])
     spec = RunSpec(0, "zk", duration_us=9_000_000, faults=[], workload=topic_creations("t", 500_000, 3, {}))
     execution = begin_search_run(spec)

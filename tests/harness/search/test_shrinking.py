@@ -22,7 +22,7 @@ from fencepost.harness.search.shrinking.passes import (
     drop_the_beginning,
     simplify_faults,
 )
-from fencepost.harness.search.shrinking.shrinker import CandidateRunner, Failure, begin
+from fencepost.harness.search.shrinking.shrinker import CandidateRunner, FailedRun, begin
 from fencepost.harness.simulation.generated_cluster import GENERATED
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.errors import InputError
@@ -331,7 +331,7 @@ def test_a_campaign_shrinks_the_failure_it_hunted(fencepost, tmp_path):
 
 @pytest.mark.parametrize(("mode", "before", "after"), [("kraft", 6, 2), ("zk", 6, 2), ("migration", 9, 3)])
 def test_servers_of_every_quorum_are_counted_and_dropped(monkeypatch, mode, before, after):
-    monkeypatch.setattr(shrinking.shrinker, "attempt", lambda candidate: Failure(candidate.spec, 0, False, {}))
+    monkeypatch.setattr(shrinking.shrinker, "attempt", lambda candidate: FailedRun(candidate.spec, 0, False, {}))
     shrinker = begin(RunSpec(0, mode, faults=[], workload=[]), RULE, 600, lambda _: None, CandidateRunner())
     drop_nodes(shrinker)
     assert (shrinker.before.nodes, shrinker.size.nodes) == (before, after)

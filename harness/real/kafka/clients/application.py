@@ -20,7 +20,7 @@ from kafka.errors import UnsupportedCodecError
 from fencepost.checkers.kafka.black_box.refusals import is_refusal
 from fencepost.harness.real.kafka.clients.admin import AdminOperations
 from fencepost.harness.real.kafka.clients.consumer import Answer, ConsumerOperations, parse_partition
-from fencepost.harness.real.kafka.clients.process import Process
+from fencepost.harness.real.kafka.clients.process import ClientProcess
 from fencepost.harness.real.kafka.clients.producer import ProducerOperations, sizes_of
 from fencepost.harness.real.kafka.clients.values import record_in
 from fencepost.harness.real.kafka.connection.connector import Connector
@@ -74,7 +74,7 @@ class Application:
         prefix: str = "",
         node: int | None = None,
     ) -> None:
-        self._process = Process(index, clients, clock, recorder)
+        self._process = ClientProcess(index, clients, clock, recorder)
         self._connector = connector
         self._clock = clock
         self._recorder = recorder

@@ -10,7 +10,7 @@ from fencepost.harness.real.run.wall_clock import WallClock, WallRecorder
 from fencepost.histories.event import INFO
 
 
-class Process:
+class ClientProcess:
     """Records one client's operations.
 
     first: its first process id. Each `info` adds `clients` to the id.

@@ -4,9 +4,9 @@ The run touches only topics, groups and ACLs with its own unique prefix, and rem
 injected only through the user's commands.
 
 `ExistingTarget` inspects the cluster, and gives the code that all real runs share its clients, its random faults and
-the history's header. `ExistingCluster` runs the commands. A command may succeed without any effect, so an `Observer`
-polls every broker. If the target has kept answering, `amend_fault` marks the fault as not injected. `give_up` adds one,
-and also cancels the check that the clients recover. `observe` writes an event to the history.
+the history's header. `ExistingCluster` runs the commands. A command may succeed without any effect, so a
+`MetadataObserver` polls every broker. If the target has kept answering, `amend_fault` marks the fault as not injected.
+`give_up` adds one, and also cancels the check that the clients recover. `observe` writes an event to the history.
 """
 
 import threading
@@ -30,7 +30,7 @@ from fencepost.harness.real.kafka.existing.cleanup import clean_up, may_have_acl
 from fencepost.harness.real.kafka.existing.commands import COMMANDS_OF, CommandFailed, Commands
 from fencepost.harness.real.kafka.observation.cluster import ObservedCluster, Operators
 from fencepost.harness.real.kafka.observation.figures import figures
-from fencepost.harness.real.kafka.observation.observer import OBSERVATIONS, Observer
+from fencepost.harness.real.kafka.observation.observer import OBSERVATIONS, MetadataObserver
 from fencepost.harness.real.kafka.schedule import random_kafka_schedule
 from fencepost.harness.real.run.spec import RealRunSpec
 from fencepost.harness.real.run.wall_clock import WallClock, WallRecorder
@@ -134,7 +134,9 @@ class ExistingCluster(ObservedCluster):
         self.client_ids = tuple(range(first, first + clients))
         self.connector = connector
         self.prefix = prefix
-        self.observer = Observer(connector, recorder, [prefix + topic for topic in TOPICS], found.mode != "kraft")
+        self.observer = MetadataObserver(
+            connector, recorder, [prefix + topic for topic in TOPICS], found.mode != "kraft"
+        )
         self.operators = Operators(connector, clock, recorder)
         self._commands = commands
         #: (broker, undo command) -> the fault.

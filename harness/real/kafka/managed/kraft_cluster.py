@@ -23,7 +23,7 @@ from fencepost.harness.real.kafka.connection.connector import FETCH_BYTES, Conne
 from fencepost.harness.real.kafka.connection.wire import Connection, schema
 from fencepost.harness.real.kafka.observation.cluster import ObservedCluster, Operators
 from fencepost.harness.real.kafka.observation.metadata_log import MetadataLog
-from fencepost.harness.real.kafka.observation.observer import Observer
+from fencepost.harness.real.kafka.observation.observer import MetadataObserver
 from fencepost.harness.real.run.cluster import RealCluster
 from fencepost.harness.real.run.wall_clock import WallClock, WallRecorder
 from fencepost.harness.simulation.workload import TOPICS
@@ -144,7 +144,7 @@ class KafkaCluster(ObservedCluster):
             consumer,
         )
         voters = [] if self.on_zookeeper else [(self.host(node).address, CONTROLLER_PORT) for node in self.controllers]
-        self.observer = Observer(
+        self.observer = MetadataObserver(
             self.connector,
             self.recorder,
             (*TOPICS, OFFSETS_TOPIC, TRANSACTIONS_TOPIC, SHARE_TOPIC),

@@ -1,7 +1,7 @@
 """The base class of real Kafka clusters, whose roles are observed from outside, and the client for admin faults.
 
 A fault names its victim by a role, such as the leader of a partition. Real brokers report nothing by themselves, so
-an `Observer` polls their metadata, and `ObservedCluster` answers from what it saw last. An admin fault is an
+a `MetadataObserver` polls their metadata, and `ObservedCluster` answers from what it saw last. An admin fault is an
 operator's request, such as a reassignment.
 """
 
@@ -15,7 +15,7 @@ from fencepost.checkers.state.event_index import EventIndex
 from fencepost.harness.real.kafka.clients.application import Application
 from fencepost.harness.real.kafka.clients.workload import renamed
 from fencepost.harness.real.kafka.connection.connector import Connector
-from fencepost.harness.real.kafka.observation.observer import Observer
+from fencepost.harness.real.kafka.observation.observer import MetadataObserver
 from fencepost.harness.real.run.cluster import RealCluster
 from fencepost.harness.real.run.wall_clock import WallClock, WallRecorder
 from fencepost.histories.event import OK, Event
@@ -97,12 +97,12 @@ class Operators:
 
 
 class ObservedCluster(RealCluster):
-    """A Kafka cluster whose roles come from an `Observer`. The subclass sets `observer` and `operators`.
+    """A Kafka cluster whose roles come from a `MetadataObserver`. The subclass sets `observer` and `operators`.
 
     prefix: of the run's topics. Schedules name topics without it.
     """
 
-    observer: Observer
+    observer: MetadataObserver
     operators: Operators
     prefix = ""
 

@@ -30,7 +30,7 @@ _TIMEOUT_MS = 500
 _QUORUM = "__cluster_metadata"
 
 
-class Observer:
+class MetadataObserver:
     """Polls the metadata of some topics on each call of `poll_state`. Not thread-safe.
 
     voters: the address and port of each controller's plain listener, if they are known.

@@ -41,7 +41,7 @@ _SETTINGS = {
 _PRODUCER = {"transaction.timeout.ms": "60000", "delivery.timeout.ms": "60000"}
 
 
-class Scenario(NamedTuple):
+class FlawScenario(NamedTuple):
     """A script, and the cluster and clients that it needs."""
 
     script: Callable[[Stage], None]
@@ -49,19 +49,19 @@ class Scenario(NamedTuple):
     choice: ClientChoice
 
 
-SCENARIOS: Mapping[str, Scenario] = {
-    "late-end-txn": Scenario(
+SCENARIOS: Mapping[str, FlawScenario] = {
+    "late-end-txn": FlawScenario(
         late_end_txn, Shape(controllers=1, brokers=3, clients=1, combined=True), ClientChoice(has_transactions=True)
     ),
-    "unreplicated-decision": Scenario(
+    "unreplicated-decision": FlawScenario(
         unreplicated_decision, Shape(controllers=1, brokers=4, clients=2), ClientChoice(has_transactions=True)
     ),
-    "late-join": Scenario(
+    "late-join": FlawScenario(
         late_join,
         Shape(controllers=1, brokers=1, clients=3, combined=True),
         ClientChoice(consumer={"group.protocol": "consumer", "max.poll.interval.ms": "300000"}),
     ),
-    "unstored-start": Scenario(
+    "unstored-start": FlawScenario(
         unstored_start, Shape(controllers=1, brokers=1, clients=3, combined=True), ClientChoice(has_share_groups=True)
     ),
 }

@@ -11,7 +11,7 @@ from command_line import Command, in_process
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.kafka.run.requested_faults import NO_FAULT_INJECTED
 from fencepost.harness.cli.commands.campaign_output import junit_cases
-from fencepost.harness.results.terminal.junit import Case, case_of, write_junit
+from fencepost.harness.results.terminal.junit import JunitCase, case_of, write_junit
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import TIME_IS_UP, UNLIMITED, Campaign, CampaignConfig
 from fencepost.harness.simulation.spec import RunSpec
@@ -36,7 +36,7 @@ def read(path: Path | str) -> tuple[list[str], dict[str, tuple[str, str]]]:
 
 def test_any_text_gives_well_formed_xml(tmp_path: Path) -> None:
     text = '<&"]]>\x00\x1b[2J\ud800\uffff'
-    write_junit(tmp_path / "junit.xml", "check", lambda: [Case(text, "invalid", text, (text, "two"))])
+    write_junit(tmp_path / "junit.xml", "check", lambda: [JunitCase(text, "invalid", text, (text, "two"))])
     escaped = '<&"]]>\\x00\\x1b[2J\ufffd\ufffd'
     assert read(tmp_path / "junit.xml") == (["1", "1", "0", "0"], {escaped: ("failure", f"{escaped}\ntwo")})
 
@@ -100,7 +100,7 @@ def test_a_history_against_a_model(fencepost: Command, value: int | None, outcom
     ],
 )
 def test_a_refused_command_changes_no_file(fencepost: Command, arguments: tuple[str, ...]) -> None:
-    write_junit(Path("junit.xml"), "run", lambda: [Case("earlier", "valid")])
+    write_junit(Path("junit.xml"), "run", lambda: [JunitCase("earlier", "valid")])
     assert fencepost(arguments[0], "--junit", "junit.xml", *arguments[1:])[0] == 254
     assert fencepost(arguments[0], "--junit", "new/junit.xml", *arguments[1:])[0] == 254
     assert list(read("junit.xml")[1]) == ["earlier"]
@@ -113,14 +113,14 @@ def test_a_refused_command_changes_no_file(fencepost: Command, arguments: tuple[
 def test_a_command_that_crashes_leaves_no_earlier_results(
     fencepost: Command, monkeypatch: pytest.MonkeyPatch, command: str, work: str
 ) -> None:
-    write_junit(Path("junit.xml"), "run", lambda: [Case("earlier", "valid")])
+    write_junit(Path("junit.xml"), "run", lambda: [JunitCase("earlier", "valid")])
     monkeypatch.setattr(f"fencepost.harness.{work}", lambda *_, **__: 1 / 0)
     assert fencepost(command, "--junit", "junit.xml")[0] == 255
     assert not Path("junit.xml").exists()
 
 
 def test_a_check_that_crashes_leaves_no_earlier_results(fencepost: Command, monkeypatch: pytest.MonkeyPatch) -> None:
-    write_junit(Path("junit.xml"), "run", lambda: [Case("earlier", "valid")])
+    write_junit(Path("junit.xml"), "run", lambda: [JunitCase("earlier", "valid")])
     Path("history.edn").write_text("{:process 0 :type :invoke :f :read}\n{:process 0 :type :ok :f :read :value 1}")
     monkeypatch.setattr("fencepost.harness.results.checking.history_check.HistoryResult", lambda *_: 1 / 0)
     assert fencepost("check", "history.edn", "--model", "register", "--junit", "junit.xml")[0] == 255

@@ -9,7 +9,7 @@ from confluent_kafka import AcknowledgeType, KafkaException, ShareConsumer
 
 from fencepost.harness.real.kafka.clients.consumer import name, parse_partition
 from fencepost.harness.real.kafka.clients.librdkafka.library import common_settings, error_name
-from fencepost.harness.real.kafka.clients.process import Process
+from fencepost.harness.real.kafka.clients.process import ClientProcess
 from fencepost.harness.real.kafka.clients.values import record_in
 from fencepost.harness.real.kafka.connection.connector import Connector
 from fencepost.histories import vocabulary as ev
@@ -30,7 +30,7 @@ Deliveries = dict[str, list[tuple[int, str, int]]]
 class ShareMember:
     """Runs the operations `share-consume` and `share-drain`, which have a `group` and `topics`."""
 
-    def __init__(self, connector: Connector, process: Process, stopping: threading.Event) -> None:
+    def __init__(self, connector: Connector, process: ClientProcess, stopping: threading.Event) -> None:
         self._connector = connector
         self._process = process
         self._stopping = stopping

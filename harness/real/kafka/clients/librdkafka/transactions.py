@@ -19,7 +19,7 @@ from fencepost.checkers.core.observations import ABORTED_ON_PURPOSE
 from fencepost.harness.real.kafka.clients.consumer import parse_partition
 from fencepost.harness.real.kafka.clients.librdkafka.library import error_name, producer_settings
 from fencepost.harness.real.kafka.clients.librdkafka.member import Member, Records, with_offsets
-from fencepost.harness.real.kafka.clients.process import Process
+from fencepost.harness.real.kafka.clients.process import ClientProcess
 from fencepost.harness.real.kafka.connection.connector import Connector
 from fencepost.harness.real.kafka.connection.failures import RequestFailed
 from fencepost.histories.event import FAIL, INFO, INVOKE, OK
@@ -159,7 +159,7 @@ class Transactions:
     timeout_s: how long the application waits for each call.
     """
 
-    def __init__(self, connector: Connector, process: Process, member: Member, stopping: threading.Event) -> None:
+    def __init__(self, connector: Connector, process: ClientProcess, member: Member, stopping: threading.Event) -> None:
         self._connector = connector
         self.process = process
         self.member = member
