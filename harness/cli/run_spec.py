@@ -10,13 +10,7 @@ from typing import Any, NamedTuple
 
 from fencepost.harness.advice.cluster_files.described.fitted import real_racks
 from fencepost.harness.advice.cluster_files.described.placement import WeakPartitions, weak_partitions
-from fencepost.harness.advice.cluster_files.described.topics import (
-    INTERNAL_TOPICS,
-    MIN_ISR,
-    DescribedTopic,
-    weakest,
-    with_topic,
-)
+from fencepost.harness.advice.cluster_files.described.topics import MIN_ISR, DescribedTopic, weakest, with_topic
 from fencepost.harness.cli.configuration_files import (
     Configuration,
     consumer_options,
@@ -45,6 +39,7 @@ from fencepost.harness.simulation.schedules.stored_schedule import (
 from fencepost.harness.simulation.spec import RunSpec, config_of
 from fencepost.harness.simulation.spec_validation import check_duration, check_spec
 from fencepost.histories.errors import InputError
+from fencepost.histories.group_partitions import INTERNAL_TOPICS
 from fencepost.model.bugs.catalogue import composer_with
 from fencepost.model.configuration.effective import AS_CONFIGURED, SHORTENED
 from fencepost.model.configuration.key_settings import unmodelled_risks

@@ -84,7 +84,8 @@ class ShareOperations:
     def _member(self, client: int, group: str) -> Iterator[dict[str, Any]]:
         rng, pause_us = self._rng, self._span_us // _POLLS
         at_us, carried = self._times.faults_us * 2 // 3, dict[str, Any]()
-        poll = {"group": group, "topics": [*self._topics, JOBS], "strict": rng.chance(1, 3)}
+        own = TOPICS[2:] if rng.chance(1, 4) else ()  # ACLs come and go on that topic
+        poll = {"group": group, "topics": [*self._topics, JOBS, *own], "strict": rng.chance(1, 3)}
         while at_us < self._times.heal_us:
             yield operation_at(at_us, client, "share-poll", **poll, **carried, max_records=rng.choice((2, 5, 50)))
             step, carried = rng.weighted(_NEXT), {}

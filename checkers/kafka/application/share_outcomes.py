@@ -38,7 +38,7 @@ class SharedPartition:
     answers: dict[int, tuple[ev.AppAcknowledge, str]] = field(default_factory=dict)
     received: set[int] = field(default_factory=set)
     _finished: set[int] = field(default_factory=set)
-    _epochs: tuple[int, int] = (-1, -1)
+    _loaded: ev.ShareLoaded | None = None
 
     def is_finished(self, offset: int) -> bool:
         """Whether the group will not get this record again."""
@@ -57,12 +57,14 @@ class SharedPartition:
                 self.answers.setdefault(offset, (request, how))
 
     def take(self, event: ev.ShareLeaderEvent) -> None:
-        """Follow the newest leader. The events of a deposed one change nothing that lasts."""
-        if (epochs := (event.state_epoch, event.leader_epoch)) < self._epochs:
+        """Follow the newest loading. The events of a deposed leader change nothing that lasts."""
+        if isinstance(event, ev.ShareLoaded) and event.leader_epoch >= (self._loaded or event).leader_epoch:
+            self._loaded = event
+        if self._loaded is None or (event.node, event.loading) != (self._loaded.node, self._loaded.loading):
             return
         match event:
             case ev.ShareLoaded():
-                self._epochs, self.start_offset = epochs, event.start_offset
+                self.start_offset = event.start_offset
                 self._finished = {offset for offset, done in offsets_in(one[:3] for one in event.ranges) if done}
                 self.resets += [event] if event.reset else []
             case ev.ShareAcquired():

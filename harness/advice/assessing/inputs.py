@@ -15,9 +15,8 @@ from fencepost.harness.advice.cluster_files.described.description import Descrip
 from fencepost.harness.advice.cluster_files.described.facts import FactName
 from fencepost.harness.advice.cluster_files.described.placement import WeakPartitions
 from fencepost.harness.advice.cluster_files.described.slots import HostedLimits
-from fencepost.harness.advice.cluster_files.described.topics import INTERNAL_TOPICS, SHARE_TOPIC, TRANSACTIONS_TOPIC
 from fencepost.harness.simulation.spec import RunSpec, config_of
-from fencepost.histories.group_partitions import OFFSETS_TOPIC
+from fencepost.histories.group_partitions import INTERNAL_TOPICS, OFFSETS_TOPIC, SHARE_TOPIC, TRANSACTIONS_TOPIC
 from fencepost.model.configuration.checked import GivenProperties
 from fencepost.model.configuration.cluster.precedence import ELR, MIN_ISR
 from fencepost.model.configuration.cluster.unmodelled import is_unmodelled

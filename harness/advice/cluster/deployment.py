@@ -30,11 +30,11 @@ from fencepost.harness.advice.cluster_files.described.machines import (
     machine_facts,
     shared_machines,
 )
-from fencepost.harness.advice.cluster_files.described.topics import INTERNAL_TOPICS
 from fencepost.harness.advice.cluster_files.docker.ensemble import file_facts
 from fencepost.harness.advice.cluster_files.reading.addresses import addressed_sites
 from fencepost.harness.advice.cluster_files.syntax.positions import position_of
 from fencepost.harness.simulation.spec import RunSpec
+from fencepost.histories.group_partitions import INTERNAL_TOPICS
 from fencepost.histories.plurals import count
 from fencepost.model.configuration.properties_file import Property
 

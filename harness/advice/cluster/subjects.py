@@ -14,9 +14,9 @@ from typing import NamedTuple
 
 from fencepost.harness.advice.cluster_files.described.placement import WeakPartitions
 from fencepost.harness.advice.cluster_files.described.slots import HostedLimits
-from fencepost.harness.advice.cluster_files.described.topics import TRANSACTIONS_TOPIC, DescribedTopic, with_topic
+from fencepost.harness.advice.cluster_files.described.topics import DescribedTopic, with_topic
 from fencepost.harness.simulation.spec import RunSpec, config_of
-from fencepost.histories.group_partitions import OFFSETS_TOPIC
+from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
 from fencepost.model.configuration.cluster.precedence import MIN_ISR, OFFSETS_REPLICATION, UNCLEAN
 from fencepost.model.configuration.known import TOPIC_PROPERTIES
 from fencepost.model.configuration.modelled import NEVER

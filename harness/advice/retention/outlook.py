@@ -7,12 +7,7 @@ from fnmatch import fnmatchcase
 from fencepost.checkers.core.decision import Evidence
 from fencepost.harness.advice.cluster_files.described.description import Description, roles_of, values_of
 from fencepost.harness.advice.cluster_files.described.stores import Purpose, usual_purpose
-from fencepost.harness.advice.cluster_files.described.topics import (
-    INTERNAL_TOPICS,
-    OF_RETENTION,
-    SHARE_TOPIC,
-    DescribedTopic,
-)
+from fencepost.harness.advice.cluster_files.described.topics import OF_RETENTION, DescribedTopic
 from fencepost.harness.advice.cluster_files.described.volumes import BrokerVolumes
 from fencepost.harness.advice.names import SHORT_NAME, some_topics
 from fencepost.harness.advice.results.outcome import UNTIL_REPAIRED_US, DataLoss, FailureOutcome
@@ -23,6 +18,7 @@ from fencepost.harness.advice.retention.policies import POLICY, SIZE, TIME, Poli
 from fencepost.harness.advice.retention.purposes import purpose_findings
 from fencepost.harness.advice.retention.space import Space
 from fencepost.harness.advice.retention.units import size_words, time_words
+from fencepost.histories.group_partitions import INTERNAL_TOPICS, SHARE_TOPIC
 from fencepost.model.configuration.properties_file import Property
 
 _PERMANENT = "--permanent"

@@ -4,8 +4,9 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 from fencepost.harness.advice.cluster_files.described.stores import Purpose
-from fencepost.harness.advice.cluster_files.described.topics import INTERNAL_TOPICS, OF_RETENTION, DescribedTopic
+from fencepost.harness.advice.cluster_files.described.topics import OF_RETENTION, DescribedTopic
 from fencepost.harness.advice.names import some_topics
+from fencepost.histories.group_partitions import INTERNAL_TOPICS
 from fencepost.model.configuration.cluster.precedence import REPLICATION
 from fencepost.model.configuration.properties_file import Property, PropertyError
 from fencepost.model.configuration.values import whole_number

@@ -47,6 +47,21 @@ _SENTENCES = {
     "consumer-group-changed": "{who} changed group {key}",
     "consumer-state": "{who} changed its membership of group {key}",
     "consumer-rebalanced": "{who} changed its partitions in group {key}",
+    "share-group-changed": "{who} changed share group {key} ({why}), in epoch {group_epoch}",
+    "share-initializing": "{who} asked for the first state of {topic_id} {partitions} for share group {key}",
+    "share-session-ended": "{who} ended the session of {member} of share group {key}",
+    "share-loading": "{who} asked for the state of {key} for share group {group}",
+    "share-loaded": "{who} loaded {key} for share group {group} from offset {start_offset}",
+    "share-unloaded": "{who} forgot the locks of share group {group} on {key}",
+    "share-acquired": "{who} locked {offsets} of {key} for {member} of share group {group}",
+    "share-acknowledging": "{who} began to store that {member} had answered {offsets} of {key}",
+    "share-acknowledged": "{who} confirmed {offsets} of {key} to {member}",
+    "share-acknowledged refused": "{who} could not confirm {offsets} of {key} to {member}",
+    "share-released": "{who} gave up {offsets} of {key} in share group {group} ({why})",
+    "share-drained": "{who} had nothing of {key} for share group {group} below offset {end_offset}",
+    "share-states-loaded": "{who} loaded {key} as share coordinator, up to offset {end_offset}",
+    "share-state-changed": "{who} changed the state of {share_partition} ({why})",
+    "share-states-pruning": "{who} kept {key} from offset {needed_offset}",
     "derived-state": "{who} reported its derived state ({what})",
     "promise": "{who} promised the {what} {promised}",
     "raft-state": "{who} became {state} in quorum epoch {leader_epoch}",
@@ -212,6 +227,8 @@ def _observation(event: Event, who: str, past: Past) -> str:
                 value.update(verdict=verdict, producer_id=producer_id, producer_epoch=epoch)
             case ev.ZkSessionExpired() if event.session in past.session_owners:
                 kind, value = "broker session expired", {"broker": past.session_owners[event.session]}
+            case ev.ShareAcquired() | ev.ShareAcknowledging() | ev.ShareAcknowledged() | ev.ShareReleased():
+                value.update(offsets="offsets " + ", ".join(f"{one[0]} to {one[1]}" for one in event.ranges))
             case ev.NodeStopped(exit_code=int()):
                 kind = "node exited"
             case ev.ZkAnswered(path=None):

@@ -82,7 +82,7 @@ def test_a_record_without_an_output(findings, options, answer, rule, words):
 
 @pytest.mark.soak
 def test_a_group_at_latest_is_blamed_on_its_setting(findings):
-    found = findings(PIPELINE, "-c", PROGRAM, "ACCEPT", "0", prepare="")
+    found = findings((*PIPELINE, "--feed", "orders:10/s"), "-c", PROGRAM, "ACCEPT", "0", prepare="")
     assert "share.auto.offset.reset=earliest" in found["NoSkippedInput"]
 
 

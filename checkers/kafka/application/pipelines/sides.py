@@ -250,8 +250,9 @@ class Sides:
         reader, others = self.reader, other_outputs(self.reader)
         reads = [read for each in reader.of_topics(self.pipeline.sources) for read in each.reads]
         if self.pipeline.sources and not self.outputs and not any(read.offsets for read in reads):
+            setting = "the group's share.auto.offset.reset" if reader.shared else "auto.offset.reset"
             return f"the application read no record of {self.source}" + (
-                ", because it began at the end; set auto.offset.reset=earliest"
+                f", because it began at the end; set {setting}=earliest"
                 if reads
                 else "; check the topics of --pipeline"
             )

@@ -11,7 +11,6 @@ from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
 from fencepost.harness.advice.cluster_files.described.slots import Slot
-from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.model.configuration.cluster.precedence import MIN_ISR as MIN_ISR
 from fencepost.model.configuration.cluster.precedence import REPLICATION, UNCLEAN
 from fencepost.model.configuration.known import LOG_PROPERTIES, TOPIC_PROPERTIES
@@ -20,9 +19,6 @@ from fencepost.model.configuration.properties_file import Property
 if TYPE_CHECKING:
     from fencepost.harness.simulation.spec import RunSpec
 
-TRANSACTIONS_TOPIC, SHARE_TOPIC = "__transaction_state", "__share_group_state"
-#: Topics that only Kafka's coordinators write to.
-INTERNAL_TOPICS = (OFFSETS_TOPIC, TRANSACTIONS_TOPIC, SHARE_TOPIC)
 #: The settings of topics that decide how much they keep -> the brokers' defaults for them.
 OF_RETENTION = {**LOG_PROPERTIES, **{name: f"log.{name}" for name in ("local.retention.bytes", "local.retention.ms")}}
 

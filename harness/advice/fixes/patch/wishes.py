@@ -23,12 +23,12 @@ from fencepost.harness.advice.cluster.subjects import AdviceSubject
 from fencepost.harness.advice.cluster_files.described.description import Description, values_of
 from fencepost.harness.advice.cluster_files.described.machines import Site
 from fencepost.harness.advice.cluster_files.described.slots import Slot
-from fencepost.harness.advice.cluster_files.described.topics import TRANSACTIONS_TOPIC, DescribedTopic
+from fencepost.harness.advice.cluster_files.described.topics import DescribedTopic
 from fencepost.harness.advice.cluster_files.syntax.positions import position_of
 from fencepost.harness.advice.names import some
 from fencepost.harness.advice.retention.findings import Finding
 from fencepost.harness.simulation.spec import config_of
-from fencepost.histories.group_partitions import OFFSETS_TOPIC
+from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
 from fencepost.model.configuration.cluster.precedence import ELR, MIN_ISR, REPLICATION, TRANSACTIONS_MIN_ISR, UNCLEAN
 from fencepost.model.configuration.known import TOPIC_PROPERTIES, server_fields
 from fencepost.model.configuration.modelled import field_text
