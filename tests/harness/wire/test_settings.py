@@ -22,7 +22,7 @@ def test_only_the_settings_without_effect_are_named() -> None:
         assert unused.lines() == []
         configs = [{"name": name, "value": "5"}, {"name": "segment.ms", "value": "5"}]
         connection.ask("create_topics", 7, topics=[{**topic, "configs": configs}], validate_only=validate_only)
-    configs = [{"name": "consumer.session.timeout.ms", "config_operation": 0, "value": "50000"}]
+    configs = [{"name": "streams.session.timeout.ms", "config_operation": 0, "value": "50000"}]
     resource = {"resource_type": GROUP, "resource_name": "billing", "configs": configs}
     connection.ask("incremental_alter_configs", 1, resources=[resource])
     quota = {"key": "producer_byte_rate", "value": 9.0, "remove": False}
@@ -30,7 +30,7 @@ def test_only_the_settings_without_effect_are_named() -> None:
     connection.ask("alter_client_quotas", 1, entries=[{"entity": [entity], "ops": [quota]}], validate_only=False)
     assert unused.lines() == [
         "the simulated cluster accepts these settings of a topic, without effect: index.interval.bytes",
-        "the simulated cluster accepts these settings of a group, without effect: consumer.session.timeout.ms",
+        "the simulated cluster accepts these settings of a group, without effect: streams.session.timeout.ms",
         "the simulated cluster accepts these settings of a quota, without effect: producer_byte_rate",
     ]
 
