@@ -1,7 +1,7 @@
 """Measures how often the first screen of a shrunk failure shows the step at which a mechanical mutant decided.
 
 A step on the screen counts if it is no fault, and if the history changes when that node alone runs the correct code
-within 10 ms of the step. So it is not enough that the mutated line ran there. The explanation never knows the mutant.
+within 1 ms of the step. So it is not enough that the mutated line ran there. The explanation never knows the mutant.
 """
 
 import io
@@ -28,7 +28,7 @@ from fencepost.harness.simulation.spec import RunSpec
 from fencepost.model.kernel.scheduler import NODE, TIME_US, Timer
 from fencepost.model.kernel.transport import Item, Transport
 
-_TOLERANCE_US = 10_000
+_TOLERANCE_US = 1_000
 _SEEDS = {"kraft": 8, "zk": 8, "migration": 2}
 #: How many mutants are drawn for each that is wanted, and how many runs each gets.
 _DRAWN, _RUNS = 25, 1
@@ -66,7 +66,7 @@ def caught_mutants(code: LoadedCode, seed: int, wanted: int, progress: Callable[
             if result.outcome is Outcome.CAUGHT:
                 task = partial(_shrunk, code, result.mutant, by_name[result.run], result.detail)
                 (finished,) = run_forked([task], 1)
-                yield Caught(result.mutant, (finished.values or [by_name[result.run]])[-1])
+                yield Caught(result.mutant, finished.values[-1])
                 if not (wanted := wanted - 1):
                     return
 
@@ -80,6 +80,7 @@ def _shrunk(code: LoadedCode, mutant: Mutant, spec: RunSpec, rule: str) -> Itera
     limit_cpu(_HANG_S)
     with CandidateRunner() as runner:
         shrinker = begin(run_seeking(spec, ()).spec, rule, math.inf, count, runner)
+        yield shrinker.spec  # in case that a smaller run hangs
         shrink(shrinker)
     yield shrinker.spec
 
@@ -102,6 +103,7 @@ def _explained(code: LoadedCode, caught: Caught) -> Iterator[Explained]:
     with redirect_stdout(io.StringIO()) as printed:
         print_run(result, data)
     screen = printed.getvalue()
+    assert not decides(result, switch, None, -2 * _TOLERANCE_US), "the run does not replay, so every step would count"
     steps = next((one["steps"] for one in data["violations"] if "experiments" in one), [])
     shown = (
         number

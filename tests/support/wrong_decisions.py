@@ -7,8 +7,6 @@ from typing import Any, NamedTuple
 from unittest.mock import patch
 
 from fencepost.harness.results.runs.replay import first_difference
-from fencepost.harness.results.runs.run import check_events, violations_of
-from fencepost.harness.runtime.progress_listener import NO_PROGRESS
 from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.event import Event
@@ -16,8 +14,6 @@ from fencepost.model.bugs.registry import KnownBug
 from fencepost.model.kernel.node import Node
 
 _BUGS = "fencepost.model.bugs."
-#: A changed run gets this much longer to break its rule.
-_GRACE_US = 2_000_000
 
 
 class Decision(NamedTuple):
@@ -115,17 +111,3 @@ def wrong_decisions(bug: KnownBug, spec: RunSpec, events: Sequence[Event], until
     parting_us = until_us if index is None else min(one[index].time_us for one in (watched, correct) if one[index:])
     first_us = max((one.time_us for one in decisions if one.time_us <= parting_us), default=0)
     return [one for one in decisions if one.compared or one.time_us >= first_us]
-
-
-def is_first_harmful(bug: KnownBug, spec: RunSpec, rule: str, time_us: int, until_us: int) -> bool:
-    """Return whether the wrong decisions before a time are harmless, and those from then on break the rule.
-
-    Both are found by experiment. until_us: the time of the violation.
-    """
-
-    def breaks(is_on: Callable[[int], bool]) -> bool:
-        run, _ = _watched(bug, spec, until_us + _GRACE_US, is_on=is_on)
-        results = check_events(run.header, run.recorder.events, NO_PROGRESS)
-        return any(violation["rule"] == rule for violation in violations_of(results))
-
-    return breaks(lambda now_us: now_us >= time_us) and not breaks(lambda now_us: now_us < time_us)

@@ -66,6 +66,8 @@ class RemarkKind(Enum):
     DEPOSED = auto()
     #: A request failed again and again.
     RETRIED = auto()
+    #: A node waits for a response, or work has ended unfinished.
+    WAITS = auto()
     #: A request had another epoch than the node.
     OTHER_EPOCH = auto()
 

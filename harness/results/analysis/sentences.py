@@ -32,7 +32,7 @@ _SENTENCES = {
     "node-paused": "{who} was paused",
     "node-resumed": "{who} resumed after a pause",
     "disk-failed": "{who} could not write {key} because its disk is {failure}",
-    "request-unanswered": "{who} never answered a {request} of node {from}",
+    "request-unanswered": "{who} never answered a {request} of {from}",
     "forward-unanswered": "{who} got no definite answer of controller {controller} to a forwarded {operation}",
     "stale-obeyed": "{who} obeyed the {message} of {from} with {kind} {message_epoch}, after epoch {seen_epoch}",
     "app-records": "the records of batch {batch} for {key} were hashed",

@@ -1,4 +1,4 @@
-"""The output of the commands `why`, `messages`, `diff`, `faults` and `what-if`.
+"""The output of the commands `why`, `step`, `messages`, `diff`, `faults` and `what-if`.
 
 The debugger steps through a stored run. These commands answer a question at its current position: what caused this
 event, which messages arrived or are in flight, what changed between two times, and how the run would go on without a
@@ -13,6 +13,7 @@ from fencepost.harness.results.analysis.causes.trace import Message
 from fencepost.harness.results.analysis.past import fields_of
 from fencepost.harness.results.analysis.sentences import brief, event_sentence, plain_message
 from fencepost.harness.results.debugger.cluster_state import ClusterState
+from fencepost.harness.results.debugger.handlers import handlers_of
 from fencepost.harness.results.debugger.positions import Position, Positions, has_words
 from fencepost.harness.results.debugger.stored_run import StoredRun
 from fencepost.harness.results.debugger.views import print_messages
@@ -68,6 +69,16 @@ class Answers:
             self._printer.line(f"  {seconds(cause.time_us):>9}  {cause.words}", (cause.gap, "dim"), hang=13)
         if next(causes, None) is not None:
             self._printer.line((f"  `why {3 * limit}` shows more steps", "dim"))
+
+    def step(self, number: int, step: dict[str, Any], at: Event | Message | None) -> None:
+        """Print a step of the explanation, and the functions of the model that took it."""
+        self._printer.line((f"{number}. ", "bold"), step["words"], hang=3)
+        for remark in step.get("remarks", ()):
+            self._printer.line((f"   {remark}", "dim"), hang=5)
+        if at is not None and step["kind"] in ("event", "contrary"):
+            is_sent = isinstance(at, Message) and (at.destination, at.read_us) != (step["node"], step["time_us"])
+            handlers = handlers_of(self._run, at, is_sent)
+            self._printer.listed("handler", [f"{one.function} ({one.file}:{one.line})" for one in handlers])
 
     def messages(self, position: Position, words: Sequence[str]) -> None:
         """Print the last messages that arrived before a position, and those in flight."""

@@ -73,6 +73,7 @@ class Session:
         }
         self.position: Position = self._positions.at_time(0)
         self._state: ClusterState | None = None
+        self._step_number = 0
         self.commands: dict[str, Command] = {
             "next": Command(
                 "[KIND] [WORD]...",
@@ -86,6 +87,9 @@ class Session:
             "why": Command("[N]", "list the causes of the current event, the latest first", self._why),
             "show": Command(
                 "[NODE|PARTITION|GROUP|ID]", "show the committed metadata and each node's view", self._show
+            ),
+            "step": Command(
+                "[N]", "go to a step of `because`, or the next, and name the model's handler", self._go_to_step
             ),
             "messages": Command("[WORD]...", "list the last messages and those in flight", self._messages),
             "diff": Command("TIME [TIME] [WORD]...", "list the changes between two times, or up to now", self._diff),
@@ -217,6 +221,17 @@ class Session:
         if len(words) != 1:
             raise InputError("goto: give a destination, such as goto 12.5s, goto violation, goto #3617")
         self._go(self._moment(words[0]))
+
+    def _go_to_step(self, words: Sequence[str]) -> None:
+        steps = self._explained.get("story") or self._explained.get("steps")
+        if not steps:
+            raise InputError("step: this run has no explained violation; move with `next` or `goto`")
+        number = " ".join(words) or str(self._step_number + 1)
+        if number not in map(str, range(1, len(steps) + 1)):
+            raise InputError(f"step {number:.60}: the steps are numbered from 1 to {len(steps)}")
+        self._step_number, step = int(number), steps[int(number) - 1]
+        self.position, self._state = self._positions.at_step(step), None
+        self._answers.step(self._step_number, step, self.position.at)
 
     # --- queries ------------------------------------------------------------------------------------------------------
 

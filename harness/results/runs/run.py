@@ -405,6 +405,8 @@ def verdict_report(
         if place not in explained:
             explained[place] = step_fields(causes.steps(violation) if is_new else [])
         violation.update(explained[place])
+        if header.target is not None:
+            violation["faults"] = causes.faults(violation) if is_new else []
     excused = [
         {
             "rule": excuse.rule,

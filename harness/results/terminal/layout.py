@@ -46,6 +46,8 @@ class Rank(IntEnum):
     SMALLEST_SCHEDULE = auto()
     OTHER_STACKS = auto()
     SHRUNK_VIOLATION = auto()
+    TRACED_REMARK = auto()
+    TRACED_STEP = auto()
     FAULT_STEP = auto()
     LAST_MISTAKE_REMARK = auto()
     LAST_MISTAKE = auto()
@@ -57,4 +59,4 @@ class Rank(IntEnum):
 
 
 #: Of these, the later row stays, because it is closer to the violation.
-LATEST_FIRST = (Rank.STEP, Rank.FAULT_STEP, Rank.STEP_REMARK, Rank.MISTAKE_REMARK)
+LATEST_FIRST = (Rank.STEP, Rank.TRACED_STEP, Rank.TRACED_REMARK, Rank.FAULT_STEP, Rank.STEP_REMARK, Rank.MISTAKE_REMARK)

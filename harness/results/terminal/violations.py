@@ -15,7 +15,7 @@ from fencepost.harness.runtime.text.details import Detail, DetailKind
 from fencepost.harness.runtime.text.words import joined
 from fencepost.histories.durations import seconds
 
-_MOST_OTHERS = 3
+_MOST_OTHERS, _MOST_FAULTS = 3, 6
 #: A logged error of at most so many lines is shown whole, even if the screen is full.
 _ALWAYS_WHOLE_LINES = 12
 #: The label and the rank of each outcome of an experiment.
@@ -51,6 +51,10 @@ def add_explanation(screen: Screen, violation: Mapping[str, Any]) -> None:
     if "steps" not in violation:  # an earlier version stored it
         screen.listed("because", violation.get("because", ()), Rank.IMPORTANT)
     _add_steps(screen, violation.get("steps", ()))
+    faults = violation.get("faults", [])
+    if len(faults) > _MOST_FAULTS and not screen.verbose:
+        faults = [*faults[: _MOST_FAULTS - 1], f"and {len(faults) - _MOST_FAULTS + 1} more (--verbose shows all)"]
+    screen.listed("in force", faults, hang=2)
     for outcome, (label, rank) in _OUTCOMES.items():
         experiments = [one for one in violation.get("experiments", ()) if one["outcome"] == outcome]
         breaks = [f": breaks {joined(one['rules'])}" if label == "differs" else "" for one in experiments]
@@ -72,6 +76,8 @@ def _add_steps(screen: Screen, steps: Sequence[Mapping[str, Any]]) -> None:
         is_mistake = step["kind"] == "contrary"
         if is_mistake and step is mistakes[-1]:
             rank, main_rank = Rank.LAST_MISTAKE, Rank.LAST_MISTAKE_REMARK
+        elif step.get("is_traced"):
+            rank, main_rank = Rank.TRACED_STEP, Rank.TRACED_REMARK
         elif is_mistake:
             rank, main_rank = Rank.STEP, Rank.MISTAKE_REMARK
         else:

@@ -88,7 +88,8 @@ def test_unrelated_tests_are_unaffected(tmp_path: Path) -> None:
         "def test_ours(cluster):\n    assert cluster == 'ours'\n"
         "    heavy = [name for name in sys.modules if name.startswith(('fencepost.', 'hypothesis.str', 'networkx'))]\n"
         "    assert {name for name in heavy if 'plugin' not in name and 'frameworks' not in name} =="
-        " {'fencepost.harness', 'fencepost.harness.property', 'fencepost.harness.property.context'}\n"
+        " {'fencepost.harness', 'fencepost.harness.runtime',"
+        " 'fencepost.harness.property', 'fencepost.harness.property.context'}\n"
     )
     done = run_pytest(tmp_path, source, "-q", "-p", "no:hypothesispytest")
     assert done.returncode == 0, done.stdout

@@ -2,11 +2,15 @@
 
 `Causes` answers three questions. None of them uses knowledge of which bug was injected.
 
-- `steps`: what led to the violation? It finds the violation's *subject* (its partitions, groups and nodes), scores
-  the earlier events and messages by how unusual they are and how closely they concern that subject, and puts the
-  best into at most six sentences. This is a heuristic.
+- `steps`: what led to the violation? `origins` goes back from the offending state, and `waits` follows work that
+  never ended. Their steps are *traced*. `ranking` fills the rest of at most six steps, by a heuristic.
 - `parting`: where does the failing run first differ from a similar run that passes, such as one with a fault less?
 - `chain`: exactly which simulation step triggered an event, and which step triggered that one?
+
+A violation's *subject* is its partitions, groups and nodes, and its *evidence* the events that the checker named. It
+is *overdue* if something did not happen in time. A *candidate* is an event or a message that may become a step. Its
+*closeness*, from 0 to 1, says how much it concerns the subject, and its *remarks* what is unusual about it. *Steady*
+messages flow all the time, as fetches and heartbeats do.
 
 `steps` needs only the history, so it also works for real clusters. A `Trace` comes from replaying a simulation, and
 adds the messages between nodes. `chain` needs it, and `steps` is better with it.
@@ -20,6 +24,7 @@ from fencepost.harness.results.analysis.causes.candidates import Candidates, not
 from fencepost.harness.results.analysis.causes.chain import Cause, StepChain
 from fencepost.harness.results.analysis.causes.contrast import PassingRun, unmatched
 from fencepost.harness.results.analysis.causes.exchanges import Exchanges
+from fencepost.harness.results.analysis.causes.in_force import faults_in_force
 from fencepost.harness.results.analysis.causes.ranking import rank
 from fencepost.harness.results.analysis.causes.steps import Step, Wording, choose
 from fencepost.harness.results.analysis.causes.subject import Closeness, Subject
@@ -87,6 +92,13 @@ class Causes:
             return Wording(self.past, subject, self._exchanges).steps(chosen)
         except MALFORMED:
             return []  # the violation must still be reported
+
+    def faults(self, violation: Mapping[str, Any]) -> list[str]:
+        """Describe the faults that were in force for a violation's partition; none if an event is malformed."""
+        try:
+            return list(map(self.past.fault_words, faults_in_force(self.past, self.subject(violation))))
+        except MALFORMED:
+            return []
 
     def parting(self, violation: Mapping[str, Any], passing: Sequence[PassingRun]) -> dict[str, Any] | None:
         """Compare the run with the passing run that differs least in what happens to the violation's subject.

@@ -1,11 +1,7 @@
 """The events and messages that could be steps to a violation, and the score that each begins with.
 
-An event begins with (its weight + the strength of its remarks) * its closeness:
-
-- The *weight* says how much its kind usually explains: 0 for routine, 2 for a change of state, 3 for a new leader.
-- A *remark* is a sentence on what is unusual about it. The heaviest, CONTRARY, says that a node acted against the true
-  state of the cluster.
-- The *closeness*, from 0 to 1, says how much it concerns the violation's partitions, groups and nodes: the *subject*.
+An event begins with (its weight + the strength of its remarks) * its closeness. The *weight* says how much its kind
+usually explains: 0 for routine, 2 for a change of state, 3 for a new leader.
 
 `ranking` then adds to the scores. They only order the candidates, and prove nothing.
 """
@@ -39,7 +35,7 @@ _WEIGHTS = {
     **dict.fromkeys(ROUTINE | RECORD_TRAFFIC, 0.0),
     **dict.fromkeys(("node-stopped", "node-paused", "node-resumed", "broker-state", "zk-snapshot"), 0.0),
     **dict.fromkeys(("request-accepted", "stale-obeyed", "control-request", "controller-ready"), 0.0),
-    **dict.fromkeys(("stable-read", "member-epoch-sent"), 0.0),
+    **dict.fromkeys(("stable-read", "member-epoch-sent", "request-unanswered"), 0.0),
     **dict.fromkeys(("node-started", "log-opened", "follower-start", "isr-changed"), 1.0),
     **dict.fromkeys(("raft-vote-granted", "raft-voters", "raft-snapshot-created", "raft-log-start"), 1.0),
     **dict.fromkeys(
@@ -72,6 +68,7 @@ class Candidate:
     position: the index of the event, or the number of events before the message.
     message: the one that the node was handling; with `is_sent`, the one that it sent.
     error: that of its response.
+    is_traced: following the data has led to it, so it becomes a step whatever its score.
     """
 
     time_us: int
@@ -84,6 +81,7 @@ class Candidate:
     remarks: list[Remark] = field(default_factory=list)
     error: str | None = None
     closeness: float = 1
+    is_traced: bool = False
 
 
 def weight_of(event: Event) -> float:

@@ -4,11 +4,7 @@ A history has only what the nodes did. A *trace* comes from a replay, and adds e
 simulation *step* that sent it and the one that read it. `Exchanges` pairs requests with responses, and finds the
 request that a node was handling when it recorded an event.
 
-Most messages are *steady*: they flow all the time, as fetches and heartbeats do. Equal ones form a *series*, of which
-only the first and the late ones are of interest.
-
-A *remark* is a sentence about a message, with a weight: CONTEXT helps to understand it, UNUSUAL is worth a look, and
-CONTRARY means that a node acted against the state of the cluster. `past` gives that state at any event.
+Equal requests form a *series*. Of a steady one, only the first and the late requests are of interest.
 """
 
 from bisect import bisect_right

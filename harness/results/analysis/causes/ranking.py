@@ -1,11 +1,7 @@
 """Ranks the events and messages before a violation by how likely each is to be a cause.
 
-Each such *candidate* begins with a score for its kind, about 2 for a change of state. `rank` adds a bonus for each
+Each candidate begins with a score for its kind, about 2 for a change of state. `rank` adds a bonus for each
 independent sign of a cause. The sizes were tuned on the known bugs; they only order the candidates, and prove nothing.
-
-The *subject* is what the violation is about, and its *evidence* the events that the checker named. It is *overdue* if
-something did not happen in time. A *remark* says what is unusual about a candidate; a CONTRARY one, that a node acted
-against the true state of the cluster.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
@@ -20,35 +16,29 @@ from fencepost.harness.results.analysis.causes.candidates import (
     weight_of,
 )
 from fencepost.harness.results.analysis.causes.contrast import PassingRun, repetitions, unmatched
-from fencepost.harness.results.analysis.causes.paths import Paths
+from fencepost.harness.results.analysis.causes.origins import Origins
 from fencepost.harness.results.analysis.causes.request_scores import RequestScores
 from fencepost.harness.results.analysis.causes.subject import Closeness
-from fencepost.harness.results.analysis.facts.application import handling
+from fencepost.harness.results.analysis.causes.waits import Waits
 from fencepost.harness.results.analysis.past import (
     CONTRARY,
     EXCHANGES,
 )
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.event import FAULT, INVOKE, OBSERVE, Event
+from fencepost.histories.event import FAULT, OBSERVE, Event
 
 #: Routine events that only repeat what others say.
 _UNREMARKABLE = EXCHANGES | {"raft-append", "raft-fetch", "metadata-applied", "authorised", "zk-append", "zk-apply"}
 #: The number of routine events and of others that are examined, counted back from the violation.
 _EXAMINED = 300
-#: The bonus of the evidence: an invocation, the event that shows the violation, and any other.
-_INVOCATION, _DECISIVE, _EVIDENCE = 1, 5, 3
-#: The bonus of the messages that lead to the decisive event, to other evidence, and to one of the best candidates.
-_PATH_TO_DECISIVE, _PATH_TO_EVIDENCE, _PATH_TO_BEST = 4, 2.5, 2
-#: For how many of the best candidates those messages count, and the events that their remarks cite.
+#: The bonus of a candidate that messages or a remark link to the evidence, or to one of the best candidates.
+_LINKED = 3
+#: For how many of the best candidates the message's sender counts, and the events that their remarks cite.
 _BEST_FOLLOWED, _BEST_CITING = 2, 3
 #: Further bonuses.
 _AT_NAMED_TIME = 1.5
 _WRITES_NAMED_OFFSET = 3
-_HANDLES_INPUT = 7
 _FIRST_CONTRARY = 3
-_LAST_TAKEOVER = 2.5
-_NEXT_COORDINATOR = 4
-_CITED = 3
 _IN_NO_PASSING_RUN = 1.5
 #: The factors for an event that is only background, such as the setup, and for one that repeats an earlier one.
 _BACKGROUND, _REPEATED = 0.3, 0.5
@@ -71,8 +61,9 @@ def rank(candidates: Candidates, passing: Sequence[PassingRun], needed: Mapping[
     needed: for each fault that was left out in an experiment, whether the violation needs it.
     """
     subject = candidates.subject
-    events = [event for event in candidates.past.events if event.index < subject.end and event.type != FAULT]
-    paths = Paths(candidates)
+    events = [
+        event for event in candidates.past.events if event.time_us and event.index < subject.end and event.type != FAULT
+    ]
     _add_changes(candidates, events)
     _add_routine(candidates, events)
     _add_faults(candidates, needed)
@@ -80,10 +71,10 @@ def rank(candidates: Candidates, passing: Sequence[PassingRun], needed: Mapping[
         RequestScores(candidates, candidates.exchanges).add_all()
     elif subject.is_overdue:
         _add_repeated_errors(candidates, events)
-    _prefer_evidence(candidates, paths)
+    _trace(candidates)
     _prefer_origins(candidates)
     _prefer_recent(candidates)
-    _prefer_causes_of_best(candidates, paths)
+    _prefer_causes_of_best(candidates)
     if passing:
         _prefer_differences(candidates, events, passing)
     return candidates.ranked()
@@ -172,63 +163,40 @@ def _add_repeated_errors(candidates: Candidates, events: Sequence[Event]) -> Non
             first.score += remark.weight
 
 
-def _prefer_evidence(candidates: Candidates, paths: Paths) -> None:
-    """Prefer the events that the checker named, and the messages that led to them."""
-    subject = candidates.subject
-    # A final read only shows what went wrong earlier.
-    evidence = [event for event in subject.evidence if not event.f.startswith("final-")]
-    if subject.input is not None:
-        partition, offset = subject.input
-        if _prefer_handling(candidates, partition, offset):
-            # Those requests cover the input, so only the evidence about the output is left.
-            evidence = [event for event in evidence if event.key != partition and event.f != "app-commit"]
-    for event in evidence:
-        if event.type == INVOKE:
-            candidates.of_event(event).score += _INVOCATION
-            continue
-        is_decisive = event is evidence[-1] and not subject.is_overdue
-        only_repeats_write = isinstance(event, ev.MetadataApplied) and paths.origin(event) is not None
-        if not only_repeats_write:
-            candidates.of_event(event).score += _DECISIVE if is_decisive else _EVIDENCE
-        paths.follow(event, _PATH_TO_DECISIVE if is_decisive else _PATH_TO_EVIDENCE)
-
-
-def _prefer_handling(candidates: Candidates, partition: str, offset: int) -> bool:
-    """Prefer the requests with which an application handled an input record. Return whether there are any."""
-    requests = list(handling(candidates.past, partition, offset, candidates.subject.end))
-    if not requests:
-        return False
-    for request, remarks in requests:
-        candidate = candidates.of_event(request)
-        candidate.remarks += remarks
-        candidate.score += _HANDLES_INPUT
-    first_index = min(request.index for request, _ in requests)
-    for candidate in candidates:
-        event = candidate.event
-        if candidate.position < first_index:
-            candidate.score *= _BACKGROUND  # the application was only starting
-        elif event and event.type == OBSERVE and str(event.key).startswith((partition + "/", "__")):
-            candidate.score *= _BACKGROUND  # the record was delivered, so the files of its output matter more
-    return True
+def _trace(candidates: Candidates) -> None:
+    """Mark the steps to which the evidence leads. Those that lie further back on its way only gain a bonus."""
+    subject, origins = candidates.subject, Origins(candidates)
+    # The first start explains nothing, and the last two only show at the end what went wrong earlier.
+    evidence = [
+        one for one in subject.evidence if one.time_us and not one.f.startswith(("final-", "request-unanswered"))
+    ]
+    traced = [] if subject.input is None else list(origins.of_input(*subject.input))
+    if traced and subject.input:
+        # Those requests cover the input, so only the evidence about the output is left.
+        evidence = [one for one in evidence if one.key != subject.input[0] and not isinstance(one, ev.AppCommit)]
+    paths = [path for event in reversed(evidence) if (path := list(dict.fromkeys(origins.of(event))))]
+    if candidates.exchanges is not None:
+        waits = Waits(candidates, candidates.exchanges)
+        traced += waits.unanswered()
+        traced += waits.last_steps() if subject.is_overdue else ()
+    if paths and not subject.is_overdue:
+        # The state that it conflicts with was made in another step.
+        others = [
+            path[0] for path in paths if (path[0].node, path[0].time_us) != (paths[0][0].node, paths[0][0].time_us)
+        ]
+        traced += [*paths[0][:2], *others[:1], *origins.between(evidence[0], evidence[-1])]
+    for candidate in traced:
+        candidate.is_traced = True
+    for candidate in dict.fromkeys([*traced, *(one for path in paths for one in path)]):
+        candidate.score += _LINKED
 
 
 def _prefer_origins(candidates: Candidates) -> None:
     """Prefer the places where a failure usually begins."""
-    subject = candidates.subject
     # What is wrong spreads, so the first node that contradicts the cluster's state is the likeliest origin.
     contrary = [one for one in candidates if one.closeness == Closeness.SUBJECT and strength(one.remarks) >= CONTRARY]
     if contrary:
         min(contrary, key=lambda one: one.position).score += _FIRST_CONTRARY
-    # Work that never gets done was often lost in a controller's failover.
-    latest_first = list(candidates.past.earlier(subject.end, ev.ControllerClaimed))
-    if subject.is_overdue and len(latest_first) > 1:
-        candidates.of_event(latest_first[0]).score += _LAST_TAKEOVER
-    # A group or a transaction that is stuck was often not taken up by the next coordinator.
-    if subject.is_overdue and subject.has_coordinator:
-        loads = candidates.past.all(ev.CoordinatorLoaded, ev.TxnCoordinatorLoaded)
-        later = [one for one in loads if one.key in subject.keys and subject.onset_us < one.time_us <= subject.last_us]
-        if later:
-            candidates.of_event(later[0]).score += _NEXT_COORDINATOR
 
 
 def _prefer_recent(candidates: Candidates) -> None:
@@ -246,15 +214,16 @@ def _prefer_recent(candidates: Candidates) -> None:
             candidate.score += bonus * min(1, candidate.score / _RECENT_FULL_SCORE)
 
 
-def _prefer_causes_of_best(candidates: Candidates, paths: Paths) -> None:
+def _prefer_causes_of_best(candidates: Candidates) -> None:
     """Prefer the messages that led to the best candidates so far, and the events that their remarks cite."""
     for best in candidates.ranked()[:_BEST_FOLLOWED]:
         if best.event is not None and best.event.type == OBSERVE and best.event not in candidates.subject.evidence:
-            paths.follow(best.event, _PATH_TO_BEST)
+            for cause in islice(Origins(candidates).of(best.event), 1, 2):
+                cause.score += _LINKED
     remarks = [remark for best in candidates.ranked()[:_BEST_CITING] for remark in best.remarks]
     cited = {remark.cites.index: remark.cites for remark in remarks if remark.cites is not None}
     for event in cited.values():
-        candidates.of_event(event).score += _CITED
+        candidates.of_event(event).score += _LINKED
 
 
 def _prefer_differences(candidates: Candidates, events: Sequence[Event], passing: Sequence[PassingRun]) -> None:

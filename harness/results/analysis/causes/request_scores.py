@@ -1,11 +1,9 @@
 """Scores the requests and responses of a replay as possible causes of a violation.
 
-A request's score is (its weight + the strength of its remarks) * its closeness, plus bonuses. A *remark* says what is
-unusual about it; its weight is UNUSUAL, or CONTRARY if a node acted against the cluster's state. The *closeness*, from
-0 to 1, says how much it concerns the violation's partitions, groups and nodes: the *subject*.
+A request's score is (its weight + the strength of its remarks) * its closeness, plus bonuses.
 
 A *series* is a run of equal requests with the same outcome. A *control* request goes from a controller to a
-ZooKeeper-mode broker. If the subject is *overdue*, something did not happen in time, and requests that got nowhere
+ZooKeeper-mode broker. If the subject is overdue, requests that got nowhere
 count most. The sizes of the bonuses were tuned on the known bugs.
 """
 

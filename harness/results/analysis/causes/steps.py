@@ -1,11 +1,10 @@
 """Chooses at most six steps that lead to a violation, and puts them into sentences.
 
-A *candidate* is an event or a message before the violation. It has a `score` for how much it explains, a `closeness`
-from 0 to 1 to what the violation is about (its *subject*), and *remarks*: sentences on what is unusual about it. A
-*step* is what one node did in one moment, so it may have several candidates, each as a clause.
+A *step* is what one node did in one moment, so it may have several candidates, each as a clause.
 
-`choose` takes the best candidate, adds those of the same moment to its step, lowers the scores of candidates that would
-repeat it, and goes on. `Wording` then writes each step: "broker 1 received ..., then became the leader ... at 6.100 s".
+`choose` takes a traced candidate, or else the best. It adds those of the same moment to its step, lowers the scores
+of candidates that would repeat it, and goes on. `Wording` then writes each step:
+"broker 1 received ..., then became the leader ... at 6.100 s".
 """
 
 import re
@@ -72,6 +71,8 @@ class Step(NamedTuple):
     message: (sender, sent_us, receiver, read_us) of the message that the node handled or sent.
     main_remark: the one to show if there is room for only one.
     has_trigger: the first remark names the message of Raft or Zab that made the node take the step.
+    is_traced: the offending state, or the work that never ended, leads to this step. The others are only likely.
+    message_number: the place of its message among all that the run has sent.
     """
 
     time_us: int
@@ -84,6 +85,8 @@ class Step(NamedTuple):
     message: tuple[int, int, int, int] | None
     main_remark: str | None = None
     has_trigger: bool = False
+    is_traced: bool = False
+    message_number: int | None = None
 
     @property
     def line(self) -> str:
@@ -125,19 +128,19 @@ def _belongs(other: Candidate, best: Candidate, share: float) -> bool:
     if _is_fault(other) or _is_fault(best) or other.node != best.node:
         return False
     apart_us = abs(other.time_us - best.time_us)
-    return apart_us <= _INSTANT_US or (share <= _IMPORTANT_SHARE and apart_us <= _BURST_US)
+    return apart_us <= _INSTANT_US or (not other.is_traced and share <= _IMPORTANT_SHARE and apart_us <= _BURST_US)
 
 
 def choose(ranked: Sequence[Candidate], max_faults: int) -> list[list[Candidate]]:
     """Group the best candidates into steps, in time order. If a fault scores well enough, one step is a fault."""
-    considered = [*ranked[:_CONSIDERED], *filter(_is_fault, ranked[_CONSIDERED:])]
+    considered = [*ranked[:_CONSIDERED], *(one for one in ranked[_CONSIDERED:] if one.is_traced or _is_fault(one))]
     scores = {candidate: candidate.score for candidate in considered if candidate.score >= _MIN_SCORE}
     steps: list[list[Candidate]] = []
     while scores and len(steps) < MAX_STEPS:
         faults_left = list(filter(_is_fault, scores))
         fault_steps = [step for step in steps if _is_fault(step[0])]
         needs_fault = faults_left and not fault_steps and len(steps) == MAX_STEPS - 1
-        best = max(faults_left if needs_fault else scores, key=scores.__getitem__)
+        best = max(faults_left if needs_fault else scores, key=lambda one: (one.is_traced, scores[one]))
         best_score = scores.pop(best)
         if best_score < _MIN_SCORE:
             break
@@ -148,7 +151,7 @@ def choose(ranked: Sequence[Candidate], max_faults: int) -> list[list[Candidate]
             if _belongs(other, best, scores[other] / best_score):
                 step.append(other)
                 del scores[other]
-            else:
+            elif not other.is_traced:
                 scores[other] *= _novelty(other, best)
         steps.append(step)
     return sorted(steps, key=lambda step: (step[0].time_us, step[0].position))
@@ -174,7 +177,7 @@ def _is_implied(candidate: Candidate, others: Sequence[Candidate]) -> bool:
 
     - A coordinator's bare request or response (EXCHANGES) gives way to an event that names the error.
     - An event that only records a request to ZooKeeper or a broker gives way to the sent message, with its fields.
-    - A received message gives way to an event that it caused, if that has at least half of its score.
+    - A received message gives way to an event that it caused, if that has at least half of its score and nobody waits.
     """
     if candidate.event is not None and candidate.event.f in EXCHANGES:
         return any(one.event is not None and one.event.f not in EXCHANGES and one.event.error for one in others)
@@ -182,14 +185,15 @@ def _is_implied(candidate: Candidate, others: Sequence[Candidate]) -> bool:
         return candidate.event.f in ("zk-answered", "control-request") and any(one.is_sent for one in others)
     events = [one for one in others if one.event is not None and one.event.f != "zk-answered"]
     scores = [one.score for one in events if one.message is candidate.message]
-    return not candidate.is_sent and any(score >= candidate.score * 0.5 for score in scores)
+    is_owed = any(remark.kind is RemarkKind.WAITS for remark in candidate.remarks)
+    return not (candidate.is_sent or is_owed) and any(score >= candidate.score * 0.5 for score in scores)
 
 
 def _clauses(candidates: Sequence[Candidate]) -> list[Candidate]:
     """Return the candidates of a step that get a clause, in order: the best, and others that are close to it."""
     top = candidates[0].score
     min_closeness = max(one.closeness for one in candidates if one.score >= top / 2) - _CLOSENESS_MARGIN
-    best_first = sorted(candidates, key=lambda one: -one.score)
+    best_first = sorted(candidates, key=lambda one: (not one.is_traced, -one.score))
     best, *others = [one for one in best_first if not _is_implied(one, candidates)]
     shown = {_kind(best): best}
     for other in others:
@@ -288,6 +292,7 @@ class Wording:
                 has_trigger = is_consensus(handled)
                 start = "it acted on" if has_trigger else "it was handling"
                 lines.insert(0, f"{start} {words_of(handled, self._subject.topics)} from {sender}")
+                main_remark = main_remark or (without_topic_ids(lines[0]) if best.is_traced else None)
         step = Step(
             time_us=best.time_us,
             node=best.node,
@@ -296,9 +301,11 @@ class Wording:
             remarks=[*map(without_topic_ids, lines)],
             main_remark=main_remark,
             has_trigger=has_trigger,
+            is_traced=best.is_traced,
             events=[one.position for one in clauses if one.event is not None],
             position=max(one.position - (1 if one.event is None else 0) for one in clauses),
             message=_journey(message),
+            message_number=self._exchanges.trace.messages.index(message) if self._exchanges and message else None,
         )
         return step, remarks
 
@@ -307,6 +314,9 @@ class Wording:
         for clause in sorted(clauses, key=lambda one: -one.score):
             if self._exchanges is not None and (message := self._exchanges.acted_on(clause.event)) is not None:
                 return message
+        for clause in clauses:
+            if clause.is_traced and clause.message and clause.message.source not in self._past.header.zookeepers:
+                return clause.message
         handled = clauses[-1].message
         return handled if handled is not None and self._matters(handled, is_contrary) else None
 

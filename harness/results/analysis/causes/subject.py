@@ -118,6 +118,7 @@ class Subject:
     further: those of the keys that are only involved, and are not what went wrong.
     times_us, offsets, errors: the moments, metadata offsets and error codes that matter.
     input: the partition and offset of a pipeline's input record.
+    row: the parts of the name of a wrong row of derived state.
     """
 
     def __init__(self, past: Past, violation: Mapping[str, Any], evidence: Sequence[Event]) -> None:
@@ -133,6 +134,7 @@ class Subject:
         self.times_us = [_as_printed(time_us) for time_us in details.times_us or self._usual_times_us(past, details)]
         self.offsets = details.metadata_offsets
         self.input = details.input
+        self.row = details.row
         self.errors = {event.error for event in evidence[-1:] if event.error}
         own = self._own_keys(past, violation.get("key"), details)
         transactions = self._transaction_states(past, own, details)

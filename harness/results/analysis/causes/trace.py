@@ -9,6 +9,7 @@ and is the cause of the steps that run them. Explanations and the debugger follo
 
 from array import array
 from bisect import bisect_left, bisect_right
+from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any
 
@@ -22,6 +23,8 @@ from fencepost.model.kernel.transport import TO_SERVER, Item, Transport
 START = -1
 #: The longest time for which work in a node's queues and fsyncs counts as the handling of a message.
 _HANDLING_US = 30_000
+#: Work is followed for at most this long, because steady traffic carries it on for ever.
+_WORK_US = 200_000
 
 
 @dataclass(slots=True, eq=False)
@@ -193,6 +196,23 @@ class Trace:
                 return read[-1]
             step = self.cause_of(step)
         return None
+
+    def reads_of(self, step: int) -> list[Message]:
+        """Return the messages that were read in a step."""
+        return self._reads.get(step, [])
+
+    def work_of(self, first: int) -> Iterator[int]:
+        """Yield a step and those that follow from it without a longer wait, in order."""
+        work, last_us = {first}, self.time_us(first)
+        yield first
+        for step in range(first + 1, len(self._times_us)):
+            time_us, cause = self._times_us[step], self.cause_of(step)
+            if time_us > min(last_us + _HANDLING_US, self.time_us(first) + _WORK_US):
+                return
+            if cause in work and time_us - self.time_us(cause) <= _HANDLING_US:
+                work.add(step)
+                last_us = time_us
+                yield step
 
     def paused_node(self, step: int) -> int | None:
         """Return the node whose pause delayed a step, if any."""

@@ -49,6 +49,7 @@ function writeWords(picture) {
     ),
     broken.steps.length ? element("h2", {}, why) : null,
     element("ol", {class: "steps"}, ...broken.steps.map(stepItem)),
+    ...(broken.faults?.length ? [element("h2", {}, "Faults in force"), bullets(broken.faults)] : []),
     ...(broken.logged?.length
       ? [element("h2", {}, "The error that it logged"), element("pre", {}, broken.logged.join("\n"))]
       : []),

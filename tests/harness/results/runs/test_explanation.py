@@ -15,8 +15,9 @@ import pytest
 from command_line import in_process
 from documents import words
 from report_data import violations_on
-from wrong_decisions import Decision, is_first_harmful, wrong_decisions
+from wrong_decisions import Decision, wrong_decisions
 
+from fencepost.checkers.suite.layers import lowest_first
 from fencepost.harness.results.analysis.causes import Causes
 from fencepost.harness.results.runs import explanation
 from fencepost.harness.results.runs.explanation import explain
@@ -32,7 +33,7 @@ _TOLERANCE_US = 10_000
 def _explained(bug_id: str) -> tuple[RunResult, dict[str, Any]]:
     result = run(bug_reproduction(bug_id).run)
     explain(result)
-    return result, report(result)["violations"][0]
+    return result, lowest_first(report(result)["violations"])[0]
 
 
 def _names(violation: dict[str, Any], decision: Decision) -> bool:
@@ -50,24 +51,36 @@ def _decisions(bug_id: str, result: RunResult, violation: dict[str, Any]) -> lis
 
 
 @pytest.mark.soak
-def test_the_steps_name_the_wrong_decision_of_four_bugs_in_five() -> None:
-    """Only the first wrong decision counts. Where that was harmless, the output says if the first harmful is named."""
-    bugs = [bug for bug in all_bugs().values() if bug.patches]
-    first, harmful, missed = [], [], []
-    for bug in bugs:
-        result = run_seeking(bug_reproduction(bug.bug_id).run, ())
-        explain(result)
-        violation = report(result)["violations"][0]
-        decisions = _decisions(bug.bug_id, result, violation)
-        named = [one for one in decisions if _names(violation, one)]
-        if named and named[0] is decisions[0]:
-            first.append(bug.bug_id)
-        elif named and is_first_harmful(bug, result.spec, violation["rule"], named[0].time_us, violation["time_us"]):
-            harmful.append(bug.bug_id)
-        else:
-            missed.append(bug.bug_id)
-    print(f"of {len(bugs)}: {len(first)} first decisions; first harmful ones of {harmful}; missed {missed}")
-    assert len(first) >= 0.8 * len(bugs), harmful + missed
+@pytest.mark.parametrize("bug_id", Path(__file__).with_name("explained_bugs.txt").read_text().split())
+def test_a_bug_stays_explained(bug_id: str) -> None:
+    result = run_seeking(bug_reproduction(bug_id).run, ())
+    explain(result)
+    violation = lowest_first(report(result)["violations"])[0]
+    assert _names(violation, _decisions(bug_id, result, violation)[0])
+
+
+def test_a_request_without_a_response_shows_who_waits(monkeypatch: pytest.MonkeyPatch) -> None:
+    spec = replace(bug_reproduction("KAFKA-7164").run_without_bug, faults=[], workload=[])
+    monkeypatch.setattr("fencepost.model.controller.state_machine._answer", lambda *_, **__: None)
+    explain(result := run(spec))
+    steps = lowest_first(report(result)["violations"])[0]["steps"]
+    traced = " ".join(f"{step['words']} {step['remarks']}" for step in steps if step["is_traced"])
+    assert re.search(r"received BrokerRegistration .* from (broker \d).*\1 waited for the response", traced)
+    assert "its work went no further" in traced
+
+
+def test_the_debugger_names_the_handler_of_each_step(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    command = in_process(monkeypatch, capsys)
+    command("bugs", "replay", "LATE-REGISTRATION", "--store", tmp_path)
+    monkeypatch.setattr("sys.stdin", io.StringIO("step\n" * 7))
+    code, printed, error = command("debug", *tmp_path.glob("kraft-*"))
+    steps = re.split(r"^\d\. ", printed, flags=re.MULTILINE)[1:]
+    assert "handler" not in next(step for step in steps if "was killed" in step)
+    assert "model/controller/state_machine.py:" in next(step for step in steps if "registered broker 1" in step)
+    assert "model/broker/lifecycle.py:" in next(step for step in steps if "sent BrokerHeartbeat" in step)
+    assert (code, "the steps are numbered from 1 to 6" in error) == (254, True)
 
 
 @pytest.mark.parametrize(
@@ -121,7 +134,7 @@ def test_experiments_tell_what_is_needed_from_what_is_not() -> None:
     idle = {"kind": "pause", "at_us": 200_000, "duration_us": 1_000, "target": {"role": "node", "id": 1}}
     result = run(replace(spec, faults=[*(spec.faults or ()), idle]))
     explain(result)
-    violation = report(result)["violations"][0]
+    violation = lowest_first(report(result)["violations"])[0]
     outcomes = {one["change"]: one["outcome"] for one in violation["experiments"]}
     assert outcomes["without the pause fault of broker 1 at 0.200 s"] == "fails"
     assert outcomes["without the kill fault of broker 2 at 1.500 s"] == "passes"
@@ -146,14 +159,14 @@ def test_the_id_of_the_bug_is_not_used(monkeypatch: pytest.MonkeyPatch) -> None:
     anonymous = run(bug_reproduction("KAFKA-7164").run_without_bug)
     explain(anonymous)
     assert (anonymous.spec.bugs, anonymous.digest) == ((), result.digest)
-    assert report(anonymous)["violations"][0] == violation
+    assert lowest_first(report(anonymous)["violations"])[0] == violation
 
 
 def test_without_a_budget_for_experiments_none_is_claimed(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(explanation, "WORK", 1_000)
     result = run(bug_reproduction("KAFKA-7164").run)
     explain(result)
-    violation = report(result)["violations"][0]
+    violation = lowest_first(report(result)["violations"])[0]
     assert (violation["experiments"], violation["parting"]) == ([], None)
     assert violation["untried"] > 0
     assert violation["steps"]
