@@ -60,8 +60,8 @@ def compare_transactions(reports: Reports, end: Event) -> Comparison:
         result.compared[rule] = len(ended)
         by_cause: dict[Cause, list[_Contradiction]] = {}
         for one in _contradicted(ended, visible):
-            causes = {flawed.get(identity, NO_CAUSE) for identity in one.wrong}
-            by_cause.setdefault(causes.pop() if len(causes) == 1 else NO_CAUSE, []).append(one)
+            causes = dict.fromkeys(flawed.get(identity, NO_CAUSE) for identity in one.wrong)
+            by_cause.setdefault(next(iter(causes)) if len(causes) == 1 else NO_CAUSE, []).append(one)
         for cause, (first, *more) in by_cause.items():
             result.findings.append((rule, _damage(reports, *first, more=len(more))._replace(cause=cause)))
     return result
