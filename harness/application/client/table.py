@@ -91,7 +91,8 @@ class Table:
         rule_width = max(len(row.rule) for row in self.rows)
         for role, group in groupby(self.rows, lambda row: row.role):
             rows = list(group)
-            screen.listed(role, [_role_words(rows)], Rank.OTHER_OUTCOMES if has_failed else Rank.ALWAYS)
+            is_minor = has_failed or all(row.result == NOT_APPLICABLE for row in rows)
+            screen.listed(role, [_role_words(rows)], Rank.OTHER_OUTCOMES if is_minor else Rank.ALWAYS)
             if screen.verbose:
                 for row in rows:
                     about = f"    {row.guarantee:<{title_width}}  {row.rule:<{rule_width}}  "

@@ -127,6 +127,10 @@ def _never_sends_offsets(bug: Suspect, traffic: _Traffic) -> Suspect:
 
 
 def _forgets_request(bug: Suspect, traffic: _Traffic) -> Suspect:
+    # The request may also be TxnOffsetCommit, which goes to the group's coordinator.
+    is_searching = traffic.last_us("FindCoordinator") > traffic.last_us("AddOffsetsToTxn")
+    if is_searching and (seen := _never_sends_offsets(bug, traffic)).subjects:
+        return seen
     lookup = traffic.of("FindCoordinator").get("transaction")
     is_found = lookup is not None and lookup.response is not None and not lookup.response["error_code"]
     return bug._replace(subjects=traffic.work) if is_found and traffic.is_last(lookup, *_TRANSACTIONAL) else bug

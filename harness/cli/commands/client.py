@@ -1,8 +1,8 @@
 """`fencepost client`: test a Kafka client library.
 
 This command is `fencepost exec` with the library's driver as the application, so it shares most options. It starts the
-driver once to learn the library's features, and then runs a campaign. The first runs are the sweep, which gives each
-request each of its errors; the later ones have random faults.
+driver once to learn the library's features, and then runs a campaign. The first runs are the sweep, which fails each
+request in each way; the later ones have random faults.
 """
 
 import shutil
@@ -86,7 +86,7 @@ _SHARED = [one for one in (*CAMPAIGN, *CLUSTER) if one.name not in (*_FIXED, *(o
 @declared(ACCEPT, *_OWN, *_SHARED, *REAL_KAFKA)
 def client(words: tuple[str, ...], python: str | None, client_property: tuple[str, ...], **options: Any) -> int:
     """Run a client library as an idempotent producer, a group consumer and a transactional pipeline: with each
-    error of each request, and then under random faults. Compare what it tells its caller with the log, and
+    failure of each request, and then under random faults. Compare what it tells its caller with the log, and
     demand that it goes on.
 
     \b

@@ -61,6 +61,11 @@ def named(client_id: str, sent: Sent, run: Run, *uncaught: str) -> list[str]:
         ("librdkafka-offset-fetch", NO_OFFSETS, OFFSETS),
         ("librdkafka-offset-fetch", NO_OFFSETS, {"Fetch in": (59, FINE)}),
         ("librdkafka-send-offsets", {"AddOffsetsToTxn g": (5, FINE)}, {"EndTxn abort": (6, FINE)}),
+        (
+            "kafka-python-transaction",
+            {"AddOffsetsToTxn g": (5, FINE), "FindCoordinator g": (6, FINE)},
+            {"TxnOffsetCommit g": (7, FINE)},
+        ),
         ("kafka-python-transaction", {"FindCoordinator transaction": (5, FINE)}, {"EndTxn commit": (6, FINE)}),
     ],
 )

@@ -61,6 +61,16 @@ def test_cases_are_resumed_by_name_and_an_earlier_failure_is_never_left_out(run:
     assert "container" in campaign.resume_warning
 
 
+def test_a_round_with_a_share_of_the_time_keeps_its_earlier_results_and_lets_the_next_run(run: Run) -> None:
+    class Sharing(Named):
+        def rounds(self, campaign: Campaign) -> Iterator[Round]:
+            first, second = super().rounds(campaign)
+            yield from (first._replace(share=0.5), second)
+
+    run(Named("invalid valid-1"), time_limit_s=0)
+    assert list(run(Sharing("valid-1 invalid", "valid-2 valid-3"), time_limit_s=0).named) == ["invalid", "valid-2"]
+
+
 def test_an_unknown_case_runs_again(run: Run) -> None:
     run(Named("unknown valid"), time_limit_s=0)
     assert run(Named("unknown valid")).resumed == 0

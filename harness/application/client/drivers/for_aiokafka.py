@@ -171,7 +171,9 @@ async def _pipeline(job: Job) -> None:
             if records:
                 await _copy(job, producer, records, offsets)
     # aiokafka asserts that a producer with a fatal error begins or aborts nothing.
-    except (AssertionError, KafkaError) as error:
+    except AssertionError as error:
+        give_up(error.__context__ if isinstance(error.__context__, KafkaError) else error)
+    except KafkaError as error:
         give_up(error)
 
 
