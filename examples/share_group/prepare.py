@@ -1,10 +1,11 @@
-"""Lets the share group start at the first record. A client cannot choose that; it is a setting of the group."""
+"""Lets the share group read all committed records. A client cannot choose that; only the group's settings can."""
 
 import os
 
 from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource, ResourceType
 
 admin = AdminClient({"bootstrap.servers": os.environ["KAFKA_BOOTSTRAP_SERVERS"]})
-earliest = ConfigEntry("share.auto.offset.reset", "earliest", incremental_operation=AlterConfigOpType.SET)
-group = ConfigResource(ResourceType.GROUP, "billing", incremental_configs=[earliest])
+settings = {"share.auto.offset.reset": "earliest", "share.isolation.level": "read_committed"}
+entries = [ConfigEntry(name, value, incremental_operation=AlterConfigOpType.SET) for name, value in settings.items()]
+group = ConfigResource(ResourceType.GROUP, "billing", incremental_configs=entries)
 admin.incremental_alter_configs([group])[group].result()

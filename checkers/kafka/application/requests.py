@@ -306,7 +306,7 @@ class ApplicationReader(Reader):
                 )
                 self._partition(event.key).reads.append(read)
                 if isinstance(event, ev.AppFetch) and event.share_group in self.shared.get(event.key, {}):
-                    self.shared[event.key][str(event.share_group)].received.update(offsets)
+                    self.shared[event.key][str(event.share_group)].take_delivery(event)
             case ev.AppFetchOffsets():  # it resolves a transaction whose acknowledgement is lost
                 self._commit(event, event)
             case ev.AppInitProducer():

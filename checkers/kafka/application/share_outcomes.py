@@ -37,6 +37,7 @@ class SharedPartition:
     endings: dict[int, Ending] = field(default_factory=dict)
     answers: dict[int, tuple[ev.AppAcknowledge, str]] = field(default_factory=dict)
     received: set[int] = field(default_factory=set)
+    _markers: set[int] = field(default_factory=set)
     _finished: set[int] = field(default_factory=set)
     _loaded: ev.ShareLoaded | None = None
 
@@ -48,6 +49,11 @@ class SharedPartition:
         """Return the offsets that were dropped at the limit, and that the application never tried to finish."""
         ended = (offset for offset, ending in self.endings.items() if ending.how == EXHAUSTED)
         return sorted(offset for offset in ended if self.is_finished(offset) and offset not in self.answers)
+
+    def take_delivery(self, fetch: ev.AppFetch) -> None:
+        """Note a response. A marker is no work that is left; librdkafka never acknowledges one that comes alone."""
+        self.received.update(range(fetch.offset, fetch.batches[-1][2]))
+        self._markers.update(offset for name, offset, _ in fetch.batches if name in ("commit", "abort"))
 
     def take_request(self, request: ev.AppAcknowledge, key: str) -> None:
         """Note what the application has said about the records of the partition `key` that were delivered."""
@@ -84,5 +90,5 @@ class SharedPartition:
                 )
                 self._finished.update(archived)
         self.start_offset = max(self.start_offset, event.log_start_offset)
-        while self.start_offset in self._finished:
+        while self.start_offset in self._finished or self.start_offset in self._markers:
             self.start_offset += 1

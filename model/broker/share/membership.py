@@ -7,6 +7,7 @@ heartbeat. A partition is assigned only after its state has been initialised at 
 from dataclasses import replace
 from functools import partial
 
+from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.model.broker.groups.coordinator import GroupCoordinator
 from fencepost.model.broker.groups.partition import GroupPartition, Write
 from fencepost.model.broker.groups.settings import GroupSettings
@@ -188,9 +189,13 @@ class ShareMembership:
         if group is None or member_id not in group.members:
             del self._heard_us[shard, name, member_id]
             return
-        left_us = self._heard_us[shard, name, member_id] + config.group_share_session_timeout_us - self._node.now_us
+        timeout_us = config.group_share_session_timeout_us
+        left_us = self._heard_us[shard, name, member_id] + timeout_us - self._node.now_us
         if left_us <= 0:
-            self._store(shard, name, _without(group, member_id), "session", member_id)
+            if not self._store(shard, name, _without(group, member_id), "session", member_id).refused:
+                times = {"timer": "session", "waited_us": timeout_us - left_us, "timeout_us": timeout_us}
+                value = {"member": member_id, **times, "partition": f"{OFFSETS_TOPIC}-{shard.index}"}
+                self._node.observe("group-member-expired", name, value)
             left_us = config.group_share_heartbeat_interval_us  # the log may have refused the record
         self._node.schedule(left_us, self._check_session, shard, name, member_id)
 

@@ -1,7 +1,9 @@
 """`exec` with confluent-kafka's share consumer: the example, and what becomes of records that are not accepted."""
 
 import json
+import os
 import sys
+from pathlib import Path
 
 import pytest
 from command_line import in_process
@@ -93,3 +95,14 @@ def test_a_group_at_latest_is_blamed_on_its_setting(findings):
 )
 def test_the_example(findings, program, options, rules):
     assert list(findings((*PIPELINE, *options), str(EXAMPLE / program))) == rules
+
+
+@pytest.mark.soak
+@pytest.mark.usefixtures("findings")
+@pytest.mark.parametrize("case", ["zombie", "transactional", "aborted"])
+def test_the_careful_example_passes_cases_of_a_sweep(case, tmp_path, monkeypatch, capfd):
+    monkeypatch.chdir(EXAMPLE)
+    monkeypatch.setenv("PATH", str(Path(sys.executable).parent), prepend=os.pathsep)
+    options = "--sweep", "--skip-waits", "--case", case, "--store", str(tmp_path)
+    status, out, _ = in_process(monkeypatch, capfd)("exec", *options)
+    assert status == 0, out
