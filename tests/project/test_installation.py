@@ -36,8 +36,8 @@ NEEDS = {
     "real": "python -c 'import fencepost.harness.real.kafka.managed.target, fencepost.harness.real.zookeeper.target'",
     "dask": "fencepost campaign --dask local --jobs 1 --seeds 1 --duration 2s --branches 0",
     "solver": "python -c 'from pysat.solvers import Minisat22; import fencepost.checkers.anomalies.transactions.exact'",
-    "protobuf": "python -c 'from fencepost.harness.wire.payloads.protobuf import Format, Schema, encode; "
-    'encode(Schema(Format.PROTOBUF, "message Order { optional int32 id = 1; }"), {"id": 1})\'',
+    "protobuf": "python -c 'from fencepost.harness.wire.payloads.protobuf import Format, PayloadSchema, encode; "
+    'encode(PayloadSchema(Format.PROTOBUF, "message Order { optional int32 id = 1; }"), {"id": 1})\'',
     "report": "fencepost compare --partitions 10 --what topic-create --jobs 1 --plot plot.svg",
 }
 #: Those of Fencepost's own development.
