@@ -476,6 +476,9 @@ class ApplicationReader(Reader):
         causes = [hit.get(name, NO_CAUSE) for name in ids]
         return causes[0] if causes and NO_CAUSE not in causes else NO_CAUSE
 
+    def why_misplaced(self, partition: Partition, send: Send) -> Cause:
+        return self.flawed.get(send, NO_CAUSE)
+
     def why_lost(self, partition: Partition, send: Send) -> tuple[Cause, ev.LeaderStart | None]:
         """Return the setting or flaw behind the loss of a send, and the leader that started without it, if known."""
         if send in self.flawed and (send.offset, send) in self.aborted.get(partition.key, ()):

@@ -172,7 +172,15 @@ class ClientLibrary(BaseChecker):
 
     def _report_finding(self, rule: Rule, damage: Damage) -> None:
         """Report what the driver's lines show, with the library's mistake if the same requests show one."""
-        mistakes = (one for own, one in self._mistakes if own is rule and set(one.others) <= set(damage.others))
+        # Of many duplicates, the two findings may each begin with another record.
+        mistakes = (
+            one
+            for own, one in self._mistakes
+            if own is rule
+            and (
+                set(one.others) <= set(damage.others) or (rule is DUPLICATE_SEND and one.key in partitions_of(PRODUCED))
+            )
+        )
         mistake = next(mistakes, None)
         bug = None
         if mistake is not None:

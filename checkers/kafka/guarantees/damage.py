@@ -83,6 +83,11 @@ class Damage(NamedTuple):
     first: Stored | None = None
 
 
+def unless_flaw(blame: Blame, cause: Cause, send: Send) -> Blame:
+    """Blame the protocol instead if its flaw has hit an application's send. For other sends it is only suspected."""
+    return Party.PROTOCOL.blamed() if cause.is_flaw and send.name is not None else blame
+
+
 def reference(send: Send, place: int) -> str:
     """Name a record of an application by its batch, as the cluster's own observations do."""
     return f"{send.name}#{place}"

@@ -13,7 +13,7 @@ from itertools import chain
 from typing import NamedTuple
 
 from fencepost.checkers.kafka.guarantees import retries
-from fencepost.checkers.kafka.guarantees.damage import Blame, Damage, Party, references
+from fencepost.checkers.kafka.guarantees.damage import Blame, Damage, Party, references, unless_flaw
 from fencepost.checkers.kafka.guarantees.traffic import Log, Partition, Reader, Send, Stored
 from fencepost.checkers.policy import causes
 from fencepost.checkers.policy.causes import NO_CAUSE, Cause
@@ -143,7 +143,7 @@ def _damage(group: Sequence[_Surplus], cause: Cause) -> Damage:
     first = "The first" if one.send.name else f"The first, {one.record},"  # an application's record is only a hash
     return Damage(
         what=f"{partition.topic} has {records} twice. {first} is at {where}",
-        blame=_blame(group[0]),
+        blame=unless_flaw(_blame(group[0]), cause, one.send),
         event=other.send.answer or other.send.sent,
         others=(*one.send.events, *other.send.events),
         key=partition.key,

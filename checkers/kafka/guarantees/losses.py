@@ -15,7 +15,7 @@ from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from fencepost.checkers.core.details import Details
-from fencepost.checkers.kafka.guarantees.damage import Damage, Party, described, references
+from fencepost.checkers.kafka.guarantees.damage import Damage, Party, described, references, unless_flaw
 from fencepost.checkers.kafka.guarantees.traffic import Log, Partition, Reader, Send
 from fencepost.checkers.policy.causes import NO_CAUSE, Cause
 from fencepost.histories import vocabulary as ev
@@ -185,13 +185,12 @@ def _damage(partition: Partition, lost: Sequence[Missing], cause: Cause, leader:
     setting = cause.setting
     if setting is None and send.acks != ACKS_ALL and cause != NO_CAUSE:
         setting = f"acks={send.acks}"
-    party = Party.PROTOCOL if cause.is_flaw else Party.CLUSTER
-    blame = party.blamed() if setting is None else Party.SETTING.blamed(*_SETTINGS.get(setting, ()))
+    blame = Party.CLUSTER.blamed() if setting is None else Party.SETTING.blamed(*_SETTINGS.get(setting, ()))
     others = (*send.events, *(() if leader is None else (leader.index,)))
     node = None if leader is None else leader.node
     return Damage(
         what=what,
-        blame=blame,
+        blame=unless_flaw(blame, cause, send),
         event=log.event,
         others=others,
         key=partition.key,

@@ -16,12 +16,14 @@ import java.util.Properties;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executors;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicBoolean;
 import org.apache.kafka.clients.consumer.ConsumerGroupMetadata;
 import org.apache.kafka.clients.consumer.ConsumerRebalanceListener;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
 import org.apache.kafka.clients.consumer.CooperativeStickyAssignor;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.clients.consumer.OffsetAndMetadata;
+import org.apache.kafka.clients.producer.Callback;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.KafkaException;
@@ -106,11 +108,6 @@ public class Driver {
                 }
             }
         }
-    }
-
-    static void sayFailed(String key, Exception error) {
-        sayIfDefect(error);
-        say("producer_send_error", "key", key, "message", error.toString());
     }
 
     /** Reports a call that may block, and its end. */
@@ -235,13 +232,18 @@ public class Driver {
             for (NewRecord one : step.records) {
                 String key = newName(), value = key + ".".repeat(one.size);
                 say("producer_send", "key", key, "value", value, "partition", one.partition);
+                // After a fatal error, `send` may both throw and call back.
+                var isAnswered = new AtomicBoolean();
+                Callback answer = (result, error) -> {
+                    sayIfDefect(error);
+                    if (isAnswered.getAndSet(true)) return;
+                    if (error == null) say("producer_send_success", "key", key, "offset", result.offset());
+                    else say("producer_send_error", "key", key, "message", error.toString());
+                };
                 try {
-                    producer.send(new ProducerRecord<>(JOB.output, one.partition, key, value), (result, error) -> {
-                        if (error == null) say("producer_send_success", "key", key, "offset", result.offset());
-                        else sayFailed(key, error);
-                    });
+                    producer.send(new ProducerRecord<>(JOB.output, one.partition, key, value), answer);
                 } catch (KafkaException error) {
-                    sayFailed(key, error);
+                    answer.onCompletion(null, error);
                 }
             }
             if (step.wait) call("flush", producer::flush);
