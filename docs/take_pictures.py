@@ -23,7 +23,7 @@ RECORDED = (
 REPORTS: dict[str, tuple[str | Path, int]] = {
     "skipped-order.png": (DOCS / "applications" / "tutorial.md", 478),
     "lost-record.png": (DOCS / "clusters" / "tutorial.md", 478),
-    "kip-101.png": ("fencepost run --schedule kip-101 --bug KAFKA-1211", 818),
+    "kip-101.png": ("fencepost run --schedule kip-101 --bug KAFKA-1211", 870),
     "zombie-controller.png": ("fencepost run --schedule zombie-controller --bug ZOMBIE-CTRL", 900),
 }
 
