@@ -36,7 +36,7 @@ class Origins:
         """Yield the step that made the state which an event shows, then those that led to it, the latest first."""
         if isinstance(event, ev.DerivedState):
             yield from self._of_report(event)
-        elif event.type == OBSERVE:
+        elif event.type == OBSERVE and not isinstance(event, ev.ZkAnswered):
             write = self._write_of(event)
             if write is None or not isinstance(event, ev.MetadataApplied):
                 yield self._candidates.of_event(event)
@@ -88,6 +88,7 @@ class Origins:
                 if not only_carries and message.source not in self._outside_kafka:
                     yield self._candidates.of_message(message, is_sent=True)
             elif self._is_informative(message, request):
+                yield self._candidates.of_answer(message)
                 yield self._candidates.of_message(message)
             indexes = trace.events_of(message.sent_step)
             for event in self._past.events[indexes.start : min(indexes.stop, self._subject.end)]:

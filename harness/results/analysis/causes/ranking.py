@@ -178,7 +178,7 @@ def _trace(candidates: Candidates) -> None:
     if candidates.exchanges is not None:
         waits = Waits(candidates, candidates.exchanges)
         traced += waits.unanswered()
-        traced += waits.last_steps() if subject.is_overdue else ()
+        traced += [*waits.refusal(), *waits.last_steps()] if subject.is_overdue else ()
     if paths and not subject.is_overdue:
         # The state that it conflicts with was made in another step.
         others = [

@@ -166,7 +166,7 @@ def _novelty(other: Candidate, chosen: Candidate) -> float:
         if is_retry:
             return _FURTHER_RETRY
         return _SAME_ON_SAME_NODE if other.node == chosen.node else _SAME_ON_OTHER_NODE
-    if is_retry and chosen.error is not None and other.event is not None and other.event.error == chosen.error:
+    if is_retry and chosen.error is not None and chosen.error == (other.event or other).error:
         return _FURTHER_RETRY
     said = {remark.words for remark in chosen.remarks if remark.weight}
     return _SAME_REMARK if any(remark.words in said for remark in other.remarks) else 1

@@ -5,17 +5,24 @@ ends before it is done, its last step should have led to another.
 """
 
 from collections.abc import Iterator
+from itertools import takewhile
 
 from fencepost.harness.results.analysis.causes.candidates import Candidate, Candidates, notable, weight_of
 from fencepost.harness.results.analysis.causes.contrast import repetitions
 from fencepost.harness.results.analysis.causes.exchanges import Exchanges
-from fencepost.harness.results.analysis.causes.messages import is_consensus, is_for_zookeeper, is_steady
+from fencepost.harness.results.analysis.causes.messages import is_consensus, is_control, is_for_zookeeper, is_steady
 from fencepost.harness.results.analysis.causes.trace import Message
 from fencepost.harness.results.analysis.past import CONTEXT, UNUSUAL, Remark, RemarkKind
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.event import OBSERVE
+from fencepost.histories.event import INVOKE, OBSERVE, Event
 
 _TAKEOVERS = ev.ControllerClaimed | ev.CoordinatorLoaded | ev.TxnCoordinatorLoaded
+_OF_CONSENSUS = ev.RaftState | ev.RaftVoteGranted | ev.RaftTruncate | ev.RaftVoters | ev.ZkState | ev.ZkTruncate
+#: Routine events that are steps of work all the same.
+_PROGRESS = ev.ZkAnswered | ev.ZkWatch | ev.HighWatermark | ev.MetadataApplied
+_RESIGNATIONS = (ev.CoordinatorUnloaded, ev.TxnCoordinatorUnloaded, ev.ControllerRenounced)
+#: A ZooKeeper server that has not answered after this long will not.
+_SILENCE_US = 500_000
 _LAST_STEP = Remark(CONTEXT, "its work went no further", kind=RemarkKind.WAITS)
 
 
@@ -35,11 +42,18 @@ class Waits:
         request = self._request_of(min(related, key=lambda one: one.timed_out_us)) if related else None
         if request is not None:
             read = self._candidates.of_message(request)
-            words = f"{self._past.names(request.source)} waited for the response, which was never sent"
-            read.remarks.insert(0, Remark(UNUSUAL, words, kind=RemarkKind.WAITS))
+            read.remarks.insert(0, self._waiting(request))
             yield read
             own = [one for one in self._work(request.read_step, is_of_consensus=False) if one.node == read.node]
+            # A node that gives up its role must answer all that waits.
+            ends = self._past.later(request.read_event, *_RESIGNATIONS, node=read.node)
+            end = next((one for one in ends if one.time_us < min(each.timed_out_us for each in related)), None)
             yield from map(_as_last, own[-1:])
+            yield from [self._candidates.of_event(end)] if end and end.index < subject.end else ()
+
+    def _waiting(self, request: Message) -> Remark:
+        words = f"{self._past.names(request.source)} waited for the response in vain"
+        return Remark(UNUSUAL, words, kind=RemarkKind.WAITS)
 
     def _request_of(self, owed: ev.RequestUnanswered) -> Message | None:
         for message in reversed(self._trace.messages):
@@ -53,8 +67,47 @@ class Waits:
                 return message
         return None
 
+    def refusal(self) -> Iterator[Candidate]:
+        """Yield the first answer to the likeliest request that keeps failing."""
+        for candidate in self._candidates.ranked():
+            if candidate.message and any(remark.kind is RemarkKind.RETRIED for remark in candidate.remarks):
+                if (response := self._exchanges.response(candidate.message)) is not None:
+                    yield self._candidates.of_answer(response)
+                return
+
+    def _unanswered_by_zookeeper(self) -> Message | None:
+        """Return the first request after the faults at which a server fell silent. The history has no such debts."""
+        past, ensemble = self._past, self._past.header.zookeepers
+        calm_us = max((past.fault_span_us(fault)[1] for fault in past.faults), default=0)
+        serving = [one for one in past.all(ev.ZkState) if one.state != "looking"]
+        waiting: dict[tuple[int, int], Message] = {}
+        for message in self._trace.messages if serving else ():
+            oldest = next(iter(waiting.values()), None)
+            if oldest is not None and message.sent_us - oldest.sent_us > _SILENCE_US:
+                return oldest
+            if message.source in ensemble:
+                waiting.pop((message.destination, message.source), None)
+            elif message.destination in ensemble and (message.read_us or 0) > max(calm_us, serving[-1].time_us):
+                waiting.setdefault((message.source, message.destination), message)
+        return None
+
+    def _first_step(self, event: Event) -> int:
+        """An operation begins with its invocation. A write to ZooKeeper fires watches beside its response."""
+        if event.type != OBSERVE:
+            own = (one for one in self._past.earlier(event.index, type(event)) if one.process == event.process)
+            event = event if event.type == INVOKE else next(own, event)
+        step = self._trace.step_of(event.index)
+        response = self._trace.trigger(step, event.index) if isinstance(event, ev.ZkAnswered) else None
+        return step if response is None else (response.answers or response).sent_step
+
     def last_steps(self) -> Iterator[Candidate]:
         """Yield the last step of the last work on the subject, and of the work that made it due or took it over."""
+        if (request := self._unanswered_by_zookeeper()) is not None:
+            read = self._candidates.of_message(request)
+            read.remarks.append(self._waiting(request))
+            work = list(self._work(request.read_step, is_of_consensus=True))
+            yield from (read, *map(_as_last, [*[one for one in work if one.node == read.node][-1:], *work[-1:]]))
+            return
         subject, clients = self._subject, self._past.header.clients
         end = min(subject.end, self._trace.event_count)
         changes = [
@@ -63,11 +116,12 @@ class Waits:
         repeated = set(repetitions(changes))
         changes = [one for one in changes if one.index not in repeated]
         due = [one for one in subject.evidence if one.type == OBSERVE and one.index < end]
+        due += [one for one in subject.evidence if one.type != OBSERVE and one.index < end]
         later = [one for one in changes if not due or one.index > due[0].index]
         heirs = [one for one in later if isinstance(one, _TAKEOVERS) and one.time_us > subject.onset_us > 0]
         for begin in (*later[-1:], *(heirs or due)[:1]):
-            is_of_consensus = isinstance(begin, ev.RaftEvent) or begin.node in self._past.header.zookeepers
-            work = list(self._work(self._trace.step_of(begin.index), is_of_consensus))
+            is_of_consensus = isinstance(begin, _OF_CONSENSUS) or not begin.time_us  # a cluster first forms a quorum
+            work = list(self._work(self._first_step(begin), is_of_consensus))
             own = [one for one in work if one.node in subject.nodes and subject.keys]
             yield from map(_as_last, (own or work)[-1:])
 
@@ -75,23 +129,31 @@ class Waits:
         """Yield what servers read and changed in the work that a step began. Consensus only carries other work."""
         header, trace = self._past.header, self._trace
         left_out = {*header.clients, *(() if is_of_consensus else header.zookeepers)}
-        for step in trace.work_of(first):
-            if trace.time_us(step) > self._subject.last_us:
-                return
+        #: Neither a retry nor polling is progress, so only the first of equal steps counts.
+        found: dict[object, Candidate] = {}
+        for step in takewhile(lambda one: trace.time_us(one) <= self._subject.last_us, trace.work_of(first)):
             for message in trace.reads_of(step):
                 if message.destination not in left_out and _is_progress(message, is_of_consensus):
-                    yield self._candidates.of_message(message)
+                    found.setdefault((message.destination, repr(message.content)), self._candidates.of_message(message))
             indexes = trace.events_of(step)
             for event in self._past.events[indexes.start : indexes.stop]:
-                is_step = weight_of(event) or isinstance(
-                    event, ev.ZkAnswered | ev.ZkWatch | ev.HighWatermark | ev.MetadataApplied
-                )
-                if event.type == OBSERVE and event.node not in left_out and is_step:
-                    yield self._candidates.of_event(event)
+                if (
+                    event.type == OBSERVE
+                    and event.node not in left_out
+                    and (weight_of(event) or isinstance(event, _PROGRESS))
+                ):
+                    what = (
+                        (event.node, event.operation, event.path) if isinstance(event, ev.ZkAnswered) else event.index
+                    )
+                    found.setdefault(what, self._candidates.of_event(event))
+        yield from found.values()
 
 
 def _is_progress(message: Message, is_of_consensus: bool) -> bool:
-    return not (is_steady(message) or is_for_zookeeper(message)) and (is_of_consensus or not is_consensus(message))
+    if is_consensus(message) or is_of_consensus:
+        return is_consensus(message) and is_of_consensus
+    is_receipt = message.answers is not None and is_control(message.answers)
+    return not (is_steady(message) or is_for_zookeeper(message) or is_receipt)
 
 
 def _as_last(candidate: Candidate) -> Candidate:
