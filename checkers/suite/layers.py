@@ -29,7 +29,7 @@ _SOURCES = {
     Layer.CONSENSUS: ("quorum", "promises.durability", "zookeeper.log", "zookeeper.sessions", "zookeeper.stats"),
     Layer.METADATA: ("metadata", "migration", "zookeeper", "stability", "derived.metadata", "derived.rows"),
     Layer.REPLICATION: ("replication", "derived"),
-    Layer.COORDINATORS: ("groups", "offsets", "transactions", "promises"),
+    Layer.COORDINATORS: ("groups", "share_groups", "offsets", "transactions", "promises"),
     Layer.PROGRAM: ("application", "client_library"),
 }
 #: The rules of checkers that span several layers, as those of recovery do.
