@@ -1,7 +1,8 @@
 """Checks that a library neither breaks down, nor gives up when it should retry.
 
 `reports` has the driver's calls and errors beside the requests. A driver's own crash is not held against the library.
-An abort is, if it came inside a call of the library or after a fault. So is a programming error that the driver has traced to the library, even if the work goes on.
+An abort is, if it came inside a call of the library or after a fault. So is a programming error that the driver has
+traced to the library, even if the work goes on.
 
 After a single retriable error, or a short retriable condition (`conditions`), the library may neither fail a send nor
 report a fatal error.
