@@ -80,8 +80,10 @@ class Waits:
         past, ensemble = self._past, self._past.header.zookeepers
         calm_us = max((past.fault_span_us(fault)[1] for fault in past.faults), default=0)
         serving = [one for one in past.all(ev.ZkState) if one.state != "looking"]
+        if not serving:
+            return None
         waiting: dict[tuple[int, int], Message] = {}
-        for message in self._trace.messages if serving else ():
+        for message in self._trace.messages:
             oldest = next(iter(waiting.values()), None)
             if oldest is not None and message.sent_us - oldest.sent_us > _SILENCE_US:
                 return oldest
