@@ -44,6 +44,7 @@ _SHARE_SETTINGS = {
     **{name.replace("consumer", "share"): value for name, value in _GROUP_SETTINGS.items()},
     SHARE_LOCK: "3000",
     "group.share.min.record.lock.duration.ms": "1000",
+    "group.share.initialize.retry.interval.ms": "5000",
     "share.coordinator.state.topic.num.partitions": "3",
     "share.coordinator.snapshot.update.records.per.snapshot": "20",
     "share.coordinator.state.topic.prune.interval.ms": "5000",

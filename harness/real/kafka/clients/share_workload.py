@@ -68,6 +68,8 @@ class ShareWorkload:
 
     def _polls(self, client: int) -> Iterator[dict[str, Any]]:
         poll = {"f": "share-consume", "group": self._members[client], "topics": list(_TOPICS)}
+        # Joining creates __consumer_offsets and __share_group_state, which need all brokers. So it precedes the faults.
+        yield {"at_us": 0, "client": client, **poll, "seed": 0}
         for due in self._every(client, _POLL_US, self._times.final_us):
             ending = self._rng.weighted(_ENDINGS)
             how = {"busy_us": self._lock_us + _LATE_US} if ending == "busy" else {"end": ending}
