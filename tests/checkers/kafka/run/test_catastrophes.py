@@ -167,6 +167,8 @@ REPORTED = {
     "NoSkippedInput",
     "NoRepeatedInput",
     "NoAbortedInput",
+    "NoEarlyAccept",
+    "NoExhaustedInput",
     "NoReorderedOutput",
     "SameOutput",
     "ConsumerProgress",
