@@ -86,7 +86,7 @@ class Candidate:
 
 def weight_of(event: Event) -> float:
     """Return how much an event says by its kind and its error; 0 for a routine event."""
-    if event.type == INVOKE:
+    if event.type == INVOKE or (isinstance(event, ev.NodeStarted) and not event.time_us):
         return 0.0
     if event.type != OBSERVE:
         if event.f.startswith(_ADMINISTRATION):

@@ -61,9 +61,7 @@ def rank(candidates: Candidates, passing: Sequence[PassingRun], needed: Mapping[
     needed: for each fault that was left out in an experiment, whether the violation needs it.
     """
     subject = candidates.subject
-    events = [
-        event for event in candidates.past.events if event.time_us and event.index < subject.end and event.type != FAULT
-    ]
+    events = [event for event in candidates.past.events if event.index < subject.end and event.type != FAULT]
     _add_changes(candidates, events)
     _add_routine(candidates, events)
     _add_faults(candidates, needed)
