@@ -194,6 +194,9 @@ class DuringFaults(DeadlineChecker):
         return super().handler_for(event) if self.header.recovery_us else None
 
     def before_stop(self, event: ev.NodeStopped) -> None:
+        self._restart_elections_of(event)
+
+    def _restart_elections_of(self, event: ProcessEvent) -> None:
         for name, state in self.state.metadata.partitions.items():
             if state.leader == event.node:
                 self._restart_election(name, state.leader, event)
@@ -227,6 +230,8 @@ class DuringFaults(DeadlineChecker):
             self._allow_failover(event, (event.node,))
         if event.f == "node-started":
             self._unregistered.discard(event.node)
+        elif event.f == "node-paused":
+            self._restart_elections_of(event)
         elif event.f == "node-stopped":
             self._claims.pop(event.node, None)
             self._leaders = {name: leader for name, leader in self._leaders.items() if leader.node != event.node}

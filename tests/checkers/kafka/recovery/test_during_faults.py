@@ -196,13 +196,14 @@ def test_the_successor_of_an_unhealthy_leader_gets_the_full_time(until_us: int, 
 
 
 @pytest.mark.parametrize(("until_us", "broken"), [(16_900_000, False), (17_100_000, True)])
-def test_the_time_limit_restarts_when_an_unhealthy_leader_stops(until_us: int, broken: bool) -> None:
+@pytest.mark.parametrize("f", ["node-stopped", "node-paused"])
+def test_the_time_limit_restarts_when_an_unhealthy_leader_stops(f: str, until_us: int, broken: bool) -> None:
     """Broker 12 is elected at 10 s and slowed down. It stops at 15 s, and the next leader may take 2 s."""
     history = running()
     fault(history, "slow-node", 9_900_000, 20 * SECOND, 12)
     history.now_us = 10 * SECOND
     change(history, list(BROKERS), leader=12)
-    history.observe("node-stopped", 12, {"how": "kill"}, at_us=15 * SECOND)
+    history.observe(f, 12, {"how": "kill"} if f == "node-stopped" else None, at_us=15 * SECOND)
     assert ("LeaderBoundedTime" in found(history, until_us)) is broken
 
 
