@@ -57,6 +57,9 @@ class BatchFile(LogFile[RecordBatch]):
         del self.entries[:count]
         del self.segment_starts[: bisect_right(self.segment_starts, start_offset)]
         self._note_start(start_offset)
+        # What lies below the start counts as durable, and no batch is durable only in part.
+        if self.entries and self.entries[0].base_offset < start_offset:
+            self.synced_end_offset = max(self.synced_end_offset, self.entries[0].end_offset)
 
     def reset(self, start_offset: int) -> None:
         super().reset(start_offset)

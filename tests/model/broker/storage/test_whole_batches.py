@@ -115,3 +115,10 @@ def test_a_transaction_whose_marker_is_truncated_is_open_again_also_after_a_rest
     for one in (log, ReplicaLog(node, "orders-0/id")):
         assert (one.transactions.open, one.transactions.aborted) == ({1: 0}, [])
         assert sorted(one.producers.entries) == [1, 2]
+
+
+def test_a_power_loss_does_not_split_the_batch_at_the_start_of_the_log() -> None:
+    file = file_of(*THREE_BATCHES)
+    file.delete_before(4)
+    file.tear(0)
+    assert (file.start_offset, file.entries) == (4, [THREE_BATCHES[1]])
