@@ -353,7 +353,8 @@ def test_a_budget_says_which_limit_it_was() -> None:
         (
             GOOD,
             ["--model", "register", "--timeout", "soon"],
-            "Invalid value for '--timeout': 'soon' is not a duration; use a number with a unit, such as 30s, "
+            "Invalid value for '--time-limit' / '--timeout': 'soon' is not a duration; "
+            "use a number with a unit, such as 30s, "
             "500ms or 2m "
             "(see `fencepost check --help`)",
         ),
@@ -375,7 +376,7 @@ def test_a_budget_says_which_limit_it_was() -> None:
             "--strict (--no-excuses): cannot be used with --model; it is for runs of Fencepost",
         ),
         (GOOD, ["--per-key"], "--per-key: use it with --model"),
-        (GOOD, ["--timeout", "3s"], "--timeout: use it with --model"),
+        (GOOD, ["--time-limit", "3s"], "--time-limit: use it with --model"),
         (
             GOOD,
             [],

@@ -147,7 +147,7 @@ def test_experiments_tell_what_is_needed_from_what_is_not() -> None:
 def test_the_steps_leave_out_what_is_no_mistake_and_what_says_nothing_new() -> None:
     stray, rejoin = (_explained(bug_id)[1]["steps"] for bug_id in ("KAFKA-13127", "KAFKA-19233"))
     (mistake,) = [step for step in stray if step["kind"] == "contrary"]
-    assert "the broker itself removed 1 committed record" in mistake["remarks"][0]
+    assert "the broker itself removed 1 committed record" in mistake["main_remark"]
     assert rejoin[-1]["words"].count("FENCED_MEMBER_EPOCH") == 1
 
 
