@@ -63,6 +63,8 @@ def test_a_refusal_escapes_what_it_repeats(fencepost: Command) -> None:
 
 def test_the_name_of_a_property_is_escaped(fencepost: Command) -> None:
     Path("server.properties").write_text("num.partitions=1\nplug\\u001b[2J\\u202ein=1\n")
-    _, out, err = fencepost("run", "--server-properties", "server.properties", "--duration", "1s", "--clients", 1)
+    _, out, err = fencepost(
+        "run", "--server-properties", "server.properties", "--duration", "1s", "--clients", 1, "--verbose"
+    )
     assert r"plug\x1b[2J\u202ein" in out
     assert_harmless(out.removeprefix("VALID\n") + err)

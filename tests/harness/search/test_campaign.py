@@ -229,6 +229,7 @@ def test_the_text_of_a_campaign(config, capsys):
         "  replay   fencepost replay store/kraft-7",
         "  debug    fencepost debug store/kraft-7",
         "  failed   seeds 7 and 14",
+        "           seed 7 also broke LogMatching",
         "  WeakIsr in seed 21",
         "    seed 21 is bad",
         "  replay   fencepost replay store/kraft-21",

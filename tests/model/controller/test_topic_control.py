@@ -156,7 +156,8 @@ def test_the_same_value_again_writes_nothing() -> None:
         ("no.such.config", "1", "topic", "orders", errors.INVALID_CONFIG),
         ("retention.ms", "1", "topic", "x", errors.UNKNOWN_TOPIC_OR_PARTITION),
         ("retention.ms", "1", "broker", "9", errors.BROKER_ID_NOT_REGISTERED),
-        ("retention.ms", "1", "group", "g", errors.INVALID_REQUEST),
+        ("retention.ms", "1", "group", "g", errors.INVALID_CONFIG),
+        ("retention.ms", "1", "unheard-of", "g", errors.INVALID_REQUEST),
     ],
 )
 def test_bad_configurations_are_refused(key: str, value: str, kind: str, name: str, error: str) -> None:
