@@ -9,7 +9,7 @@ from locations import ROOT
 from fencepost.checkers.kafka.application.facts import Facts
 from fencepost.harness.simulation.spec import RunSpec, config_of
 from fencepost.histories.header import Header, TimingName
-from fencepost.model.configuration.known import modelled_fields, old_consumer_fields
+from fencepost.model.configuration.known import modelled_fields, old_consumer_fields, zookeeper_fields
 
 #: `header.properties.get("NAME"`, `self.header.topic_config["NAME"]` and the like.
 SETTING = re.compile(r"""header\.(?:\w*properties|topic_config|consumer_config)(?:\.get\(|\[)\s*"([^"]+)\"""")
@@ -27,7 +27,7 @@ def test_each_timeout_that_code_may_read_is_one_of_the_model() -> None:
 def test_each_setting_that_code_reads_is_one_of_the_model() -> None:
     read = {name for source in sources() for name in SETTING.findall(source)}
     assert len(read) > 10
-    assert read - modelled_fields().keys() - old_consumer_fields().keys() == set()
+    assert read - modelled_fields().keys() - old_consumer_fields().keys() - zookeeper_fields().keys() == set()
 
 
 def test_no_field_of_the_header_is_read_by_its_key() -> None:
