@@ -249,7 +249,7 @@ class Ledger(ReplicaState):
             return
         records = invocation.records
         if event.offsets is not None:
-            epochs = event.leader_epochs if event.epochs else [0] * len(records)  # real clients are told none
+            epochs = event.leader_epochs if event.epochs else [0] * len(records)  # real clients get none
             for record, offset, epoch in zip(records, event.offsets, epochs, strict=True):
                 self._acknowledge_client([record], offset, epoch, event)
         elif records and event.base_offset is not None:

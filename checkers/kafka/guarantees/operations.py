@@ -1,8 +1,8 @@
 """Collects the operations of Fencepost's own clients. They are the same in the simulation and on real clusters.
 
 An operation has two events: its invocation, and its completion. This reader pairs them into the sends and the reads of
-each partition, which the checks of lost, duplicate and reordered records compare. If it lacks an acknowledged record,
-`why_absent` looks for a reason that Kafka's guarantees accept.
+each partition, which the checks of lost, duplicate and reordered records compare. If a final read lacks an
+acknowledged record, `why_absent` looks for a reason that Kafka's guarantees accept.
 
 Each record has an id of its own, and becomes one `Send`. The client's retries are not visible.
 """

@@ -214,6 +214,10 @@ class Trace:
                 last_us = time_us
                 yield step
 
+    def followed_us(self, first: int, until_us: int) -> int:
+        """Return the time up to which the steps of `work_of` have all their successors, if it ends at `until_us`."""
+        return min(until_us, self.end_us, self.time_us(first) + _WORK_US) - _HANDLING_US
+
     def paused_node(self, step: int) -> int | None:
         """Return the node whose pause delayed a step, if any."""
         return self._paused.get(step)

@@ -32,6 +32,8 @@ class Waits:
     def __init__(self, candidates: Candidates, exchanges: Exchanges) -> None:
         self._candidates, self._exchanges, self._trace = candidates, exchanges, exchanges.trace
         self._past, self._subject = candidates.past, candidates.subject
+        #: The steps at which work may have gone on beyond what was followed.
+        self._cut_off: set[Candidate] = set()
 
     def unanswered(self) -> Iterator[Candidate]:
         """Yield the request that a running process has owed for the longest, and its last step for that request."""
@@ -48,7 +50,7 @@ class Waits:
             # A node that gives up its role must answer all that waits.
             ends = self._past.later(request.read_event, *_RESIGNATIONS, node=read.node)
             end = next((one for one in ends if one.time_us < min(each.timed_out_us for each in related)), None)
-            yield from map(_as_last, own[-1:])
+            yield from map(self._as_last, own[-1:])
             yield from [self._candidates.of_event(end)] if end and end.index < subject.end else ()
 
     def _waiting(self, request: Message) -> Remark:
@@ -108,7 +110,7 @@ class Waits:
             read = self._candidates.of_message(request)
             read.remarks.append(self._waiting(request))
             work = list(self._work(request.read_step, is_of_consensus=True))
-            yield from (read, *map(_as_last, [*[one for one in work if one.node == read.node][-1:], *work[-1:]]))
+            yield from (read, *map(self._as_last, [*[one for one in work if one.node == read.node][-1:], *work[-1:]]))
             return
         subject, clients = self._subject, self._past.header.clients
         end = min(subject.end, self._trace.event_count)
@@ -125,7 +127,7 @@ class Waits:
             is_of_consensus = isinstance(begin, _OF_CONSENSUS) or not begin.time_us  # a cluster first forms a quorum
             work = list(self._work(self._first_step(begin), is_of_consensus))
             own = [one for one in work if one.node in subject.nodes and subject.keys]
-            yield from map(_as_last, (own or work)[-1:])
+            yield from map(self._as_last, (own or work)[-1:])
 
     def _work(self, first: int, is_of_consensus: bool) -> Iterator[Candidate]:
         """Yield what servers read and changed in the work that a step began. Consensus only carries other work."""
@@ -148,7 +150,14 @@ class Waits:
                         (event.node, event.operation, event.path) if isinstance(event, ev.ZkAnswered) else event.index
                     )
                     found.setdefault(what, self._candidates.of_event(event))
+        followed_us = trace.followed_us(first, self._subject.last_us)
+        self._cut_off.update(one for one in found.values() if one.time_us > followed_us)
         yield from found.values()
+
+    def _as_last(self, candidate: Candidate) -> Candidate:
+        if candidate not in self._cut_off and not any(one.kind is RemarkKind.WAITS for one in candidate.remarks):
+            candidate.remarks.append(_LAST_STEP)
+        return candidate
 
 
 def _is_progress(message: Message, is_of_consensus: bool) -> bool:
@@ -156,9 +165,3 @@ def _is_progress(message: Message, is_of_consensus: bool) -> bool:
         return is_consensus(message) and is_of_consensus
     is_receipt = message.answers is not None and is_control(message.answers)
     return not (is_steady(message) or is_for_zookeeper(message) or is_receipt)
-
-
-def _as_last(candidate: Candidate) -> Candidate:
-    if not any(remark.kind is RemarkKind.WAITS for remark in candidate.remarks):
-        candidate.remarks.append(_LAST_STEP)
-    return candidate
