@@ -29,7 +29,7 @@ from fencepost.checkers.kafka.application.pipelines.account import Account
 from fencepost.checkers.kafka.application.pipelines.baseline import Comparison
 from fencepost.checkers.kafka.application.pipelines.findings import findings_in
 from fencepost.checkers.kafka.application.pipelines.recovery import Flow, change_in, flows_of
-from fencepost.checkers.kafka.application.pipelines.share_groups import exhausted_inputs
+from fencepost.checkers.kafka.application.pipelines.share_groups import accepts_of, exhausted_inputs
 from fencepost.checkers.kafka.application.pipelines.sides import Sides, stored_in, without_id_words
 from fencepost.checkers.kafka.application.progress import Progress
 from fencepost.checkers.kafka.application.requests import ApplicationReader
@@ -113,6 +113,8 @@ class Application(Guarantees):
         self._check_verification(progress, end)
         whole = self.turn_to(ClaimId(ClaimKind.COMPLETE_RUN))
         whole.limits += coverage.not_covered(self.reader, losses, progress)
+        if any(accepts_of(account).unchecked for account in accounts):
+            whole.limits.append("whether each record was accepted only after its output was durable (NoEarlyAccept)")
         has_read = any(one.advances for one in progress.standings) and facts.ended_us is not None
         has_checked = coverage.own_records(losses) or has_read or facts.pipelines or facts.verified is not None
         if not (has_checked or self.has_gaps or self.violations):
@@ -314,7 +316,7 @@ class Application(Guarantees):
             self.gap(gap)
         self.notes += order.keyless_notes(account)
         self.compared(rules.SKIPPED if expect == "each" else rules.SAME_OUTPUT, compared)
-        self.compared(rules.EARLY_ACCEPT, compared if self.reader.shared else 0)
+        self.compared(rules.EARLY_ACCEPT, accepts_of(account).compared)
         claim.count(Count.RECORDS, compared)
         claim.count(Count.CHALLENGES, len(self.reader.faults))
         if compared and not gaps:

@@ -48,7 +48,7 @@ def findings(tmp_path, monkeypatch, capfd):
     monkeypatch.chdir(tmp_path)
     (tmp_path / "orders.py").write_text(ORDERS)
 
-    def run(options, *command, prepare=EXAMPLE / "prepare.py"):
+    def run(options, *command, prepare=EXAMPLE / "prepare.py", is_unchecked=False):
         usual = "--json", "--until-caught-up", "--skip-waits", "--topic", "orders:1", "--topic", "invoices:1"
         setup = "--setup", f"{sys.executable} orders.py {prepare}"
         status, out, _ = in_process(monkeypatch, capfd)(
@@ -56,6 +56,7 @@ def findings(tmp_path, monkeypatch, capfd):
         )
         found = {one["rule"]: one["message"] for one in json.loads(out)["violations"]}
         assert status == bool(found), json.loads(out)["gaps"]
+        assert any("NoEarlyAccept" in one for one in json.loads(out)["application"]["not_checked"]) == is_unchecked
         return found
 
     return run
@@ -63,6 +64,12 @@ def findings(tmp_path, monkeypatch, capfd):
 
 def test_a_released_record_may_come_later_and_in_any_order(findings):
     assert not findings(PIPELINE, "-c", PROGRAM, "RELEASE", "4")
+
+
+@pytest.mark.soak
+def test_accepts_beside_writes_to_another_topic_are_named_as_not_checked(findings):
+    program = PROGRAM.replace("producer.flush()", 'producer.produce("audit", order.value()); producer.flush()')
+    assert not findings((*PIPELINE, "--topic", "audit:1"), "-c", program, "ACCEPT", "0", is_unchecked=True)
 
 
 @pytest.mark.soak

@@ -40,7 +40,7 @@ def findings_in(account: Account) -> Iterator[Finding]:
         of_share_group = share_groups.why_skipped(account, skipped[0].record)
         words, events = of_share_group or blame.skipped(sides.reader, inputs, topics, account.worked_to)
         yield Finding(SKIPPED, damage_to(account, skipped, "skipped", words, events), pipeline.sources + pipeline.sinks)
-    if early := list(share_groups.accepted_early(account)):
+    if early := share_groups.accepts_of(account).early:
         words = Party.APPLICATION.blamed("a crash in between would lose the output", share_groups.ACCEPT_LATER)
         events = (early[0][1].index, *(index for one in early[0][0].outputs if one for index in one.send.events))
         damage = damage_to(

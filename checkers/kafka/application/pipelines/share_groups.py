@@ -2,13 +2,15 @@
 
 *NoEarlyAccept.* Example: with implicit acknowledgement, the next poll accepts a record whose output is still in the
 producer's buffer. The rule needs no crash. It is not checked if the application calls a dependency or writes to another
-topic, where the record may be safe. If it keeps records on its own disk, give `--allow early-accepts`.
+topic, where the record may be safe. Neither is it without ids, for output outside Kafka, or for several groups on one
+input. The result says so. If it keeps records on its own disk, give `--allow early-accepts`.
 
 *NoExhaustedInput.* Example: a service releases each record while its database is down, and after five deliveries the
 broker drops it. In a pipeline that is traced by ids, such a record is a skipped input instead.
 """
 
 from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field
 
 from fencepost.checkers.kafka.application.pipelines.account import Account, Entry
 from fencepost.checkers.kafka.application.requests import ApplicationReader
@@ -58,21 +60,39 @@ def _exhaustion(shared: SharedPartition, offset: int) -> Blame:
     )
 
 
-def accepted_early(account: Account) -> Iterator[tuple[Entry, ev.AppAcknowledge]]:
-    """Yield each input with the request that accepted it before any of its outputs was acknowledged or committed."""
-    reader, outputs = account.sides.reader, account.sides.pipeline.outputs
-    if not reader.shared or reader.dependencies:
-        return
+@dataclass(slots=True)
+class Accepts:
+    """How many accepted inputs were compared with their outputs, and how many could not be.
+
+    early: each input with the request that accepted it before any of its outputs was acknowledged or committed.
+    """
+
+    compared: int = 0
+    unchecked: int = 0
+    early: list[tuple[Entry, ev.AppAcknowledge]] = field(default_factory=list)
+
+
+def accepts_of(account: Account) -> Accepts:
+    """Compare the time at which a share group accepted each input with that of its first durable output."""
+    reader, outputs, found = account.sides.reader, account.sides.pipeline.outputs, Accepts()
+    if not reader.shared:
+        return found
     elsewhere = {send.owner for each in reader.finish() if each.topic not in outputs for send in each.sends}
     for entry in account.entries:
-        sends = [one.send for one in entry.outputs if one is not None]
-        if entry.record is None or not sends or len(shares := account.position_at(entry.record).shares) != 1:
+        if entry.record is None or (account.is_traced and not entry.outputs):
             continue
-        request, how = shares[0].answers.get(entry.record.offset, (None, None))
+        shares, sends = account.position_at(entry.record).shares, [one.send for one in entry.outputs if one is not None]
+        answers = [one.answers[entry.record.offset] for one in shares if entry.record.offset in one.answers]
+        if (request := next((one for one, how in answers if how == ev.ACCEPT), None)) is None:
+            continue
+        if not sends or len(shares) > 1 or reader.dependencies or request.instance in elsewhere:
+            found.unchecked += 1
+            continue
+        found.compared += 1
         # The log has an idempotent batch under its first attempt, which may have got no answer.
-        durable = min((send.promise or send.sent).index for send in sends)
-        if request and how == ev.ACCEPT and request.index < durable and request.instance not in elsewhere:
-            yield entry, request
+        if request.index < min((send.promise or send.sent).index for send in sends):
+            found.early.append((entry, request))
+    return found
 
 
 def exhausted_inputs(reader: ApplicationReader, accounts: Sequence[Account]) -> Iterator[tuple[Damage, int]]:
