@@ -125,8 +125,7 @@ def screen(advice: Advice, summary: Summary, around: Surroundings, width: int = 
     page, changes, warnings = _page_with_changes(advice, summary, around, width)
     unshown = [count(number, f"more {what}") for number, what in ((changes, "change"), (warnings, "warning")) if number]
     page.add(_TABLE, page.wrapped(_unknown(advice), most=2), _LAST_LINES)
-    if around.replay:
-        page.add(_END, [AnswerLine(f"replay a loss: {around.replay}", is_command=True)], _LAST_LINES)
+    page.add(_END, _replay(around), _LAST_LINES)
     if not summary.needed:
         for text in summary.optional:
             page.add(_ACTIONS, page.wrapped(f"optional: {text}.", "  "), _LAST_LINES)
@@ -159,9 +158,14 @@ def _page_with_changes(advice: Advice, summary: Summary, around: Surroundings, w
         changes = _add_changes(page, [*whole[:explained], *brief[explained:]])
         warnings = _add_warnings(page, summary)
         is_enough = not warnings or (explained <= _EXPLAINED and not columns)
-        if not changes and is_enough and page.has_room([], _LAST_LINES):
+        above_legend = [*page.wrapped(_unknown(advice), most=2), *_replay(around)] if has_legend else []
+        if not changes and is_enough and page.has_room(above_legend, _LAST_LINES):
             break
     return page, changes, warnings
+
+
+def _replay(around: Surroundings) -> list[AnswerLine]:
+    return [AnswerLine(f"replay a loss: {around.replay}", is_command=True)] if around.replay else []
 
 
 def _add_essentials(page: _Page, advice: Advice, summary: Summary, cluster: str, table: list[AnswerLine]) -> None:

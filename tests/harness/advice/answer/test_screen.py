@@ -112,15 +112,26 @@ def test_it_warns_of_eligible_replicas_that_are_removed(
     assert ("ELR-REMOVED-REPLICA" in printed) == warns
 
 
-def test_a_full_screen_drops_reasons_before_changes() -> None:
+def screen_with(summary: Summary, replay: str | None = None) -> list[str]:
     table = dict.fromkeys(ROWS, RowResult((FailureOutcome(Evidence({"records": 1})),)))
     advice = Advice(
         AssessmentOptions(range(1), 1, Path()),
         release_of("kraft", None, None),
         [Assessment(AdviceSubject(cluster()), table)],
     )
+    return [line.text for line in screen(advice, summary, Surroundings("a cluster", [], replay, 10))]
+
+
+def test_a_full_screen_drops_reasons_before_changes() -> None:
     summary = Summary("none", INVALID, "Change needed.", ("a long change " * 20,) * 9, (), in_brief=("short",) * 9)
-    assert "  9. short." in [line.text for line in screen(advice, summary, Surroundings("a cluster", [], None, 10))]
+    assert "  9. short." in screen_with(summary)
+
+
+def test_a_full_screen_drops_the_legend_before_the_command_that_replays_a_loss() -> None:
+    summaries = [Summary("none", INVALID, "Change needed.", ("a change",) * changes, ()) for changes in range(1, 20)]
+    screens = [" ".join(screen_with(summary, "a command")) for summary in summaries]
+    shown = {("A row names" in text, "replay a loss" in text) for text in screens}
+    assert shown - {(False, False)} == {(True, True), (False, True)}
 
 
 def test_hundreds_of_long_names_leave_room_for_the_reasons(advise: Advise, tmp_path: Path) -> None:
