@@ -154,8 +154,8 @@ class ScriptedClient:
     """Client 2 of 6 with its operations, brokers 1 (and 2), and the history as far as it was run."""
 
     def __init__(self, operations: list[dict[str, Any]], brokers: int = 1, config: ClientConfig | None = None) -> None:
-        self._recorder = Recorder()
-        self._simulation = Simulation(1, Physics(), self._recorder)
+        self.recorder = Recorder()
+        self._simulation = Simulation(1, Physics(), self.recorder)
         network = Network(self._simulation)
         self.brokers = [
             ScriptedBroker(number, f"broker {number}", self._simulation, network) for number in range(1, 1 + brokers)
@@ -169,7 +169,7 @@ class ScriptedClient:
             2,
             config or ClientConfig(),
             tuple(broker.node_id for broker in self.brokers),
-            self._recorder,
+            self.recorder,
             CLIENTS,
         )
         self.client.load([{"client": 2, "at_us": 0, **operation} for operation in operations])
@@ -180,4 +180,4 @@ class ScriptedClient:
     def run_until(self, end_us: int) -> list[Event]:
         """Run on to a time and give the client's history so far."""
         self._simulation.scheduler.run_until(end_us)
-        return [event for event in self._recorder.events if event.process is not None]
+        return [event for event in self.recorder.events if event.process is not None]

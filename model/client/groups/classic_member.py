@@ -264,6 +264,7 @@ class ClassicMember(GroupMember):
         if error == errors.REBALANCE_IN_PROGRESS and self._on_rebalance_begun():
             return
         if error is None or error == errors.REBALANCE_IN_PROGRESS:
+            self._observe_heartbeats(True)  # an ACL may have refused earlier ones
             self._failed_heartbeats = 0
             self._heartbeat_in(self._client.config.heartbeat_interval_us)
         else:

@@ -392,3 +392,11 @@ def test_clients_of_one_seed_behave_alike() -> None:
     first, second = ScriptedClient(operations, brokers=2), ScriptedClient(operations, brokers=2)
     assert isinstance(first.client, ClientNode)
     assert first.run_until(5 * SECOND) == second.run_until(5 * SECOND)
+
+
+def test_a_member_says_that_it_sends_heartbeats_again_after_a_refused_one() -> None:
+    setup = ScriptedClient([consume("poll")])
+    setup.broker.answers[group.GroupHeartbeatRequest] = [group.GroupResponse(errors.GROUP_AUTHORIZATION_FAILED)]
+    setup.run_until(3 * ClientConfig().heartbeat_interval_us)
+    events = setup.recorder.events
+    assert [one.value["sending"] for one in events if one.f == "group-heartbeats"] == [True, False, True]
