@@ -12,8 +12,8 @@ from typing import NamedTuple
 from fencepost.checkers.kafka.client_library.facts import ClientFacts
 from fencepost.checkers.kafka.client_library.rules import Role
 from fencepost.harness.application.client.other_cases import WARM, other_cases
-from fencepost.harness.application.client.target import LONG_US, MOVE, SHORT_US, STAY_DOWN, RoleTarget
-from fencepost.harness.application.client.variants import AUTO, ON_CLOSE
+from fencepost.harness.application.client.target import LONG_US, MOVE, SHORT_US, STALE, STAY_DOWN, RoleTarget
+from fencepost.harness.application.client.variants import AUTO, CLOSING, COOPERATIVE, ON_CLOSE
 from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.application.sweep.cases import RETRIABLE_LONG, Area, Likelihood, SweepCase
 from fencepost.harness.application.sweep.request_cases import WORK, Failures, one_of_each_class
@@ -26,10 +26,22 @@ from fencepost.nemesis.core.events import ANSWERED, SENDING
 _VALIDATION = "OffsetForLeaderEpoch"
 #: A broker answers so after any exception that it does not expect.
 _UNLISTED = "UNKNOWN_SERVER_ERROR"
-_MOVED, _ELECTED, _SHORT = "moved", "elected", "retriable-short"
+_MOVED, _ELECTED, _STALE, _SHORT = "moved", "elected", "stale", "retriable-short"
 _TO_LEADERS = ("Produce", "Fetch", "ListOffsets", _VALIDATION)
 #: The columns of a request's further rows.
 _FEW = (_SHORT, RETRIABLE_LONG, _MOVED, "lost", "unlisted")
+#: A consumer is closed while it waits for one of these, or retries it.
+_AWAITED = (
+    "FindCoordinator",
+    "JoinGroup",
+    "SyncGroup",
+    "ConsumerGroupHeartbeat",
+    "OffsetFetch",
+    "ListOffsets",
+    "Fetch",
+)
+#: An error is so late that further requests are in flight, and yet no timeout of the driver expires.
+_SLOW_US = 1_500_000
 #: A request of a client's start -> the request and the error after which a working client sends it again.
 _REPEATED = {
     Role.PRODUCER: {"Metadata": ("Produce", "UNKNOWN_TOPIC_OR_PARTITION")},
@@ -48,13 +60,14 @@ _REPEATED = {
 class _Step(NamedTuple):
     """A row of the sweep.
 
-    suffix: tells it from the first row of its request. Such a row has only a few columns.
+    suffix: tells it from the first row of its request. Such a row has only `columns`.
     cause: the fault without which the request does not come.
     """
 
     request: Request
     suffix: str = ""
     cause: Fault | None = None
+    columns: tuple[str, ...] = _FEW
 
 
 def cases_of(watched: ApplicationResult) -> list[SweepCase]:
@@ -96,6 +109,11 @@ def _steps(target: RoleTarget, requests: dict[str, Request]) -> Iterator[_Step]:
         yield _Step(request)
         if title == "OffsetCommit":
             yield _Step(request, AUTO)
+        if title in _AWAITED and target.role is Role.CONSUMER:
+            yield _Step(request, CLOSING, columns=(RETRIABLE_LONG, "late"))
+        if title == "SyncGroup" and target.role is Role.CONSUMER:
+            yield _Step(request, COOPERATIVE)
+            yield _Step(request, f"{COOPERATIVE}:{CLOSING}", columns=(RETRIABLE_LONG, "late"))
         earlier, error = _REPEATED[target.role].get(title, ("", ""))
         if earlier in requests:
             blow = _failures(target, requests[earlier]).once(
@@ -114,21 +132,23 @@ def _occurrence(title: str) -> int:
 
 
 def _cases_of_step(target: RoleTarget, step: _Step) -> Iterator[SweepCase]:
-    request, suffix, cause = step
+    request, suffix, cause, columns = step
     title = f"{request.title}:{suffix}" if suffix else request.title
     for blow in _blows(target, request):
-        if suffix and blow.column not in _FEW:
+        if suffix and blow.column not in columns:
             continue
         fault = blow.aimed(target.hosts, _occurrence(request.title))
         faults = [fault]
         if cause is not None:
             fault["at_point"]["after"] = "cause"
             faults.insert(0, cause | {"name": "cause"})
-        if blow.column in (_MOVED, _ELECTED):
+        if blow.column in (_MOVED, _ELECTED, _STALE):
             fault["name"] = "error"
             trigger = {"point": f"{ANSWERED}:{request.name}", "after": "error"}
             move = MOVE | {"target": _server_of(target, request), "at_point": trigger}
             faults += [move] if blow.column == _MOVED else target.elections(trigger)
+            if blow.column == _STALE:
+                faults.append(STALE | {"at_point": trigger})
         case = replace(target.case(title, blow, faults), is_required=title in WORK)
         yield replace(case, likelihood=max(case.likelihood, Likelihood.MEDIUM)) if suffix else case
 
@@ -150,6 +170,10 @@ def _blows(target: RoleTarget, request: Request) -> Iterator[Blow]:
         yield moved
         if title in _TO_LEADERS and target.role is not Role.PIPELINE:
             yield moved._replace(column=_ELECTED)
+            what = f"{moved.what}, which the metadata does not show at first"
+            yield moved._replace(column=_STALE, what=what, likelihood=Likelihood.MEDIUM)
+    if title == "Produce":
+        yield from _slow_errors(failures)
     unlisted = failures.once(ErrorCase(title, _UNLISTED, ErrorClass.FINAL), "unlisted")
     yield unlisted._replace(fault=unlisted.fault | {"realistic": False})
     for place, error in enumerate(retriable):
@@ -166,3 +190,15 @@ def _blows(target: RoleTarget, request: Request) -> Iterator[Blow]:
     for heading, error in typical.items():
         lasting = failures.lasting(error, f"{heading}-long", LONG_US)
         yield lasting if lasting.column == RETRIABLE_LONG else lasting._replace(likelihood=Likelihood.LOW)
+
+
+def _slow_errors(failures: Failures) -> Iterator[Blow]:
+    """Yield errors behind which later batches are in flight. These meet a gap in the sequence numbers.
+
+    After an indeterminate error, that happens if the leader has truncated the batch meanwhile.
+    """
+    retriable = [one for one in failures.request.errors if one.error_class is ErrorClass.RETRIABLE]
+    for error in (*retriable[:1], *(one for one in retriable[1:] if one.is_applied)):
+        blow = failures.once(error._replace(is_applied=False), f"{error.error}:slow")
+        fault = blow.fault | {"delay_us": _SLOW_US, "realistic": not error.is_applied}
+        yield blow._replace(fault=fault, what=f"{blow.what}, with later batches in flight", likelihood=Likelihood.HIGH)

@@ -3,14 +3,15 @@
 from collections.abc import Iterator
 
 from fencepost.checkers.kafka.client_library.rules import Feature, Role
-from fencepost.harness.application.client.target import LONG_US, MOVE, SHORT_US, STAY_DOWN, RoleTarget
+from fencepost.harness.application.client.target import LONG_US, MOVE, SHORT_US, STALE, STAY_DOWN, RoleTarget
 from fencepost.harness.application.client.variants import CLOSING, COOPERATIVE, EAGER, IDLE
 from fencepost.harness.application.sweep.cases import Area, Likelihood, SweepCase
 from fencepost.harness.application.sweep.target import KILL, Blow, Fault
 from fencepost.harness.wire.broker.census import has_fetch_sessions
 from fencepost.harness.wire.error_cases import cases_by_title
 from fencepost.nemesis.core.events import ANSWERED, APPLICATION, FAULT_BEGAN
-from fencepost.nemesis.kinds.protocol import CloseIdle, EvictFetchSessions, StaleMetadata, Throttle
+from fencepost.nemesis.kinds.protocol import CloseIdle, EvictFetchSessions, Throttle
+from fencepost.nemesis.kinds.retention import Retention
 
 #: By this occurrence of its work, a role has used each partition.
 WARM = 8
@@ -54,6 +55,10 @@ def _of_brokers(target: RoleTarget) -> Iterator[SweepCase]:
     reset = {"kind": "reset", "target": "peer", "others": "brokers"}
     yield _at_work(target, "connections/reset", "all its connections are reset", reset)
     yield from _of_open_requests(target, silent, reset)
+    if target.role is Role.CONSUMER:
+        held = _PAUSE | {"target": "peer", "name": "paused", "duration_us": 2 * SHORT_US}
+        expiry = {"kind": Retention.name, "at_point": {"point": FAULT_BEGAN, "after": "paused", "delay": "3.5s"}}
+        yield _at_work(target, "log/expired", "retention passes it while it is paused", held, expiry)
     briefly = {"delay": "300ms", "duration_us": SHORT_US}
     yield _at_work(target, "connections/idle", "idle connections are closed", {"kind": CloseIdle.name, **briefly})
     yield _at_work(target, "connections/throttled", "it is throttled", {"kind": Throttle.name, **briefly})
@@ -81,14 +86,13 @@ def _of_one_broker(target: RoleTarget) -> Iterator[SweepCase]:
         leaving = STAY_DOWN | aim | {"kind": MOVE["kind"]}
         yield _at_work(target, f"{name}/leaves", f"its {name} shuts down and stays down", leaving, is_likely=True)
         yield _at_work(target, f"{name}/paused-long", f"its {name} is paused", _PAUSE | aim)
-    stale = {"kind": StaleMetadata.name, "duration_us": 2 * SHORT_US}
-    yield _at_work(target, "leader/stale", "a leader moves, and all metadata is stale", stale, MOVE)
+    yield _at_work(target, "leader/stale", "a leader moves, and all metadata is stale", STALE, MOVE)
     if target.role is not Role.PIPELINE:
         elections = target.elections({"point": target.work_point, "count": WARM})
         yield _at_work(target, "leader/elected", "its partitions get other leaders", *elections, is_likely=True)
         for broker in target.watched.run.header.brokers:  # the client chooses whom it asks
             what = f"the leaders move, and the metadata of broker {broker} is stale"
-            yield _at_work(target, f"leader/stale-{broker}", what, stale | {"target": f"node {broker}"}, *elections)
+            yield _at_work(target, f"leader/stale-{broker}", what, STALE | {"target": f"node {broker}"}, *elections)
     rolling = {"kind": "rolling-restart", "others": "brokers", "period": "3s"}
     rolling["duration"] = f"{3 * len(target.watched.run.header.brokers)}s"
     yield _at_work(target, "brokers/rolling-restart", "the brokers restart in turn", rolling, is_likely=True)

@@ -22,11 +22,13 @@ from fencepost.harness.wire.broker.census import Tallies
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, group_partition
 from fencepost.histories.vocabulary import LeaderStart
 from fencepost.nemesis.core.events import APPLICATION
+from fencepost.nemesis.kinds.protocol import StaleMetadata
 
 #: The first outlasts several polls and none of the driver's timeouts. The second outlasts all.
 SHORT_US, LONG_US = 2_000_000, 1000 * TRANSACTION_TIMEOUT_MS + 2_000_000
 #: A broker hands its partitions over, and soon returns.
 MOVE: Fault = {"kind": "shutdown", "target": "here", "duration": "1s"}
+STALE: Fault = {"kind": StaleMetadata.name, "duration_us": 2 * SHORT_US}
 #: The conductor brings it back once the library has gone on without it.
 STAY_DOWN: Fault = {"kind": "kill", "target": "here", "duration_us": UNTIL_HEALED_US}
 
