@@ -38,6 +38,7 @@ RULE_NAMES = {
         *("ControllerBoundedTime", "UnfencedBoundedTime", "LeaderBoundedTime", "AcceptedOperationEnds"),
         *("EventuallyLeaderElected", "ControllerAvailability", "EventuallyMetadataConverges", "EventuallyUnfenced"),
         *("LiveBrokerEventuallyRegistered", "ServerEventuallyReturns", "NoUnexplainedExit", "MetadataGoesForward"),
+        "VoterAdditionEnds",
     ),
     Layer.REPLICATION: (
         *("IsrBoundedTime", "IsrEventuallyConverges", "ReassignmentEnds", "ReassignmentTakesEffect", "NoStrayReplica"),

@@ -190,7 +190,7 @@ class LifeCycles:
         ]
 
     def group(self) -> Operations:
-        """Return the life of a group: members join, commit, restart and leave, and its offsets may be deleted."""
+        """Return the life of a group: members join, commit, restart and leave, and its offsets are set or deleted."""
         if not self._uses_coordinator:
             return []
         rng, group = self._rng, {"group": GROUP_WITH_MEMBERS}
@@ -218,4 +218,5 @@ class LifeCycles:
             life.append({**rng.choice(members), "f": "subscribe", "restart": "leave"})
         life += rng.sample(deletions, rng.below(2))  # the coordinator must refuse it
         life += [{**member, "f": "unsubscribe"} for member in rng.shuffled(members)]
-        return life + rng.sample(deletions, rng.below(3))
+        reset = self._commit([self._topic, rng.below(PARTITIONS)]) | group
+        return life + rng.sample([*deletions, reset], rng.below(4))

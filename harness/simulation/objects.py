@@ -125,9 +125,10 @@ class Objects:
             {"f": "delete-offsets", **group, "partitions": partitions},
             {"f": "delete-group", **group},
         ]
+        commit = {"f": "commit-offsets", **group, "offsets": [[*one, unique] for one in partitions]}
+        operations.append(commit | {"generation": rng.below(4)})
         if name in GROUPS:
             return operations
-        commit = {"f": "commit-offsets", **group, "offsets": [[*one, unique] for one in partitions]}
         operations += [commit, commit | {"retention_us": rng.between(1000, 1_000_000)}]
         return operations + self._membership(protocol) * 2 if name == GROUP_WITH_MEMBERS else operations
 
@@ -175,7 +176,8 @@ class Objects:
     def transactional_id(self, key: str, unique: int) -> Operations:
         """Producers that take an id from each other, and an ACL that takes it, or their group, from all."""
         rng = self._rng
-        producer = {"key": key, "timeout_us": max(1000, self._config.producer.transaction_timeout_us // 6)}
+        timeout_us = self._config.producer.transaction_timeout_us // rng.choice((6, 6, 60))
+        producer = {"key": key, "timeout_us": max(1000, timeout_us)}
         send = ["send", TOPICS[2], rng.below(PARTITIONS)]
         offsets = ["offsets", TOPICS[2], rng.below(PARTITIONS), unique]
         steps = [rng.choice((send, send, ["flush"], ["pause", rng.between(1, 20_000)])) for _ in range(rng.below(4))]
@@ -185,6 +187,7 @@ class Objects:
         too_long_us = self._config.kafka.transaction_max_timeout_us + 1000
         return [
             {"f": "init-transactions", **producer, **rng.weighted((({}, 5), ({"timeout_us": too_long_us}, 1)))},
+            *[{"f": "init-transactions", **producer, "bump": True}] * 2,
             *(txn | {"end": end} for end in ("commit", "abort", "crash")),
             txn | {"steps": [*steps, offsets], "group": NAME},
             txn | {"steps": [send, ["pause", rng.between(1, 100_000)], offsets], "group": NAME},

@@ -13,6 +13,7 @@ episodes:
 - *crash*: a producer or a worker leaves its transaction open. Its id is initialised again, or never used again.
 - *rival*: a second client initialises the id, or the worker's static instance, in the middle of a transaction.
 - *zombie*: a worker drops out of its group before or after it sends its offsets, and commits later.
+- *outlived*: a consumer leaves a group of its own, which is deleted before its transaction sends the offsets.
 - *mixed*: while a transaction has an offset pending, another client commits or deletes that offset, or it expires.
 - *idle*: an id is used so seldom that it may expire. *deleted*: a topic is deleted during a transaction.
 - *denied*: an ACL refuses a transaction's second batch, so the producer must go on after a gap in its sequences.
@@ -53,6 +54,7 @@ PREFIX = "app"
 DOOMED_TOPIC = "scratch"
 #: A group without members, whose clients assign their partitions themselves.
 MANUAL = "manual"
+_BRIEF_GROUP = "brief"
 #: The numbers of the clients in each role.
 _PRODUCERS, _WORKERS = (0, 1, 3), (2, 4, 5)
 #: (episode, weight). An episode is a few related operations. Every seed has the common ones.
@@ -64,6 +66,7 @@ _RARE = (
     ("crash", 5),
     ("rival", 6),
     ("zombie", 8),
+    ("outlived", 3),
     ("idle", 4),
     ("deleted", 2),
     ("slow", 12),
@@ -186,6 +189,7 @@ class _Generator:
             "crash": self._crash,
             "rival": self._rival,
             "zombie": self._zombie,
+            "outlived": self._outlived,
             "idle": self._idle,
             "deleted": self._deleted,
             "slow": self._slow,
@@ -428,6 +432,14 @@ class _Generator:
         if self._is_static:
             successor["instance"] = zombie["instance"]
         return [*self._inputs(at_us, zombie["client"]), zombie, successor]
+
+    def _outlived(self, at_us: int) -> Operations:
+        pause_us = self._config.client.request_timeout_us // 3  # as long as a poll may take
+        if at_us + 3 * pause_us >= self._times.heal_us:
+            return self._plain(at_us)
+        txn = self._txn(at_us, [["poll"], ["lose-group", "leave"], ["pause", pause_us]], "commit")
+        deletion = operation_at(at_us + pause_us, self._other(txn["client"]), "delete-group", group=_BRIEF_GROUP)
+        return [txn | {"group": _BRIEF_GROUP, "instance": None}, deletion]
 
     def _mixed(self, at_us: int) -> Operations:
         rng, pause_us = self._rng, self._pause_us()

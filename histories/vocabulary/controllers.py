@@ -117,6 +117,12 @@ class RaftVoters(RaftEvent, f="raft-voters"):
     own: tuple[int, Any, Any]
 
 
+class RaftAdditionExpired(RaftEvent, f="raft-addition-expired"):
+    """The leader gave up a request to add this voter, before it had decided whether to write the new voter set."""
+
+    voter: int
+
+
 class RaftFatal(RaftEvent, f="raft-fatal"):
     """An impossible state ended the process."""
 

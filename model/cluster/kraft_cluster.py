@@ -17,6 +17,7 @@ class KRaftCluster(SimulatedCluster):
     ABSENT_OBSERVATIONS = (
         *(name for name in OBSERVATIONS if name.startswith(("zk-", "migration-"))),
         "raft-voters",
+        "raft-addition-expired",
         "controller-ready",
         "control-request",
         "broker-list",
@@ -58,7 +59,7 @@ class KRaftCluster(SimulatedCluster):
         """Add the observation `raft-voters` if the quorum is dynamic."""
         header = super().header()
         if self.config.quorum_dynamic:
-            header.observations = sorted([*self.observations(), "raft-voters"])
+            header.observations = sorted([*self.observations(), "raft-voters", "raft-addition-expired"])
         return header
 
     def slow_controller(self, node_id: int, delay_us: int) -> bool:

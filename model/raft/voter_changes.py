@@ -152,6 +152,9 @@ class VoterChanges(LeaderRole):
     def _expire_change(self, change: VoterChange) -> None:
         """Time the request out. Its record may still be committed later."""
         if change is self._change:
+            if change.offset is None:
+                value = {"voter": change.voter.node_id}
+                self.node.observe("raft-addition-expired", value=value, leader_epoch=self.epoch)
             self._end_change(errors.REQUEST_TIMED_OUT)
 
     def _advance_high_watermark(self) -> None:

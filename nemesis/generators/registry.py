@@ -23,6 +23,7 @@ from fencepost.nemesis.generators.steps import (
     cut_followers,
     cut_upstream,
     damage_log,
+    delay_response,
     depose,
     disconnect_in_step,
     disturb,
@@ -40,6 +41,7 @@ from fencepost.nemesis.generators.steps import (
     interrupt_load,
     interrupt_step,
     lag,
+    lose_acknowledgements,
     miss,
     move_back,
     overtake_request,
@@ -49,6 +51,7 @@ from fencepost.nemesis.generators.steps import (
     remove_follower,
     request,
     restart,
+    shut_down_early,
     stall_at_write,
     stop_all,
     stretch,
@@ -123,6 +126,8 @@ GENERAL: tuple[Entry, ...] = (
     _general("missed-changes", 1, 3, chain(request, miss, repeat(change_again, 1, 3))),
     _general("stalled-write", 4, 2, chain(disturb, stall_at_write, sometimes(follow_up, 1, 2))),
     _general("damaged-log", 1, 2, damage_log),
+    _general("lost-acknowledgements", 1, 3, chain(mix((depose, 1), (restart, 1)), lose_acknowledgements)),
+    _general("early-shutdown", 1, 2, chain(mix((disturb, 1), (restart, 1)), shut_down_early)),
 )
 _INTERRUPTED_STEP = chain(interrupt_step, sometimes(interrupt_load, 1, 3))
 #: The episodes for coordinators and their clients. No hand-written sequence knows those groups, so a seed that would
@@ -134,6 +139,7 @@ AT_COORDINATORS = (
     Entry("slow-steps", 3, during(stretch, repeat(mix((pause_in_step, 2), (disconnect_in_step, 1)), 1, 3))),
     Entry("overtaken-requests", 10, repeat(overtake_request, 4, 8)),
     Entry("late-request", 6, chain(hold_until_step, sometimes(mix((hand_over, 1), (follow_up, 1)), 2, 3))),
+    Entry("late-responses", 6, repeat(delay_response, 3, 6)),
     Entry("failing-appends", 3, cut_followers),
     Entry("unaware-leader", 3, chain(cut_followers, cut_upstream, repeat(reconnect_clients, 1, 4))),
     Entry("failing-write", 2, fail_write),

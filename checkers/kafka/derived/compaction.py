@@ -6,7 +6,10 @@ compaction has `removed` can be compared with the whole log. A replay of that lo
 *CompactionKeepsLatest.* Example: broker 2 removes a group's offset 40 because offset 55 follows, but that commit is in
 a transaction which is then aborted. If broker 2 becomes the coordinator, the group has no offset.
 
-The rule knows the keys of records that the history names `key=value`, as those of the internal topics.
+*CompactionRemovesReplaced.* Example: a group's offsets 40 and 55 are both left in the compacted part of the log. Such a
+log grows without end, and each new coordinator takes longer to load it. Only the internal topics are checked.
+
+The rules know the keys of records that the history names `key=value`, as those of the internal topics.
 """
 
 from types import MappingProxyType
@@ -20,6 +23,7 @@ from fencepost.checkers.state.replica_logs import ReplicaLog
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
+from fencepost.histories.group_partitions import INTERNAL_TOPICS
 from fencepost.histories.header import Header
 
 COMPACTION = Rule(
@@ -28,6 +32,9 @@ COMPACTION = Rule(
     "manual",
     assumes=(),
 )
+REPLACED = Rule(
+    "CompactionRemovesReplaced", "The compacted part of a log has at most one record of each key.", "manual"
+)
 
 
 class Compactions(BaseChecker):
@@ -35,7 +42,7 @@ class Compactions(BaseChecker):
 
     name = "compactions"
     claim = ClaimKind.REPLICATED_LOGS
-    rules = (COMPACTION,)
+    rules = (COMPACTION, REPLACED)
     due = MappingProxyType({COMPACTION: ev.LogCompacted})
     needs = frozenset({"log-compacted"})
 
@@ -60,6 +67,21 @@ class Compactions(BaseChecker):
                 f"and removed {log.entries[offset]}, although {why}.",
                 event,
             )
+        if event.key.startswith(INTERNAL_TOPICS):
+            self._check_rest(event, log)
+
+    def _check_rest(self, event: ev.LogCompacted, log: ReplicaLog) -> None:
+        self.compared(REPLACED)
+        kept: dict[str, int] = {}
+        for entry in log.entries[: event.end_offset]:
+            key, is_keyed, _ = entry.record.partition("=")
+            if is_keyed and _is_kept(entry.offset, log) and kept.setdefault(key, entry.offset) != entry.offset:
+                message = (
+                    f"At {seconds(event.time_us)} replica {event.node} of {event.key} compacted its log, "
+                    f"and kept both {log.entries[kept[key]]} and {entry}."
+                )
+                self.report(REPLACED, message, event)
+                return
 
     def _first_mistake(self, event: ev.LogCompacted, log: ReplicaLog) -> tuple[int, str] | None:
         """Return the first offset that must not have been removed, and why."""

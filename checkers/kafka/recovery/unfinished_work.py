@@ -6,6 +6,9 @@ healthy, with a leader and a full ISR.
 *RebalanceCompletes.* A generation does not count if its leader sends nothing any more, because that consumer was closed
 while it waited for the join.
 
+*VoterAdditionEnds.* Example: the leader never asks the new voter for its versions, so each attempt times out. The first
+attempts after the faults may meet a broken connection, or a voter that is still starting.
+
 These rules are checked at the end of the recovery period, `quiet-end`. A permanent fault covers only its own node, and
 the groups whose partition is unavailable without that node.
 """
@@ -16,12 +19,12 @@ from typing import NamedTuple
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import Rule
+from fencepost.checkers.core.rule import KRAFT, Rule
 from fencepost.checkers.kafka.deadlines import RecoveryChecker, timed_rule
 from fencepost.checkers.policy.causes import BUSY_APPLICATION, NODE_MISSING, Cause
 from fencepost.checkers.state.metadata_view import PartitionMetadata, identity
 from fencepost.checkers.state.shared import SharedState
-from fencepost.checkers.state.survivors import Survivors
+from fencepost.checkers.state.survivors import Survivors, first_expected
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE, OK, Event
@@ -35,11 +38,16 @@ RESIGNS = timed_rule(
 )
 REBALANCE = timed_rule("RebalanceCompletes", "After the faults, a group that keeps rebalancing gets an assignment.")
 ANSWERED = timed_rule("RequestAnswered", "A running server answers every request, even if too late.")
+ADDITION = timed_rule(
+    "VoterAdditionEnds", "After the faults, the quorum's leader decides a request to add a voter.", modes=(KRAFT,)
+)
 
 #: Work that began less than this before the end may be unfinished. A coordinator's thread can be busy for a second.
 _GRACE_US = 2_000_000
 #: A single rebalance can end without an assignment, because a member joins or the group's leader leaves.
 _FRUITLESS_GENERATIONS = 3
+#: One request to a new voter can be under way at the heal, and one can meet a half-open connection.
+_FRUITLESS_ATTEMPTS = 3
 
 
 class _Reassignment(NamedTuple):
@@ -58,7 +66,7 @@ class UnfinishedWork(RecoveryChecker):
 
     name = "unfinished-work"
     claim = ClaimKind.RECOVERY
-    rules = (REASSIGNMENT, RESIGNS, REBALANCE, ANSWERED)
+    rules = (REASSIGNMENT, RESIGNS, REBALANCE, ANSWERED, ADDITION)
     other_claims = MappingProxyType({REASSIGNMENT: ClaimKind.METADATA_CONSISTENCY})
     due = MappingProxyType({RESIGNS: ev.CoordinatorLoaded, ANSWERED: ev.RequestUnanswered})
     needs = frozenset({"metadata-applied"})
@@ -81,6 +89,7 @@ class UnfinishedWork(RecoveryChecker):
             self._check_reassignments(event)
             self._check_coordinators(event)
             self._check_rebalances(event, heal)
+            self._check_additions(heal)
 
     @property
     def is_applicable(self) -> bool:
@@ -183,6 +192,23 @@ class UnfinishedWork(RecoveryChecker):
                 self.report_unrecovered(
                     REBALANCE, what, first.index, last.index, node=last.node, key=group, cause=cause
                 )
+
+    def _check_additions(self, heal: ev.Heal) -> None:
+        timeline = self.state.timeline
+        expiries: dict[tuple[int, int], list[ev.RaftAdditionExpired]] = {}
+        for one in timeline.later(heal.index, ev.RaftAdditionExpired):
+            expiries.setdefault((one.node, one.voter), []).append(one)
+        for (leader, voter), expired in expiries.items():
+            first, last = expired[0], expired[-1]
+            if last.time_us - first.time_us > _GRACE_US and len(expired) >= _FRUITLESS_ATTEMPTS:
+                self.compared(ADDITION)
+                what = f"controller {leader} has let {len(expired)} requests to add the voter {voter} time out"
+                cause = first_expected([self._cause(voter), self._cause(leader)])
+                self.report_unrecovered(ADDITION, what, first.index, last.index, node=leader, cause=cause)
+
+    @handles(OK)
+    def _on_added(self, event: ev.AddController) -> None:
+        self.compared(ADDITION)
 
     def _is_leader_gone(self, generation: ev.GroupGeneration) -> bool:
         """Whether other members have sent requests since, but not the leader. A closed consumer's join stays valid."""

@@ -6,7 +6,8 @@ memory, without an epoch, and may expire from there.
 
 *TxnResponseIsTrue.* Example: the append of PrepareCommit fails, and the commit is acknowledged all the same. Or the
 retry of a commit gets PRODUCER_FENCED. Or a fenced producer keeps getting the retriable CONCURRENT_TRANSACTIONS,
-although no change is in progress.
+although no change is in progress. Or a producer gets the highest epoch, so that none is left for the marker that
+fences it.
 
 *TxnStateFollowsRequests*, *TxnResponseIsTrue.* This holds after a loss too, because only the records that the
 coordinator's log still has count. A failed append stays in the log but not in memory, so a coordinator may be in any
@@ -55,6 +56,7 @@ _CAUSED_BY = {"init": ("init",), "bump": ("init",), "fence": ("init",), "add": (
 _FINAL_ERRORS = ("PRODUCER_FENCED", "INVALID_PRODUCER_ID_MAPPING", "INVALID_TXN_STATE", "TRANSACTION_ABORTABLE")
 #: A timer's refused change is pending for one instant without a trace in the log, so only repeated responses count.
 _BUSY_INSTANTS = 3
+_HIGHEST_EPOCH = 32_767
 
 
 class _Producer(NamedTuple):
@@ -89,6 +91,7 @@ class TransactionRequests(ExchangeChecker):
         super().__init__(header, state)
         self._verifies = header.properties.get("transaction.partition.verification.enable") != "false"
         self._offsets_partitions = int(header.properties["offsets.topic.num.partitions"])
+        self._highest_epoch = int(header.properties.get("fencepost.producer.epoch.max", _HIGHEST_EPOCH))
         #: index of an open request -> the states that its coordinator can have had since it arrived; None for no state
         self._seen_by: dict[int, list[State | None]] = {}
         #: (producer id, epoch, partition)
@@ -186,12 +189,16 @@ class TransactionRequests(ExchangeChecker):
         seen = self._seen_by.pop(request.index)
         self.compared(TRUE_RESPONSE)
         if response.error is None:
-            if any(one and one.replicated and self._confirms(one, request, response) for one in seen):
-                return
-            did = "accepted"
+            did, is_last_epoch = "accepted", False
             if request.api not in ("add", "verify") and (given := _Producer(*response.producer)).id >= 0:
                 did = f"gave producer id {given.id} and epoch {given.epoch} in response to"
-            why = "no replicated state in its log says so. It had"
+                is_last_epoch = given.epoch >= self._highest_epoch
+            if not any(one and one.replicated and self._confirms(one, request, response) for one in seen):
+                why = "no replicated state in its log says so. It had"
+            elif is_last_epoch:
+                why = "no higher epoch is left to fence that producer. It had"
+            else:
+                return
         elif response.error in _FINAL_ERRORS and all(self._entitles(one, request) for one in seen):
             did, why = f"sent {response.error} in response to", "it had"
         elif response.error == "CONCURRENT_TRANSACTIONS" and self._is_busy_without_work(seen, response):

@@ -71,6 +71,7 @@ _SENTENCES = {
     "raft-high-watermark": "{who} moved its metadata high watermark to {high_watermark}",
     "raft-fetch": "{who} received a metadata fetch from {replica}",
     "raft-log-start": "{who} deleted metadata below offset {log_start_offset}, which a snapshot covers",
+    "raft-addition-expired": "{who} gave up adding the voter {voter}",
     "raft-voters": "{who} began to use the voter set {voters}",
     "raft-fatal": "{who} stopped with a fatal Raft error: {reason}",
     "raft-snapshot-created": "{who} wrote a snapshot up to offset {end_offset}",

@@ -238,10 +238,16 @@ KINDS: dict[str, OperationKind] = {
         (_GROUP,),
         (
             OperationField("offsets", values.OFFSET_LIST, "Commit these instead, without being a member."),
+            OperationField(
+                "generation",
+                whole(0, 2**31 - 1),
+                "Send `offsets` in this generation, as a member that the group has forgotten.",
+            ),
             OperationField("retention_us", time_from(0), "The offsets expire after this time."),
             _SECOND,
         ),
         _OF_CONSUMER,
+        lambda one: "generation needs offsets" if "generation" in one and "offsets" not in one else None,
     ),
     "fetch-offsets": OperationKind("Read a group's committed offsets.", (_GROUP, _PARTITIONS), (_STABLE,)),
     "final-offsets": OperationKind("Read them after the heal.", (_GROUP, _PARTITIONS), (_STABLE,)),
@@ -277,7 +283,16 @@ KINDS: dict[str, OperationKind] = {
     ),
     "final-read": OperationKind("Read a whole partition after the heal.", (_TOPIC, _PARTITION), (_ISOLATION,)),
     "init-transactions": OperationKind(
-        "Start a new producer of a transactional id, which fences the others.", (_TRANSACTIONAL_ID,), _TRANSACTION
+        "Start a new producer of a transactional id, which fences the others.",
+        (_TRANSACTIONAL_ID,),
+        (
+            *_TRANSACTION,
+            OperationField(
+                "bump",
+                FLAG,
+                "Send the epoch of the client's producer, as after a failed batch. That is refused if it is fenced.",
+            ),
+        ),
     ),
     "txn": OperationKind(
         "Run a transaction. The producer is initialised first if necessary.",

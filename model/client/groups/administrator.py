@@ -33,14 +33,15 @@ class GroupAdministrator:
         self._client = client
 
     def commit(self, operation: Operation) -> None:
-        """Commit the given offsets without being a member. Only an empty group accepts that."""
+        """Commit these offsets without being a member. Only an empty group accepts that, and not in a generation."""
         data = operation.data
         offsets = tuple(((topic, index), offset, -1) for topic, index, offset in data["offsets"])
+        generation, member = (data["generation"], "forgotten") if "generation" in data else (NO_GENERATION, "")
         request = messages.OffsetCommitRequest(
-            data["group"], NO_GENERATION, "", None, offsets, self._client.principal, data.get("retention_us")
+            data["group"], generation, member, None, offsets, self._client.principal, data.get("retention_us")
         )
         names = {messages.partition_name(partition): offset for partition, offset, _ in offsets}
-        self._begin(operation, {"offsets": names, "member": "", "generation": NO_GENERATION}, request)
+        self._begin(operation, {"offsets": names, "member": member, "generation": generation}, request)
 
     def delete_offsets(self, operation: Operation) -> None:
         partitions = tuple((topic, index) for topic, index in operation.data["partitions"])

@@ -121,11 +121,14 @@ class TransactionalApplication:
     # --- initialising ---------------------------------------------------------------------------------------------
 
     def init_transactions(self, operation: Operation, is_for_txn: bool = False) -> None:
-        """Replace the client's producer of the id with a new one."""
+        """Replace the client's producer of the id with a new one. With `bump`, that names the old epoch (KIP-360)."""
         client, key = self._client, operation.data["key"]
-        if key in self._producers:
-            self._producers.pop(key).api.close()
+        former = self._producers.pop(key, None)
+        if former is not None:
+            former.api.close()
         api = self._initialising = self._make_producer(key, operation.data.get("timeout_us"))
+        if former is not None and operation.data.get("bump"):
+            api.producer_id, api.producer_epoch = former.api.producer_id, former.api.producer_epoch
         name = f"{client.index}.{client.transactional_producers}"
         operation.f = "init-transactions"
         client.invoke(

@@ -16,6 +16,7 @@ from fencepost.nemesis.generators.steps.failures import (
     react,
     remove_follower,
     restart,
+    shut_down_early,
     stall_at_write,
     stop_all,
     timed_fault,
@@ -38,7 +39,13 @@ from fencepost.nemesis.generators.steps.leaders import (
     move_back,
     reconnect_clients,
 )
-from fencepost.nemesis.generators.steps.messages import hold_request, hold_until_step, overtake_request
+from fencepost.nemesis.generators.steps.messages import (
+    delay_response,
+    hold_request,
+    hold_until_step,
+    lose_acknowledgements,
+    overtake_request,
+)
 from fencepost.nemesis.generators.steps.repairs import damage_log, force_election
 
 __all__ = [
@@ -55,6 +62,7 @@ __all__ = [
     "cut_followers",
     "cut_upstream",
     "damage_log",
+    "delay_response",
     "depose",
     "disconnect_in_step",
     "disturb",
@@ -72,6 +80,7 @@ __all__ = [
     "interrupt_load",
     "interrupt_step",
     "lag",
+    "lose_acknowledgements",
     "miss",
     "move_back",
     "overtake_request",
@@ -81,6 +90,7 @@ __all__ = [
     "remove_follower",
     "request",
     "restart",
+    "shut_down_early",
     "stall_at_write",
     "stop_all",
     "stretch",

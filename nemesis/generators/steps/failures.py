@@ -3,7 +3,7 @@
 from dataclasses import replace
 
 from fencepost.histories.fault_traits import Trait, has_trait
-from fencepost.nemesis.core.events import FAULT_ENDED, FILES, SENT, SYNCED, SYNCING
+from fencepost.nemesis.core.events import FAULT_BEGAN, FAULT_ENDED, FILES, SENT, SYNCED, SYNCING
 from fencepost.nemesis.core.fault_timing import log_uniform
 from fencepost.nemesis.core.faults import Fault
 from fencepost.nemesis.generators.generator import Context
@@ -169,3 +169,12 @@ def fail_write(context: Context) -> list[Fault]:
     """Make the disk of a request's receiver fail, so that the request's own write is the first to notice."""
     trigger = at(context, SENT + context.rng.choice(requests_of(context)), small_count(context.rng))
     return [fault_of(context, context.rng.choice(("io-error", "full-disk")), trigger, PEER, brief_us(context))]
+
+
+def shut_down_early(context: Context) -> list[Fault]:
+    """Shut down the node that the last fault hit, before it has recovered."""
+    last, victim = context.earlier[-1], (context.group.follower, *victims_of(context))[-1]
+    trigger = at(context, FAULT_ENDED, delay_us=brief_us(context))
+    if not crashes(context, last.kind) and context.rng.chance(1, 2):
+        trigger = at(context, FAULT_BEGAN, delay_us=context.rng.below(last.duration_us + 1))
+    return [fault_of(context, "shutdown", trigger, victim, outlasting_us(context))]

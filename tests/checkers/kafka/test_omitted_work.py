@@ -14,6 +14,10 @@ JOINS = [
     for client, (at_us, protocol) in enumerate([(1_000_000, "classic")] * 2 + [(3_000_000, "consumer")])
 ]
 BALANCING = {"leader.imbalance.check.interval.seconds": "1"}
+COMPACTING = {"log.roll.ms": "50", "log.cleaner.backoff.ms": "100"}
+COMMITS = [operation_at(n * 200_000, 0, "commit-offsets", group="g", offsets=[["t", 0, n]]) for n in range(5, 12)]
+TRANSACTIONS = [operation_at(1_000_000, 0, "txn", key="id", steps=[["send", "t", 0]])] * 4
+REMOVAL = [{"kind": "remove-controller", "at": "1s", "duration": "1s", "target": "standby-controller"}]
 #: rule -> the omitted function, and a run that needs it
 CASES = {
     "ShutdownIsControlled": (
@@ -23,6 +27,18 @@ CASES = {
     "GroupFollowsRequests": (
         "broker.groups.consumer.heartbeats.upgraded_rows",
         RunSpec(1, faults=[], workload=[*TOPIC, *JOINS]),
+    ),
+    "CompactionRemovesReplaced": (
+        "broker.storage.compaction.Compaction.is_latest",
+        RunSpec(1, properties=COMPACTING, faults=[], workload=[*TOPIC, *COMMITS]),
+    ),
+    "TxnResponseIsTrue": (
+        "broker.transactions.endings.TransactionEndings.rotates_producer_id",
+        RunSpec(1, properties={"fencepost.producer.epoch.max": "3"}, faults=[], workload=[*TOPIC, *TRANSACTIONS]),
+    ),
+    "VoterAdditionEnds": (
+        "raft.voter_changes.VoterChanges._on_versions",
+        RunSpec(1, duration_us=2_000_000, faults=REMOVAL, workload=TOPIC),
     ),
     "PreferredLeaderRestored": (
         "zk_controller.election_events.ElectionEvents._balance",
@@ -38,8 +54,8 @@ CASES = {
 def test_the_rule_needs_the_step(monkeypatch, rule: str, is_omitted: bool) -> None:
     function, spec = CASES[rule]
     if is_omitted:
-        monkeypatch.setattr(f"fencepost.model.{function}", lambda *_: ())
+        monkeypatch.setattr(f"fencepost.model.{function}", lambda *_: True if ".is_" in function else ())
     execution = Execution(spec)
-    execution.run_until(9_000_000)
+    execution.run_until(60_000_000 if spec.faults is REMOVAL else 9_000_000)
     broken = {one.rule for each in run_checkers(execution.header, execution.recorder.events) for one in each.violations}
     assert rule in broken if is_omitted else not broken

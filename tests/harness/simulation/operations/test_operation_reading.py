@@ -103,7 +103,7 @@ def example(f: str, name: str = "") -> dict[str, Any]:
     """Return a correct operation with the required fields and this one."""
     kind = KINDS[f]
     names = ["at_us", "client", *(field.name for field in kind.needs), *[name] * (name in kind.fields)]
-    names += ["group", "topics"] * (f == "txn")
+    names += ["group", "topics"] * (f == "txn") + ["offsets"] * (name == "generation")
     return {
         "f": f,
         **{
