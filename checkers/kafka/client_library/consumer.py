@@ -67,6 +67,7 @@ class _Partition:
         self._partition = reports.partition(key)
         self._records: dict[int, Identity] = {stored.offset: identity for stored, identity in reports.committed(key)}
         starts = [deletion.log_start_offset for deletion in self._partition.deletions]
+        starts.append(reports.wire.expired.get(key, 0))  # by the fault `retention`
         #: A consumer may not have got the records below it.
         self._start_offset = max([0 if self._partition.log is None else self._partition.log.start_offset, *starts])
         self._offsets = [offset for offset in self._records if offset >= self._start_offset]

@@ -198,7 +198,9 @@ def _slow_errors(failures: Failures) -> Iterator[Blow]:
     After an indeterminate error, that happens if the leader has truncated the batch meanwhile.
     """
     retriable = [one for one in failures.request.errors if one.error_class is ErrorClass.RETRIABLE]
-    for error in (*retriable[:1], *(one for one in retriable[1:] if one.is_applied)):
+    definite = [one for one in retriable if not one.is_applied]
+    indeterminate = [one for one in retriable if one._replace(is_applied=False) not in definite]
+    for error in (*definite[:1], *indeterminate):
         blow = failures.once(error._replace(is_applied=False), f"{error.error}:slow")
         fault = blow.fault | {"delay_us": _SLOW_US, "realistic": not error.is_applied}
         yield blow._replace(fault=fault, what=f"{blow.what}, with later batches in flight", likelihood=Likelihood.HIGH)

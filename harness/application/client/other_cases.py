@@ -56,9 +56,9 @@ def _of_brokers(target: RoleTarget) -> Iterator[SweepCase]:
     yield _at_work(target, "connections/reset", "all its connections are reset", reset)
     yield from _of_open_requests(target, silent, reset)
     if target.role is Role.CONSUMER:
-        held = _PAUSE | {"target": "peer", "name": "paused", "duration_us": 2 * SHORT_US}
-        expiry = {"kind": Retention.name, "at_point": {"point": FAULT_BEGAN, "after": "paused", "delay": "3.5s"}}
-        yield _at_work(target, "log/expired", "retention passes it while it is paused", held, expiry)
+        error = cases_by_title("Fetch")[0].fault() | {"name": "error", "delay": "500ms", "duration": "6s"}
+        expiry = {"kind": Retention.name, "at_point": {"point": FAULT_BEGAN, "after": "error", "delay": "5s"}}
+        yield _at_work(target, "log/expired", "retention passes it while its fetches fail", error, expiry)
     briefly = {"delay": "300ms", "duration_us": SHORT_US}
     yield _at_work(target, "connections/idle", "idle connections are closed", {"kind": CloseIdle.name, **briefly})
     yield _at_work(target, "connections/throttled", "it is throttled", {"kind": Throttle.name, **briefly})

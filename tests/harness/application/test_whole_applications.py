@@ -323,8 +323,8 @@ def test_crash(live_cluster):
 def test_scenarios_that_cannot_apply_count_only_if_they_are_named(fencepost: Command) -> None:
     code, data = executed(fencepost, "send(str(os.getpid()))", "--schedule", "all", "--junit", "junit.xml")
     passed = [run["schedule"] for run in data["runs"] if run["verdict"] != "not-applicable"]
-    assert (code, passed[:4]) == (0, ["lost-ack", "unreplicated-tail", "leader-crash", "crash-before-commit"])
-    assert passed[4:] == ["deploy", "outage", "broker-stays-down"]
+    assert (code, passed[:4]) == (0, ["lost-ack", "unreplicated-tail", "leader-crash", "crash-before-send"])
+    assert passed[4:] == ["crash-before-commit", "deploy", "outage", "broker-stays-down"]
     assert 'skipped="7"' in Path("junit.xml").read_text()
     assert executed(fencepost, "send('1')", "--schedule", "lost-ack,transaction-timeout")[0] == 2
 

@@ -114,3 +114,11 @@ def test_a_case_starts_in_the_middle_of_a_log_and_lists_its_fatal_error(fencepos
     events = [one for one in map(json.loads, history.read_text().splitlines()) if one.get("key") == "input-0"]
     assert len({one["node"] for one in events if one["f"] == "leader-start"}) == 3
     assert next(one["value"]["offset"] for one in events if one["f"] == "app-fetch") == 3
+
+
+@pytest.mark.soak
+def test_slow_errors_stale_metadata_expiry_and_a_close_in_mid_request_are_reached(fencepost: Command) -> None:
+    cases = "producer/Produce/*:slow", "producer/Produce/stale", "consumer/log/expired", "consumer/Fetch:closing/late"
+    options = [word for case in cases for word in ("--case", case)]
+    data = json.loads(fencepost("client", "aiokafka", "--virtual-time", "--json", *options)[1])
+    assert (data["verdict"], [case["state"] for case in data["cases"]]) == ("valid", ["passed"] * 6)
