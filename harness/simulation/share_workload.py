@@ -46,7 +46,7 @@ class ShareOperations:
     def added_to(self, plain: Operations) -> Operations:
         """Return the workload with these operations, sorted by time."""
         begin_us = min((one["at_us"] for one in plain if one["f"] == "create-topic"), default=0)
-        added = [*self._settings(begin_us), *self._jobs(begin_us)]
+        added = [*self._settings(begin_us), *self._jobs(begin_us), *self._mistaken_names()]
         groups = [AUDITORS if 0 < client == self._clients - 1 else WORKERS for client in range(self._clients)]
         for client, group in enumerate(groups):
             added += self._member(client, group)
@@ -63,6 +63,16 @@ class ShareOperations:
                 if (value := self._rng.choice(values)) is not None:
                     setting = {"key": group, "name": name, "value": value, "retry": True}
                     yield operation_at(at_us, self._clients - 1, "alter-group-config", **setting)
+
+    def _mistaken_names(self) -> Iterator[dict[str, Any]]:
+        """Yield requests that take a share group for a consumer group, or name one that does not exist."""
+        rng, times, topic = self._rng, self._times, self._topics[0]
+        mistakes: Operations = [
+            {"f": "delete-offsets", "group": WORKERS, "partitions": [[topic, 0]]},
+            {"f": "alter-share-offsets", "group": "nobody", "topic": topic, "offset": None},
+        ]
+        for mistake in rng.sample(mistakes, rng.below(3)):
+            yield operation_at(rng.between(times.faults_us, times.heal_us), rng.below(self._clients), **mistake)
 
     def _jobs(self, begin_us: int) -> Iterator[dict[str, Any]]:
         rng, partitions = self._rng, 1
@@ -98,7 +108,7 @@ class ShareOperations:
             elif step in ("close", "crash"):
                 yield operation_at(at_us, client, "share-close", group=group, crash=step == "crash")
                 if group == AUDITORS or rng.chance(1, 8):
-                    change = {"topic": self._topics[0], "offset": rng.choice((0, 1, 4, None))}
+                    change = {"topic": self._topics[0], "offset": rng.choice((0, 1, 4, None, None))}
                     yield operation_at(at_us, client, "alter-share-offsets", group=group, **change)
             else:
                 yield operation_at(at_us, client, "share-acknowledge", group=group, answers=answers)
