@@ -93,8 +93,9 @@ def test_a_scenario_hits_each_group(fencepost: Command, services: str, labels: t
     first, second = result_of(fencepost, services, *VIRTUAL, "--schedule", "crash-after-commit")["runs"]
     assert [first["schedule"], second["schedule"]] == [f"crash-after-commit:{label}" for label in labels]
     assert first["verdict"] == "valid" or "+" in services  # a crash of one process hits both groups
-    assert "The pipeline of service shipping to c skipped" in second["violations"][0]["message"]
-    assert "(shipping) committed past it" in second["violations"][0]["message"]
+    messages = [one["message"] for one in second["violations"][: None if "+" in services else 1]]
+    (skipped,) = (one for one in messages if "The pipeline of service shipping to c skipped" in one)
+    assert "(shipping) committed past it" in skipped
     assert fencepost("replay", second["run_directory"])[0] == 0
 
 
