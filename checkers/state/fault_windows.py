@@ -1,8 +1,7 @@
 """The tracker that decides which deadlines faults postpone. It knows since when no fault affects a node or a link.
 
-A node is *healthy* while its process runs, is not paused, and no fault affects it. A group of nodes is healthy if, in
-addition, no fault affects a link between them. Example: broker 2 was disconnected from voter 101 from 5 s to 8 s. The
-group {2, 101} is healthy since 8 s, and {2, 102} since the start.
+Example: broker 2 was disconnected from voter 101 from 5 s to 8 s. The group {2, 101} is healthy since 8 s, and {2, 102}
+since the start.
 
 A fault lasts for its `duration_us`, or until its `ended-early` or the heal. Its effect can last longer, so the window
 is extended: by the latency of a slow link, by the delay of an fsync, and by the error of a wall clock.

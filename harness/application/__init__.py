@@ -6,8 +6,8 @@
 `virtual` and `skipping` are the two clocks beside real time. `real_brokers` puts real Kafka behind the cluster's nodes,
 and `client` tests a client library instead of an application.
 
-A *point* is a step of the application for which a fault can wait, such as `application:committed`. A scenario's *aim*
-narrows its point to one service, consumer group or dependency. The *profile* of an application is what it did in a run
-without faults. A feed fills *templates*, texts with placeholders such as `${id}`, and may take *samples*, the user's
-own records, as models.
+The steps of the application are failpoints, such as `application:committed`. A scenario's *aim* narrows its point to
+one service, consumer group or dependency. The *profile* of an application is what it did in a run without faults. A
+feed fills *templates*, texts with placeholders such as `${id}`, and may take *samples*, the user's own records, as
+models.
 """

@@ -13,6 +13,5 @@ Everything below `server`, except `security`, follows the model's rules: it is d
 functions with plain arguments, so that the debugger can copy a run.
 
 A *frame* is a decoded request or response on the simulated network, and its *session* is its connection. A *call* is
-one request at a simulated broker; `call.image` is that broker's metadata. A *point*, such as "acknowledged", is a
-moment for which a fault can wait.
+one request at a simulated broker; `call.image` is that broker's metadata.
 """

@@ -1,9 +1,8 @@
 """Checks that the state that a broker derives from a partition's log equals a replay of that log.
 
-A broker reports such state in a `derived-state` event, as *rows*: a dictionary such as {"latest
-offset/billing/orders-0": ...}. The module `replays` finds the same rows in the log, and `compare` reports
-those that differ. A record of an internal topic is the text `key=value`. A log's `absent` offsets are those whose
-records have been removed, as by compaction.
+A broker reports such state in a `derived-state` event, as rows such as {"latest offset/billing/orders-0": ...}. The
+module `replays` finds the same rows in the log, and `compare` reports those that differ. A record of an internal topic
+is the text `key=value`. A log's `absent` offsets are those whose records have been removed, as by compaction.
 
 The replay uses the ledger, which knows each replica's records from its appends, truncations and disk losses.
 

@@ -1,8 +1,8 @@
 """Positions in a run, and the search for the next or previous event or message.
 
 The debugger steps through two sequences at once: the events of the history, and the arrivals of messages between nodes,
-which only the *trace* of a replay has. The trace numbers the steps of the simulation, and so orders the two against
-each other. A `Position` is a place in both.
+which only the trace of a replay has. The trace numbers the steps of the simulation, and so orders the two against each
+other. A `Position` is a place in both.
 """
 
 import re

@@ -7,7 +7,4 @@ Three roles of a broker take part:
   memory.
 - The share coordinator stores which records are finished, in __share_group_state (`coordinator`, `state_log`). The
   other two reach it through the `persister`.
-
-A *share-partition* is one group's state of one partition. A record is *finished* once it is accepted, or archived after
-a reject or its last attempt. The *start offset* is that of the first record that is not finished.
 """

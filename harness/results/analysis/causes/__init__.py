@@ -7,10 +7,10 @@
 - `parting`: where does the failing run first differ from a similar run that passes, such as one with a fault less?
 - `chain`: exactly which simulation step triggered an event, and which step triggered that one?
 
-A violation's *subject* is its partitions, groups and nodes, and its *evidence* the events that the checker named. It
-is *overdue* if something did not happen in time. A *candidate* is an event or a message that may become a step. Its
+A violation's *subject* is its partitions, groups and nodes, and its *evidence* the events that the checker named. It is
+*overdue* if something did not happen in time. A *candidate* is an event or a message that may become a step. Its
 *closeness*, from 0 to 1, says how much it concerns the subject, and its *remarks* what is unusual about it. *Steady*
-messages flow all the time, as fetches and heartbeats do.
+messages flow all the time, as fetches and heartbeats do. A *series* is a run of equal requests with the same outcome.
 
 `steps` needs only the history, so it also works for real clusters. A `Trace` comes from replaying a simulation, and
 adds the messages between nodes. `chain` needs it, and `steps` is better with it.

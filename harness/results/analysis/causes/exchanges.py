@@ -1,10 +1,8 @@
 """Finds the messages between nodes that can explain a violation: late, refused, repeated and rare ones.
 
-A history has only what the nodes did. A *trace* comes from a replay, and adds each message that they sent, with the
-simulation *step* that sent it and the one that read it. `Exchanges` pairs requests with responses, and finds the
-request that a node was handling when it recorded an event.
+`Exchanges` pairs requests with responses, and finds the request that a node was handling when it recorded an event.
 
-Equal requests form a *series*. Of a steady one, only the first and the late requests are of interest.
+Of a steady series, only the first and the late requests are of interest.
 """
 
 from bisect import bisect_right

@@ -2,9 +2,8 @@
 
 A request's score is (its weight + the strength of its remarks) * its closeness, plus bonuses.
 
-A *series* is a run of equal requests with the same outcome. A *control* request goes from a controller to a
-ZooKeeper-mode broker. If the subject is overdue, requests that got nowhere
-count most. The sizes of the bonuses were tuned on the known bugs.
+A *control* request goes from a controller to a ZooKeeper-mode broker. If the subject is overdue, requests that got
+nowhere count most. The sizes of the bonuses were tuned on the known bugs.
 """
 
 from collections.abc import Sequence

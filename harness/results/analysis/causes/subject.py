@@ -1,6 +1,6 @@
 """Finds what a violation is about, and how closely an event concerns that, to choose the steps of its explanation.
 
-The *subject* is the violation's nodes and *keys*: its partitions, groups and transactional ids. They come from its
+A subject's *keys* are its partitions, groups and transactional ids. They and its nodes come from the violation's
 fields, from its `Details`, and from the events that show it. They only rank events; no verdict depends on them.
 
 Example: a record of orders-0 is lost. An election in orders-0 has the closeness 1, a fault on a broker with one of its
