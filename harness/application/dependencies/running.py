@@ -8,7 +8,7 @@ server that could not be reached.
 """
 
 import contextlib
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 
 from fencepost.checkers.core.gaps import Gap, GapKind
@@ -67,6 +67,11 @@ class RunningDependencies:
     def owes_answer(self) -> bool:
         """Whether an instance waits for a dependency, whose time is real. Any thread may ask, without a lock."""
         return self._proxies is not None and self._proxies.owes_answer
+
+    def report_calls(self, listener: Callable[[int, bytes], None]) -> None:
+        """From now on, give it each instance's number with what that sends to a dependency. Another thread does so."""
+        if self._proxies is not None:
+            self._proxies.on_call = listener
 
     def address_of(self, name: str, instance: int) -> str:
         """Return the address of a proxy, in the form that the dependency's has. Raises InputError."""

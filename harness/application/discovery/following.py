@@ -97,6 +97,21 @@ def follow(topics: Mapping[str, Places], origins: Sequence[str], work: Mapping[s
     return Followed({name: list(_pipelines(held, own)) for name, own in work.items()}, places)
 
 
+def follow_into_tables(
+    topics: Mapping[str, Places], origins: Sequence[str], work: Mapping[str, Work], columns: Mapping[str, Places]
+) -> Followed:
+    """Like `follow`, with the first service that stores each of its records. A file can have one such pipeline.
+
+    columns: by service, those that may show its work.
+    """
+    for name, own in columns.items():
+        storing = {name: work[name]._replace(outputs=[*work[name].outputs, TABLES])}
+        found = follow({**topics, TABLES: own}, origins, {**work, **storing})
+        if any(not one.outputs for one in found.pipelines[name]):
+            return found
+    return follow(topics, origins, work)
+
+
 def _place_of(ids: Set[str], places: Places) -> str | None:
     hits = {name: number for name, own in places.items() if (number := len(ids & set(own)))}
     return max(hits, key=hits.__getitem__, default=None)
@@ -114,7 +129,7 @@ def _pipelines(ids: Mapping[str, Counter[str]], work: Work) -> Iterator[Pipeline
         shared = sorted((one for one in sinks if "retr" not in one.lower() and one != TABLES), key=is_for_failures)
         for side in dict.fromkeys([*((topic,) for topic in sinks), tuple(shared)]):
             has_all = sum((ids[topic] for topic in side), Counter[str]()) == wanted and len(wanted) == wanted.total()
-            if has_all and not all(map(is_for_failures, side)) and (sources, side) != ((REQUESTS,), (TABLES,)):
+            if has_all and not all(map(is_for_failures, side)):
                 yield Pipeline(() if sources == (REQUESTS,) else sources, () if side == (TABLES,) else side)
 
 

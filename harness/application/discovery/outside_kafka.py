@@ -1,6 +1,7 @@
 """The two ends of a pipeline that are no topics: HTTP requests, and the tables of PostgreSQL."""
 
 import json
+import re
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 
@@ -24,6 +25,17 @@ _COLUMNS = """SELECT json_build_array(query, xpath('/table/row/*/text()',
 FROM (SELECT format('SELECT %I FROM %s', column_name, format('%I.%I', table_schema, table_name)::regclass) AS query
   FROM information_schema.columns WHERE table_schema NOT IN ('pg_catalog', 'information_schema')
   AND data_type ~ 'int|char|text|uuid|numeric' ORDER BY table_name, ordinal_position) AS columns"""
+_INSERT = re.compile(r'(?i)(?:INSERT\s+INTO|MERGE\s+INTO|COPY)\s+(?:"?\w{1,63}"?\.)?"?(\w{1,63})')
+
+
+def filled_tables(call: bytes) -> set[str]:
+    """Return the tables to which a call adds rows, in small letters. A PostgreSQL of the run has no TLS."""
+    return set(map(str.lower, _INSERT.findall(call.decode(errors="replace"))))
+
+
+def table_of(query: str) -> str:
+    """Return the table of one of the queries of `columns_of`, as `filled_tables` names it."""
+    return query.rpartition(" FROM ")[2].rpartition(".")[2].strip('"').lower()
 
 
 def send_requests(feed: Feed, address: Address, ids: range, server: WireServer) -> tuple[Places, str | None]:

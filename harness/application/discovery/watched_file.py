@@ -57,7 +57,9 @@ def service_lines(deployment: Deployment, seen: Discovery, service: Service) -> 
         yield setting("pipeline", texts if texts[1:] else texts[0])
     for pipeline in seen.unmatched(service.name):
         if not any(pipeline.inputs[0] in one.inputs for one in known):
-            yield comment(f"{pipeline.inputs[0]} is not checked, because its records did not have one output each.")
+            yield comment(
+                f"{pipeline.inputs[0]} is not checked, because its records were not seen to have one output each."
+            )
             if pipeline.outputs:
                 yield '# For a filter add expect = "baseline" at the top, or "final" for an aggregation, and here:'
             else:

@@ -22,16 +22,15 @@ from fencepost.harness.application.deployment.description import Pipeline
 from fencepost.harness.application.deployment.feeds import Feed
 from fencepost.harness.application.discovery.following import (
     REQUESTS,
-    TABLES,
     Followed,
     Places,
     Work,
     common_places,
-    follow,
+    follow_into_tables,
     is_for_failures,
     places_in,
 )
-from fencepost.harness.application.discovery.outside_kafka import columns_of, send_requests
+from fencepost.harness.application.discovery.outside_kafka import columns_of, filled_tables, send_requests, table_of
 from fencepost.harness.application.processes.instances import Supervisor
 from fencepost.harness.application.results.wrong_address import wrong_address
 from fencepost.harness.application.running.plan import Plan, Run, run_directory
@@ -94,12 +93,9 @@ class Discovery:
 
     def unmatched(self, service: str) -> list[Pipeline]:
         """Return the other inputs of a service, each with the topics that may be its outputs."""
-        matched = {
-            REQUESTS,
-            TABLES,
-            *(topic for one in self.followed.pipelines[service] for side in one for topic in side),
-        }
-        inputs, outputs = (sorted(set(side) - matched) for side in self.work[service])
+        pipelines, work = self.followed.pipelines[service], self.work[service]
+        inputs = sorted(set(work.inputs).difference([REQUESTS], *(one.inputs for one in pipelines)))
+        outputs = sorted(set(work.outputs).difference(*(one.outputs for one in pipelines)))
         return [Pipeline((one,), tuple(outputs)) for one in inputs if one not in outputs and not is_for_failures(one)]
 
 
@@ -144,8 +140,11 @@ class _Watcher:
         self._writer, self._seen, self._events, self._sample = Writer(cluster.server), Discovery(), 0, sample
         #: The topics that the setup or the observer has written, and those in which a group has committed a record.
         self._inputs, self._committed = set[str](), set[str]()
-        #: By service, the topics that it has read and written, also `REQUESTS` and `TABLES`.
+        #: By service, the topics that it has read and written, also `REQUESTS`.
         self._reads, self._writes = defaultdict[str, set[str]](set), defaultdict[str, set[str]](set)
+        #: By each service that has called a dependency, the tables to which it has added rows.
+        self._tables = defaultdict[str, set[str]](set)
+        cluster.dependencies.report_calls(self._note_call)
         self._unsent = [feed for feed in self._course.feeds if feed.endpoint is not None]
         self._requests: Places = {}
         self._wrong_addresses: list[str] = []
@@ -190,7 +189,7 @@ class _Watcher:
         if self._inputs - seen.written:
             self._inputs -= seen.written
             seen.fed = [topic for topic in seen.fed if topic in self._inputs]
-        places = {REQUESTS: self._requests, TABLES: columns_of(deployment.dependencies, self._cluster.variables)}
+        places = {REQUESTS: self._requests}
         for topic in sorted(used):
             records = islice(read_client_records(self._server, topic), _MOST_RECORDS)
             places[topic] = common_places(places_in(one, topic, execution.schemas) for *_, one in records)
@@ -198,16 +197,28 @@ class _Watcher:
             one.name: Work(self._reads[one.name] & places.keys(), self._writes[one.name] & places.keys())
             for one in deployment.services
         }
-        seen.followed = follow(places, [REQUESTS, *sorted(used & self._inputs)], seen.work)
+        seen.followed = follow_into_tables(places, [REQUESTS, *sorted(used & self._inputs)], seen.work, self._columns())
         seen.failures += [f"feed.{one.topic}: no service listens on the port of its url" for one in self._unsent]
         for supervisor in supervisors:
             self._note_end(supervisor)
         seen.failures += self._wrong_addresses
         return seen
 
+    def _note_call(self, instance: int, call: bytes) -> None:
+        self._tables[self._course.deployment.instances[instance].name] |= filled_tables(call)
+
+    def _columns(self) -> dict[str, Places]:
+        """A row that a request or another service has added is there even if the consumer does nothing."""
+        columns, found = columns_of(self._course.deployment.dependencies, self._cluster.variables), dict[str, Places]()
+        for name in sorted(self._tables):
+            foreign = {table for other, tables in self._tables.items() if other != name for table in tables}
+            if REQUESTS not in self._reads[name]:
+                found[name] = {query: ids for query, ids in columns.items() if table_of(query) not in foreign}
+        return found
+
     def _note_end(self, supervisor: Supervisor) -> None:
         seen, name, errors = self._seen, supervisor.service, list(dict.fromkeys(supervisor.complaints.errors))
-        outputs = [one for one in seen.work[name].outputs if one != TABLES and not is_for_failures(one)]
+        outputs = [one for one in seen.work[name].outputs if not is_for_failures(one)]
         seen.restarted += [name] if supervisor.restarts else []
         if supervisor.failures:
             seen.failures += supervisor.failures
@@ -227,7 +238,7 @@ class _Watcher:
         """A service that takes requests may do nothing before the first, and a helper may never use Kafka."""
         deployment = self._course.deployment
         others = {one.name for one in deployment.services} - {one.service for one in deployment.endpoints}
-        have_begun = self._is_working and all(self._reads[name] or self._writes[name] - {TABLES} for name in others)
+        have_begun = self._is_working and all(self._reads[name] or self._writes[name] for name in others)
         return have_begun or not others or waited_s > _SLOW_START_S
 
     def _give_input(self, supervisors: Sequence[Supervisor]) -> bool:
@@ -274,8 +285,6 @@ class _Watcher:
 
     def _take(self, event: Event) -> None:
         services = self._course.deployment.instances
-        if isinstance(event, ev.DependencyCall):
-            self._writes[services[event.instance].name].add(TABLES)
         if not isinstance(event, ev.AppRequest) or event.type != OK:
             return
         seen, topic = self._seen, topic_of(event.key or "")

@@ -104,6 +104,15 @@ def test_watching_follows_a_request_into_its_table(executed: Exec) -> None:
 
 
 @pytest.mark.soak
+def test_the_table_of_another_service_is_no_output(executed: Exec) -> None:
+    fill = """psql {db} -c 'CREATE TABLE "Asked" (id text)' -c "INSERT INTO public.\\"Asked\\" {rows}"; sleep 999"""
+    line = fill.replace("{rows}", "SELECT 'A-' || generate_series(100000000, 100000019)")
+    unanswered = re.sub(r"(?m)^(schedule|output-ids|pipeline).*", "", SHIPPING)
+    Path("fencepost.toml").write_text(f"{unanswered}[service.api]\ncommand = {json.dumps(line)}")
+    assert f'output-ids = "{ANSWERS["output-ids"]}"' in executed("--init", "--skip-waits")["add"]
+
+
+@pytest.mark.soak
 @pytest.mark.parametrize(("constraint", "verdict"), [(" PRIMARY KEY", "valid"), ("", "invalid")])
 def test_a_retry_after_a_lost_answer_must_be_idempotent(executed: Exec, constraint: str, verdict: str) -> None:
     Path("tables.sql").write_text(Path("tables.sql").read_text().replace(" PRIMARY KEY", constraint))
