@@ -49,7 +49,7 @@ def feed_lines(deployment: Deployment, seen: Discovery, sample: Feed, url: str |
 
 
 def service_lines(deployment: Deployment, seen: Discovery, service: Service) -> Iterator[str]:
-    """Yield the keys for the table of one service."""
+    """Yield the pipelines for the table of one service."""
     known = deployment.expected.pipelines
     if any(one not in known for one in seen.followed.pipelines[service.name]):
         texts = list(map(str, seen.followed.pipelines[service.name]))
@@ -65,6 +65,12 @@ def service_lines(deployment: Deployment, seen: Discovery, service: Service) -> 
             else:
                 yield '# If it writes to a database, add output-ids = "COMMAND" at the top, and here:'
             yield f'# pipeline = "{pipeline}"'
+
+
+def start_lines(seen: Discovery, service: Service) -> Iterator[str]:
+    """Yield the keys that one service needs to run."""
+    if service.name in seen.hosts:
+        yield from ("# Its brokers' address is fixed.", setting("hosts", seen.hosts[service.name]))
     if service.name in seen.restarted and not service.command.restarts:
         yield from ("# It had to be started again after an error.", setting("restarts", RESTARTS))
 
@@ -75,7 +81,7 @@ def additions(deployment: Deployment, seen: Discovery, sample: Feed, url: str | 
         yield setting("topic", topics) + ("  # beside yours" if deployment.cluster.topics else "")
     yield from top_lines(deployment, seen)
     for service in deployment.services:
-        if lines := list(service_lines(deployment, seen, service)):
+        if lines := [*start_lines(seen, service), *service_lines(deployment, seen, service)]:
             yield from (*(heading("service", service.name) if service.name else ()), *lines)
     for feed in deployment.feeds:
         is_replaced = sample != Feed("") and feed.endpoint is None and feed.value == sample.value

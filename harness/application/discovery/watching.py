@@ -31,8 +31,9 @@ from fencepost.harness.application.discovery.following import (
     places_in,
 )
 from fencepost.harness.application.discovery.outside_kafka import columns_of, filled_tables, send_requests, table_of
+from fencepost.harness.application.processes.fixed_hosts import can_redirect
 from fencepost.harness.application.processes.instances import Supervisor
-from fencepost.harness.application.results.wrong_address import wrong_address
+from fencepost.harness.application.results.wrong_address import tried_brokers, wrong_address
 from fencepost.harness.application.running.plan import Plan, Run, run_directory
 from fencepost.harness.application.running.real_time import set_up
 from fencepost.harness.runtime.progress_listener import ProgressListener
@@ -55,6 +56,8 @@ _END_S = 8
 _COMMIT_S = 35
 #: In place of `_END_S` while the application has neither read nor written.
 _START_S = 120
+#: The default of most clients. It is tried for a program that fails without naming an address.
+_USUAL_BROKER = "localhost:9092"
 #: The usual names of topics that a framework creates for itself.
 _INTERNAL = re.compile(r"^__|changelog|repartition")
 
@@ -70,6 +73,8 @@ class Discovery:
     work: the topics of each service.
     followed: where the ids of the input went.
     restarted: the services that had to be started again.
+    hosts: by service, the fixed addresses that must lead to the cluster.
+    narrow: the topics with several partitions of which only the first was read.
     has_ended: it ended by itself.
     failures, output: how it has failed, and its last lines or errors.
     """
@@ -82,6 +87,8 @@ class Discovery:
     work: dict[str, Work] = field(default_factory=dict)
     followed: Followed = field(default_factory=lambda: Followed({}, {}))
     restarted: list[str] = field(default_factory=list)
+    hosts: dict[str, dict[str, str]] = field(default_factory=dict)
+    narrow: list[str] = field(default_factory=list)
     uses_transactions: bool = False
     has_ended: bool = False
     failures: list[str] = field(default_factory=list)
@@ -104,6 +111,31 @@ def discover(plan: Plan, seed: int, sample: Feed, watch: ProgressListener) -> Di
 
     sample: makes the records for a topic that has no feed.
     """
+    seen = _watch_once(plan, seed, sample, watch)
+    hosts, seen.hosts = seen.hosts, {}
+    if hosts and can_redirect() and not plan.is_exact:
+        services = tuple(
+            replace(
+                one, command=one.command._replace(hosts=tuple(hosts.get(one.name, dict(one.command.hosts)).items()))
+            )
+            for one in plan.deployment.services
+        )
+        plan = replace(plan, deployment=replace(plan.deployment, services=services))
+        if (again := _watch_once(plan, seed, sample, watch)).hosts.keys() >= hosts.keys():
+            return seen
+        seen = replace(again, hosts={name: own for name, own in hosts.items() if name not in again.hosts})
+    options = plan.deployment.cluster
+    # Such a program is written for Kafka's default of one partition.
+    if single := [Topic(name, 1) for name in seen.narrow if all(one.name != name for one in options.topics)]:
+        deployment = replace(plan.deployment, cluster=replace(options, topics=(*options.topics, *single)))
+        seen = replace(_watch_once(replace(plan, deployment=deployment), seed, sample, watch), hosts=seen.hosts)
+    seen.failures += [
+        f'only partition 0 of {one} was read; if it has no other, write "{one}:1" in topic' for one in seen.narrow
+    ]
+    return seen
+
+
+def _watch_once(plan: Plan, seed: int, sample: Feed, watch: ProgressListener) -> Discovery:
     options = plan.deployment.cluster
     options = replace(options, properties={"num.partitions": "2", **options.properties})
     # Without its expectations, no checking command is run.
@@ -142,6 +174,8 @@ class _Watcher:
         self._inputs, self._committed = set[str](), set[str]()
         #: By service, the topics that it has read and written, also `REQUESTS`.
         self._reads, self._writes = defaultdict[str, set[str]](set), defaultdict[str, set[str]](set)
+        #: By topic, the partitions that were read.
+        self._partitions = defaultdict[str, set[str]](set)
         #: By each service that has called a dependency, the tables to which it has added rows.
         self._tables = defaultdict[str, set[str]](set)
         cluster.dependencies.report_calls(self._note_call)
@@ -175,6 +209,9 @@ class _Watcher:
             elif now_s > news_s + self._patience_s():
                 break
         self._wrong_addresses = self._misdirected(supervisors, is_sure=False)
+        for one in self._silent(supervisors):
+            if tried := tried_brokers(self._server, one) or ([_USUAL_BROKER] if one.complaints.errors else []):
+                seen.hosts[one.service] = dict(one.hosts) | dict.fromkeys(tried, "{kafka}")
         return True
 
     def conclude(self, supervisors: Sequence[Supervisor]) -> Discovery:
@@ -185,6 +222,9 @@ class _Watcher:
         with self._server.locked() as execution:
             # A topic with settings was created by the application or its setup, which will do so again.
             seen.topics = [topic for topic in topics_of(execution) if topic.name in used and not topic.configs]
+        assigned = set[str]().union(*seen.groups.values())
+        several = [one.name for one in seen.topics if one.partitions > 1 and one.name not in assigned]
+        seen.narrow = [name for name in several if self._partitions[name] == {f"{name}-0"}]
         # A topic in the middle of a chain may have been fed before it was known as an output.
         if self._inputs - seen.written:
             self._inputs -= seen.written
@@ -219,18 +259,26 @@ class _Watcher:
     def _note_end(self, supervisor: Supervisor) -> None:
         seen, name, errors = self._seen, supervisor.service, list(dict.fromkeys(supervisor.complaints.errors))
         outputs = [one for one in seen.work[name].outputs if not is_for_failures(one)]
-        seen.restarted += [name] if supervisor.restarts else []
+        seen.restarted += [name] if supervisor.restarts and not supervisor.failures else []
         if supervisor.failures:
             seen.failures += supervisor.failures
             seen.output += supervisor.complaints.with_last_error(supervisor.output)
+        elif not outputs and (diverted := sorted(seen.work[name].outputs)) and not seen.followed.pipelines[name]:
+            seen.failures.append(
+                f"{name or 'the command'} wrote only to {', '.join(diverted)}; give it input that it accepts"
+            )
+            seen.output += errors
         elif errors and not outputs and not seen.followed.pipelines[name]:
             seen.failures.append(f"{name or 'the command'} had no output that can be seen, and only logged errors")
             seen.output += errors
 
-    def _misdirected(self, supervisors: Sequence[Supervisor], is_sure: bool) -> list[str]:
+    def _silent(self, supervisors: Sequence[Supervisor]) -> list[Supervisor]:
         with self._server.locked() as execution:
             connected = {sender.instance for sender in execution.census.tallies}
-        silent = [one for one in supervisors if connected.isdisjoint(one.started)]
+        return [one for one in supervisors if connected.isdisjoint(one.started)]
+
+    def _misdirected(self, supervisors: Sequence[Supervisor], is_sure: bool) -> list[str]:
+        silent = self._silent(supervisors)
         found = {one.service or "the command": wrong_address(self._server, one, is_sure) for one in silent}
         return [f"{name} never connected: {advice}" for name, advice in found.items() if advice]
 
@@ -301,6 +349,7 @@ class _Watcher:
                 self._outputs += event.count_
             case ev.AppFetch() | ev.AppWait():
                 seen.read.add(topic)
+                self._partitions[topic].add(event.key)
                 self._reads[services[event.instance].name].add(topic)
             case ev.AppAssignment():
                 seen.groups.setdefault(event.key, set()).update(map(topic_of, event.partitions))

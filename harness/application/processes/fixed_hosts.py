@@ -24,6 +24,12 @@ from fencepost.histories.errors import InputError
 MOST_HOSTS = 64
 _IN_NAMESPACE = ("unshare", "--map-root-user", "--mount", "sh", "-c", 'mount --bind "$0" /etc/hosts && exec "$@"')
 _READ_BYTES = 1 << 16
+_LIBRARY = "fencepost.harness.application.processes._hosts"
+
+
+def can_redirect() -> bool:
+    """Return whether the library is installed."""
+    return find_spec(_LIBRARY) is not None
 
 
 class FixedHosts:
@@ -34,7 +40,7 @@ class FixedHosts:
     """
 
     def __init__(self, hosts: Sequence[tuple[str, str]], values: Mapping[str, str]) -> None:
-        if (library := find_spec("fencepost.harness.application.processes._hosts")) is None:
+        if (library := find_spec(_LIBRARY)) is None:
             raise InputError("hosts: it needs Linux, and a C compiler when Fencepost is installed; use port instead")
         targets = {address: _target(placeholder, values) for address, placeholder in hosts}
         self._library, self._closing, self._rules = library.origin, contextlib.ExitStack(), list[str]()

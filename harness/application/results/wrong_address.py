@@ -5,6 +5,20 @@ from fencepost.harness.application.processes.complaints import KAFKA_PORT
 from fencepost.harness.application.processes.instances import Supervisor
 
 
+def _tried(server: ClusterServer, supervisor: Supervisor) -> list[str]:
+    lists = [server.bootstrap_servers(number) for number in supervisor.started]
+    ours = {int(address.rpartition(":")[2]) for servers in lists for address in servers.split(",")}
+    ours |= {server.entry(number)[1] for number in supervisor.started}
+    seen = (*supervisor.complaints.addresses, *supervisor.peers())
+    tried = [f"{host}:{port}" for host, port in seen if port not in ours]
+    return [address for address in tried if address not in dict(supervisor.hosts)]
+
+
+def tried_brokers(server: ClusterServer, supervisor: Supervisor) -> list[str]:
+    """Return the addresses in its output or its sockets that look like Kafka's, and are not the cluster's."""
+    return [one for one in _tried(server, supervisor) if KAFKA_PORT.fullmatch(one.rpartition(":")[2])]
+
+
 def wrong_address(server: ClusterServer, supervisor: Supervisor, is_sure: bool = False) -> str | None:
     """Return what its output or its sockets show, with the remedy; or None.
 
@@ -12,11 +26,8 @@ def wrong_address(server: ClusterServer, supervisor: Supervisor, is_sure: bool =
     """
     complaints, table = supervisor.complaints, f"[service.{supervisor.service or 'NAME'}] in fencepost.toml"
     lists = [server.bootstrap_servers(number) for number in supervisor.started]
-    ours = {int(address.rpartition(":")[2]) for servers in lists for address in servers.split(",")}
-    ours |= {server.entry(number)[1] for number in supervisor.started}
-    tried = [f"{host}:{port}" for host, port in (*complaints.addresses, *supervisor.peers()) if port not in ours]
-    tried = [address for address in tried if address not in dict(supervisor.hosts)]
-    if address := next((one for one in tried if KAFKA_PORT.fullmatch(one.rpartition(":")[2])), None):
+    tried = _tried(server, supervisor)
+    if address := next(iter(tried_brokers(server, supervisor)), None):
         return f'it tried {address}; add hosts = {{ "{address}" = "{{kafka}}" }} to {table}'
     if is_sure:
         return None

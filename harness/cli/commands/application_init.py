@@ -110,7 +110,7 @@ def _from_command(path: Path, plan: Plan, given: GivenInput, options: Mapping[st
 def _complete(path: Path, plan: Plan, given: GivenInput, options: Mapping[str, Any]) -> int:
     deployment, seen = _watch(plan, given, options)
     if not (seen.read or seen.written or seen.failures):
-        seen.failures.append("the services read and wrote no topic")
+        seen.failures.append("the services read and wrote no topic; if they wait for requests, add --url")
     lines = watched_file.additions(deployment, seen, given.feed or Feed(""), _shown_url(given)) if seen.work else ()
     return _print(path, seen, options, additions=list(lines))
 
@@ -161,6 +161,7 @@ def _lines(deployment: Deployment, seen: Discovery, given: GivenInput, options: 
     yield from (comment(f"Group {name} reads {', '.join(sorted(own))}.") for name, own in seen.groups.items() if own)
     yield setting("command", _command_line(service.command.words_with({})))
     yield "environment." + setting(*_ONE_ADDRESS)
+    yield from watched_file.start_lines(seen, service)
     yield from [setting("pipeline", pipelines)] if pipelines else watched_file.service_lines(deployment, seen, service)
 
 

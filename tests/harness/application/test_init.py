@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 from command_line import Command, in_process
 
+from fencepost.harness.application.processes.fixed_hosts import can_redirect
 from fencepost.harness.application.virtual.launch import close_fork_servers
 
 COMPOSE = """
@@ -64,6 +65,14 @@ async def main():
 
 asyncio.run(main())
 """
+WATCHED = (
+    "--brokers=1",
+    "--controllers=1",
+    '--sample={"order": {"orderId": "A-7"}}',
+    "--",
+    sys.executable,
+    "service.py",
+)
 
 
 @pytest.fixture
@@ -147,3 +156,29 @@ def test_errors_are_shown_and_a_sample_completes_the_file(fencepost: Command) ->
         {"g": {"pipeline": "in:out"}},
     )
     assert added["feed"]["in"]["value"] == '{"cents": 5, "order": {"orderId": "${id}"}}'
+
+
+@pytest.mark.soak
+def test_a_reader_of_partition_0_gets_a_topic_with_one_partition(fencepost: Command) -> None:
+    pytest.importorskip("aiokafka")
+    first = """import aiokafka; await producer.partitions_for("in"); consumer.assign([aiokafka.TopicPartition("in", 0)])
+        async for"""
+    Path("service.py").write_text(
+        SERVICE.replace('"in", **servers, group_id="g"', "**servers").replace("async for", first)
+    )
+    assert fencepost("exec", "--init", "--virtual-time", *WATCHED)[0] == 0
+    written = tomllib.loads(Path("fencepost.toml").read_text())
+    assert (written["topic"], written["service"]["app"]["pipeline"]) == (["in:1", "out:2"], "in:out")
+
+
+@pytest.mark.soak
+@pytest.mark.skipif(not can_redirect(), reason="it needs the library of hosts")
+@pytest.mark.parametrize(("address", "said"), [("kafka:29092", "kafka:29092"), ("localhost:9092", "any broker")])
+def test_a_fixed_address_is_led_to_the_cluster(fencepost: Command, address: str, said: str) -> None:
+    pytest.importorskip("aiokafka")
+    # It only pretends to try, because this machine may have a real broker there.
+    start = f"import os\nassert 'FENCEPOST_HOSTS' in os.environ, 'could not reach {said}'"
+    Path("service.py").write_text(start + SERVICE.replace('os.environ["KAFKA_BOOTSTRAP_SERVERS"]', repr(address)))
+    assert fencepost("exec", "--init", "--skip-waits", *WATCHED)[0] == 0
+    service = tomllib.loads(Path("fencepost.toml").read_text())["service"]["g"]
+    assert (service["hosts"], service["pipeline"]) == ({address: "{kafka}"}, "in:out")
