@@ -22,6 +22,9 @@ _FILES = ("compose.yaml", "compose.yml", "docker-compose.yaml", "docker-compose.
 _MOST_CONTAINERS = 200
 #: Stands for the Compose file of a project that has only a Dockerfile.
 _ONE_CONTAINER = "services: {app: {build: ., env_file: [{path: .env, required: false}]}}"
+#: Stands for the program of a project whose Compose file has only its servers.
+_ON_THE_HOST = "services: {app: {network_mode: host}}"
+_BUILD_FILES = ("Dockerfile", "Containerfile")
 
 
 class Role(Enum):
@@ -82,6 +85,18 @@ class Container:
         return list(dict.fromkeys(port for one in found for port in re.findall(r"(\d{1,5})(?:/tcp)?$", one)))
 
     @property
+    def published(self) -> list[str]:
+        """The ports under which the host reaches it."""
+        own = self.definition
+        short = [port for one in own.texts_at("ports") for port in re.findall(r"(\d{1,5}):\d+(?:/tcp)?$", one)]
+        return [*short, *filter(str.isdecimal, (text_at(one, "published") or "" for one in list_at(own.keys, "ports")))]
+
+    @property
+    def is_on_host(self) -> bool:
+        """Whether it reaches the others at their published ports."""
+        return self.definition.texts_at("network_mode") == ["host"]
+
+    @property
     def needs(self) -> list[str]:
         """The names of the containers that it depends on."""
         return [*mapping_at(self.definition.keys, "depends_on"), *self.definition.texts_at("depends_on")]
@@ -107,7 +122,7 @@ def read_project() -> Project:
     if (path := next((Path(name) for name in _FILES if os.path.isfile(name)), None)) is not None:
         overrides = [path.with_suffix(f".override{suffix}") for suffix in (".yaml", ".yml")]
         files = [(one, _document(one)) for one in (path, *filter(Path.is_file, overrides))]
-    elif (path := Path("Dockerfile")).is_file():
+    elif (path := next(filter(Path.is_file, map(Path, _BUILD_FILES)), None)) is not None:
         files = [(path, yaml_documents(_ONE_CONTAINER, str(path))[0])]
     else:
         raise InputError("--init: this folder has no Compose file or Dockerfile; give a command after -- to watch it")
@@ -116,7 +131,10 @@ def read_project() -> Project:
         raise InputError(f"{path}: it has more than {_MOST_CONTAINERS} services; use a file with fewer")
     containers = [_container(one, definitions) for one in definitions]
     if not any(one.role is Role.SERVICE for one in containers):
-        raise InputError(f"{path}: it has no service of your own; give your command, as in --init -- python app.py")
+        if not any(one.role is Role.BROKER for one in containers):
+            raise InputError(f"{path}: it has no service of your own; give your command, as in --init -- python app.py")
+        [own] = read_definitions([(path, yaml_documents(_ON_THE_HOST, str(path))[0])], [])
+        containers.append(Container(own, Role.SERVICE, BuildStage(), None))
     created = (topic for one in definitions for topic in created_topics(with_scripts(one.service, Description())))
     return Project(str(path), containers, {one.name: one.partitions or 1 for one in created if is_topic(one.name)})
 
@@ -136,7 +154,8 @@ def _container(own: Definition, every: list[Definition]) -> Container:
         written = text_at(own.keys, "build") or text_at(own.keys, "build", "context")
         folder = [*own.texts_at("build"), *own.texts_at("build", "context"), "."][0]
         context = Path(written.source if written else "").parent / folder
-        if os.path.isfile(file := context / [*own.texts_at("build", "dockerfile"), "Dockerfile"][0]):
+        files = [context / name for name in own.texts_at("build", "dockerfile") or _BUILD_FILES]
+        if file := next(filter(os.path.isfile, files), None):
             stage = read_dockerfile(file, context, text_at(own.keys, "build", "target"))
     if "entrypoint" in own.keys:
         stage.entrypoint, stage.command = _words(own, "entrypoint"), []

@@ -63,6 +63,8 @@ class Draft:
         yield comment(f"Answer each {MARK}question, check the commands, and run `fencepost exec --quick`.")
         topics = [f"{name}:{number}" for name, number in self.topics.items()]
         top: dict[str, object] = {"topic": topics or f"{MARK}Which topics must exist? {_WATCH}"}
+        for key, role in ("port", Role.BROKER), ("schema-registry-port", Role.REGISTRY):
+            top |= self._fixed_port(key, self._project.having(role))
         if self._jobs:
             top["setup"] = _setup(self._jobs)
         if source := next((one.inputs[0] for one in self.pipelines.values() if not one.outputs), None):
@@ -75,11 +77,18 @@ class Draft:
         yield from () if "allow" in typed else ALLOW_HINT
         for server in self.dependencies:
             yield from _dependency(server)
+            yield from (setting(*pair) for pair in self._fixed_port("proxy-port", [server]).items())
         yield from self._feeds()
         for name, own in self.services.items():
             yield from self._service(name, own)
 
+    def _fixed_port(self, key: str, servers: Sequence[Container]) -> dict[str, int]:
+        ports = (own.fixed_port(one) for one in servers for own in self.services.values())
+        return {key: port} if (port := next(filter(None, ports), None)) else {}
+
     def _pipeline_of(self, own: Wiring) -> Pipeline | None:
+        if own.container.is_on_host and not _topics_of(own):
+            return None
         named = _topics_of(own) or [("", topic) for topic in self.topics if len(self.topics) == 1]
         named = [(name, topic) for name, topic in named if not USUAL_NAME.search(f"{name}_{topic}")]
         inputs, outputs = (
@@ -104,8 +113,9 @@ class Draft:
             yield from feed_table(replace(feed, topic=topic), None)
         served = [name for name, one in self.pipelines.items() if not one.inputs]
         served += [name for name, own in self.services.items() if own.port and name not in self.pipelines]
+        served += self.services if self._given.url else ()
         for name in served[:1]:
-            start = f"http://{LOOPBACK}:{self.services[name].port}"
+            start = f"http://{LOOPBACK}:{self.services[name].port or '{port}'}"
             url = self._given.url_at(start) or f"{MARK}Where does {name} take its input? Such as {start}/orders"
             yield from feed_table(replace(feed, topic=f"{name}-requests"), url, name)
 

@@ -74,13 +74,23 @@ class Wiring:
         self.environment = self._environment()
         self.command = self._command()
 
+    def fixed_port(self, server: Container) -> int | None:
+        """Return the port that a server must really have, because `hosts` cannot redirect localhost for Go."""
+        if not (self.container.is_on_host and (self.directory / "go.mod").is_file()):
+            return None
+        advertised = re.findall(r"://(?:localhost|127\.0\.0\.1):(\d+)", " ".join(server.stage.environment.values()))
+        return next(map(int, sorted(server.published, key=lambda port: port not in advertised)), None)
+
     def hosts(self) -> dict[str, str]:
         """Return the addresses that must be in its code, because its variables and its command lack them."""
+        servers = self._project.having(Role.REGISTRY, Role.POSTGRESQL, Role.REDIS)
+        if self.container.is_on_host:
+            servers += self._project.having(Role.BROKER)
+            return {f"localhost:{port}": f"{{{placeholder_of(one)}}}" for one in servers for port in one.published}
         named = {
             *self.container.needs,
             *(value for name, value in self.environment.items() if _HOST_NAME.fullmatch(name)),
         }
-        servers = self._project.having(Role.REGISTRY, Role.POSTGRESQL, Role.REDIS)
         needed = [one for one in servers if named.intersection(one.hosts)]
         if all(one.role is not Role.BROKER for one in self.servers):
             needed += self._project.having(Role.BROKER)
@@ -171,7 +181,8 @@ class Wiring:
         for port in self.container.ports[:1]:
             line, times = re.subn(rf"(?<![\w.]){port}\b", "{port}", line)
             self.port = "{port}" if times else self.port
-        question = f"{MARK}Which command starts {self.container.name} outside its container?"
+        where = "" if self.container.is_on_host else " outside its container"
+        question = f"{MARK}Which command starts {self.container.name}{where}?"
         if self._has_secret(line, [*secrets_in_command(line, {}), *_TOKEN.findall(line)]):
             return f"{question} Its own has a secret; pass that in a variable"
         line = UNSET.sub(r"${\1}", line)

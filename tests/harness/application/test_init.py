@@ -125,6 +125,27 @@ def test_a_project_is_read_without_its_secrets_and_without_starting_it(fencepost
     assert (code, "service.audit.command" in err) == (254, True)
 
 
+@pytest.mark.parametrize("is_go", [False, True])
+def test_a_program_beside_its_servers_gets_their_published_ports(fencepost: Command, is_go: bool) -> None:
+    Path("go.mod" if is_go else "app.py").touch()
+    Path("compose.yaml").write_text("""services:
+      kafka: {image: apache/kafka, ports: ["127.0.0.1:29092:9092"]}
+      db: {image: postgres, ports: [{target: 5432, published: 5433}]}
+      cache: {image: redis, ports: [6379]}""")
+    assert "Which command starts app?" in fencepost("exec", "--init", "--url", "/orders")[1]
+    written = tomllib.loads(Path("fencepost.toml").read_text())
+    assert written["service"]["app"]["hosts"] == {"localhost:5433": "{db}", "localhost:29092": "{kafka}"}
+    assert written["feed"]["app-requests"]["url"] == "http://127.0.0.1:{port}/orders"
+    [database] = written["dependency"].values()
+    assert (written.get("port"), database.get("proxy-port")) == ((29092, 5433) if is_go else (None, None))
+
+
+def test_a_containerfile_is_a_dockerfile(fencepost: Command) -> None:
+    Path("Containerfile").write_text("FROM node\nCMD npm start")
+    fencepost("exec", "--init")
+    assert 'command = "npm start"' in Path("fencepost.toml").read_text()
+
+
 @pytest.mark.parametrize(
     ("content", "words"),
     [
