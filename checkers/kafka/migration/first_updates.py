@@ -6,6 +6,8 @@ Its successor sends nothing until the metadata next changes, so the partition st
 *BrokersUpdatedAtTakeover.* It covers the unfenced brokers whose registration has not changed since the election.
 """
 
+from types import MappingProxyType
+
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.routing import handles
@@ -31,12 +33,16 @@ class FirstUpdates(MigrationChecker):
     name = "migration-first-updates"
     claim = ClaimKind.METADATA_CONSISTENCY
     rules = (UPDATED,)
+    due = MappingProxyType({UPDATED: ev.MigrationState})
     needs = frozenset({ev.MigrationState.F, ev.ControlRequest.F})
 
     def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
         #: controller -> the event at which its driver became active, and the brokers that it owes a request
         self._owed: dict[int, tuple[Event, set[int]]] = {}
+
+    def is_due(self, event: Event) -> bool:
+        return isinstance(event, ev.MigrationState) and event.state == "DUAL_WRITE"
 
     @handles()
     def _on_request(self, event: ev.ControlRequest) -> None:

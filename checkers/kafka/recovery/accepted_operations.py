@@ -7,6 +7,7 @@ broker.
 """
 
 from collections.abc import Iterator
+from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
@@ -36,6 +37,7 @@ class AcceptedOperations(RecoveryChecker):
     name = "accepted-operations"
     claim = ClaimKind.RECOVERY
     rules = (ENDS,)
+    due = MappingProxyType({ENDS: ev.ZkAnswered})
     needs = frozenset({ev.ZkAnswered.F})
 
     def __init__(self, header: Header, state: SharedState) -> None:
@@ -47,14 +49,21 @@ class AcceptedOperations(RecoveryChecker):
         #: partition that has been reassigned -> its last change
         self._moves: dict[str, Event] = {}
 
+    def is_due(self, event: Event) -> bool:
+        is_creation = isinstance(event, ev.ZkAnswered) and _created(event)[0] == _TOPICS
+        return is_creation and self._has_had_time(self.state.faults.end)
+
+    def _has_had_time(self, end: Event | None) -> bool:
+        late_us = self.state.faults.late_us
+        return end is not None and late_us is not None and end.time_us >= late_us
+
     @handles()
     def _on_written(self, event: ev.ZkAnswered) -> None:
-        if event.operation == "Create" and event.error is None:
-            parent, _, topic = (event.path or "").rpartition("/")
-            if parent == _TOPICS:
-                self._creations[topic] = event
-            elif parent == DELETIONS_ZNODE:
-                self._deletions = dict.fromkeys(self._partitions_of(topic), event) | self._deletions
+        parent, topic = _created(event)
+        if parent == _TOPICS:
+            self._creations[topic] = event
+        elif parent == DELETIONS_ZNODE:
+            self._deletions = dict.fromkeys(self._partitions_of(topic), event) | self._deletions
 
     @handles()
     def _on_applied(self, event: ev.MetadataApplied) -> None:
@@ -69,10 +78,9 @@ class AcceptedOperations(RecoveryChecker):
 
     @handles()
     def _on_end(self, end: ev.QuietEnd) -> None:
-        late_us, partitions = self.state.faults.late_us, self.state.metadata.partitions
-        if late_us is None or end.time_us < late_us:
+        if not self._has_had_time(end):
             return
-        survivors = Survivors(self.header, self.state)
+        survivors, partitions = Survivors(self.header, self.state), self.state.metadata.partitions
         for name, request in self._deletions.items():
             cause = survivors.not_deleted(name) if name in partitions else NO_CAUSE
             self._check(name not in partitions, "deletion", topic_of(name), request, end, cause)
@@ -99,3 +107,10 @@ class AcceptedOperations(RecoveryChecker):
             cause = first_expected([cause, Survivors(self.header, self.state).no_majority()])
             node = None if claim is None else claim.node
             self.report_unrecovered(ENDS, what, since.index, node=node, key=key, cause=cause)
+
+
+def _created(event: ev.ZkAnswered) -> tuple[str, str]:
+    """Return the parent and the name of the znode that the request has created; both are empty if there is none."""
+    path = event.path if event.operation == "Create" and event.error is None else None
+    parent, _, name = (path or "").rpartition("/")
+    return parent, name

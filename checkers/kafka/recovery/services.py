@@ -4,6 +4,7 @@ An operation is late if it begins in the second half of the recovery period or a
 recovered.
 
 *GroupEventuallyJoined.* Example: a coordinator never completes a join, while its existing members continue normally.
+INCONSISTENT_GROUP_PROTOCOL is a permanent refusal only from a group with members.
 
 *EventuallyWriteAcked*, *GroupEventuallyJoined*, *CommitEventuallyAccepted*, *CommitEventuallyReadable*,
 *EventuallyReadable*, *EventuallyAdministered.* One successful request for each partition, group or topic is enough, and
@@ -190,12 +191,18 @@ class LateOperations(Consumer):
             invocation, attempts = self._open.pop(event.process)
             if attempts is not None:
                 attempts.complete(event, event.process % self._clients)
+                attempts.answered |= event.error == "INCONSISTENT_GROUP_PROTOCOL" and self._has_members(event.key)
             if event.type == OK and isinstance(event, ev.Poll):
                 self._take_poll(invocation, event)
             elif event.type == OK and isinstance(event, ev.Produce):
                 self._written.setdefault(event.key, event)
             elif event.type == OK and event.f == "delete-topic":  # its next creation is another test
                 self._attempts.pop(("create-topic", event.key or ""), None)
+
+    def _has_members(self, group: str | None) -> bool:
+        """Whether the group may have members, with which a new one must share an assignor."""
+        last = self._state.timeline.last(NOW, ev.GroupGeneration, ev.ConsumerGroupChanged, key=group)
+        return last is not None and (not isinstance(last, ev.GroupGeneration) or bool(last.members))
 
     @handles()
     def _observe(self, event: ev.GroupGeneration | ev.Authorised) -> None:

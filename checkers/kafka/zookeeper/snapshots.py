@@ -8,6 +8,7 @@ allows for that with an estimate of their number.
 """
 
 from collections import Counter
+from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
@@ -36,6 +37,7 @@ class ZooKeeperSnapshots(DeadlineChecker):
     name = "zookeeper-snapshots"
     claim = ClaimKind.RECOVERY
     rules = (SNAPSHOTS_TAKEN,)
+    due = MappingProxyType({SNAPSHOTS_TAKEN: ev.ZkSnapshot})
     views = (View.ZOOKEEPER,)
     needs = frozenset({ev.ZkApply.F, ev.ZkSnapshot.F})
     frequent = frozenset({ev.ZkApply.F})

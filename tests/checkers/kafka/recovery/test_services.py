@@ -7,6 +7,7 @@ import pytest
 
 from fencepost.harness.results.runs.run import run
 from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.workload import operation_at, topic_creations
 from fencepost.model.broker.consumer_requests import ConsumerRequests
 from fencepost.model.broker.groups.classic.membership import GroupMembership
 from fencepost.model.broker.groups.coordinator import GroupCoordinator
@@ -100,3 +101,16 @@ def test_polls_behind_an_open_transaction_prove_nothing(
     assert [
         violation.rule for one in result.results if one.checker == "liveness" for violation in one.violations
     ] == rules
+
+
+@pytest.mark.parametrize("has_member", [True, False])
+def test_only_a_group_with_members_may_refuse_an_assignor(monkeypatch: pytest.MonkeyPatch, has_member: bool) -> None:
+    if not has_member:
+        monkeypatch.setattr("fencepost.model.broker.groups.classic_state.common_protocols", lambda _: ())
+    joins = [
+        operation_at(at_us, client, "subscribe", group="g", topics=["t"], assignor=assignor)
+        for client, (at_us, assignor) in enumerate([(1_000_000, "range"), (14_000_000, "cooperative-sticky")])
+    ]
+    result = run(RunSpec(1, duration_us=2_000_000, faults=[], workload=[*topic_creations("t", 500_000, 3, {}), *joins]))
+    assert any(one.error == errors.INCONSISTENT_GROUP_PROTOCOL and one.time_us > 14_000_000 for one in result.events)
+    assert any(one.rule == "GroupEventuallyJoined" for each in result.results for one in each.violations) != has_member
