@@ -94,7 +94,8 @@ def test_a_scenario_hits_each_group(fencepost: Command, services: str, labels: t
     assert [first["schedule"], second["schedule"]] == [f"crash-after-commit:{label}" for label in labels]
     assert first["verdict"] == "valid" or "+" in services  # a crash of one process hits both groups
     messages = [one["message"] for one in second["violations"][: None if "+" in services else 1]]
-    (skipped,) = (one for one in messages if "The pipeline of service shipping to c skipped" in one)
+    (skipped,) = (one for one in messages if " to c skipped" in one)
+    assert skipped.startswith("The pipeline of service shipping") or "+" in services  # then it has never written to c
     assert "(shipping) committed past it" in skipped
     assert fencepost("replay", second["run_directory"])[0] == 0
 

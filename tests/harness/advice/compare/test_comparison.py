@@ -71,7 +71,9 @@ def test_a_topic_takes_longer_to_create_with_zookeeper_the_more_topics_there_are
     few, many = (
         {mode: measured(mode, partitions)["topic-create"]["create"] for mode in MODES} for partitions in (10, MANY)
     )
-    assert many["zk"] - few["zk"] > 75, "a hundred names more in each list of topics"
+    # The random placement of the new replicas costs as much as a few hundred names.
+    (large,) = measure(WorkItem("zk", 10 * MANY, ("topic-create",), 0))
+    assert large.figures_us["create"] - few["zk"] > 750, "a thousand names more in each list of topics"
     assert many["kraft"] == pytest.approx(few["kraft"], rel=0.02)
 
 
