@@ -120,7 +120,8 @@ class Objects:
         partitions = partitions_of([rng.choice((TOPICS[2], NAME))])[: rng.between(1, PARTITIONS)]
         protocol = rng.choice((CLASSIC, self._config.client.group_protocol.lower()))
         operations: Operations = [
-            rng.choice(({"f": "describe-group", **group, "protocol": protocol}, {"f": "list-groups"})),
+            {"f": "describe-group", **group, "protocol": protocol},
+            {"f": "list-groups"},
             {"f": "fetch-offsets", **group, "partitions": partitions, "require_stable": rng.chance(1, 2)},
             {"f": "delete-offsets", **group, "partitions": partitions},
             {"f": "delete-group", **group},

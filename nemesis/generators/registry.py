@@ -127,6 +127,7 @@ GENERAL: tuple[Entry, ...] = (
     _general("stalled-write", 4, 2, chain(disturb, stall_at_write, sometimes(follow_up, 1, 2))),
     _general("damaged-log", 1, 2, damage_log),
     _general("lost-acknowledgements", 1, 3, chain(mix((depose, 1), (restart, 1)), lose_acknowledgements)),
+    _general("failed-write", 1, 1, chain(fail_write, sometimes(follow_up, 1, 2))),
     _general("early-shutdown", 1, 2, chain(mix((disturb, 1), (restart, 1)), shut_down_early)),
 )
 _INTERRUPTED_STEP = chain(interrupt_step, sometimes(interrupt_load, 1, 3))
@@ -150,6 +151,8 @@ FIRST_START = Entry(
     "first-start", 1, mix((repeat(depose, 3, 6), 4), (repeat(mix((react, 1), (crash_at_write, 1)), 1, 3), 1))
 )
 FIRST_START_ONE_IN = {"kraft": 2, "zk": 8}
+#: The same for the quorum's first steps in a migration. They come only once, so random times seldom meet them.
+FIRST_TAKEOVER, FIRST_TAKEOVER_ONE_IN = Entry("first-takeover", 1, mix((lose_acknowledgements, 2), (contest, 1))), 2
 #: One in this many seeds loses a node permanently. A migration needs every node.
 PERMANENT_LOSS_ONE_IN = 5
 #: One in this many seeds falls quiet before the heal: of those that hit only coordinators, and of other general ones.

@@ -22,6 +22,7 @@ from fencepost.nemesis.core.fields import FaultError
 from fencepost.nemesis.core.targets import RandomSource
 from fencepost.nemesis.generators import registry
 from fencepost.nemesis.generators.generator import in_time
+from fencepost.nemesis.generators.groups import migration
 from fencepost.nemesis.generators.swarm import Swarm, coordinator_groups, server_groups
 from fencepost.nemesis.kinds import KINDS
 from fencepost.nemesis.kinds.kind import CLIENT_PLANES
@@ -238,6 +239,9 @@ def _generate_general(swarm: Swarm, may_hit_start: bool) -> list[Fault]:
     rng, timing = swarm.rng, swarm.timing
     is_hit_early = may_hit_start and not timing.is_migration and rng.chance(1, registry.FIRST_START_ONE_IN[timing.side])
     faults, from_us = swarm.narrowed().at_first_start() if is_hit_early else ([], 0)
+    if may_hit_start and timing.is_migration and rng.chance(1, registry.FIRST_TAKEOVER_ONE_IN):
+        takeover = replace(swarm, entries=[(registry.FIRST_TAKEOVER, 1)], groups=[(migration, 1)])
+        faults += takeover.episode(timing.begin_us)[0]
     series = rng.weighted(((0, 1), (1, 3), (2, 5)))
     for _ in range(series):
         faults += swarm.narrowed().back_to_back(from_us)

@@ -77,7 +77,7 @@ def lose_acknowledgements(context: Context) -> list[Fault]:
     The write takes effect, so the node meets its own work when it tries again.
     """
     rng, group, quorum = context.rng, context.group, context.group.upstream
-    begun = at(context, rng.choice((*group.election, OBSERVED + "node-started")))
+    begun = at(context, rng.choice((*group.election, *group.takeover[:2], OBSERVED + "node-started")))
     # The tiny pause only names the node for the later faults.
     faults = [Fault("pause", 100, None, begun, dict(HERE), name=context.next_name)]
     stored = "zookeeper.proposed" if quorum == "zookeepers" else "raft.leader-appended"
