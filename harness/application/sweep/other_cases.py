@@ -7,6 +7,7 @@ ruled out.
 """
 
 from collections.abc import Collection, Iterator
+from dataclasses import replace
 from itertools import product
 
 from fencepost.checkers.kafka.application.facts import Facts
@@ -19,7 +20,7 @@ from fencepost.harness.application.deployment.unusual import Unusual, spoilt
 from fencepost.harness.application.running.campaign import applicable
 from fencepost.harness.application.sweep import scripts
 from fencepost.harness.application.sweep.cases import Area, Likelihood, Proof, Row, SweepCase
-from fencepost.harness.application.sweep.target import BEYOND_US, Target
+from fencepost.harness.application.sweep.target import BEYOND_US, Fault, Target
 from fencepost.harness.wire.broker.census import has_fetch_sessions
 from fencepost.nemesis.core.events import APPLICATION
 from fencepost.nemesis.kinds.protocol import EvictFetchSessions
@@ -53,11 +54,15 @@ def restart(target: Target) -> SweepCase | None:
     """Return the case in which an idle instance is replaced. It then repeats the requests of its start."""
     if not (target.deployment.feeds and target.keeps_position):
         return None
-    host = target.hosts()[0]
-    run = target.run_at_work([target.stop([host]) | {"target": f"node {host}"}])
+    run = target.run_at_work(_restarting(target))
     return SweepCase(
         row=Row(target.name, "instance"), column="restart", what="it is restarted", area=Area.RESTART, run=run
     )
+
+
+def _restarting(target: Target) -> list[Fault]:
+    host = target.hosts()[0]
+    return [target.stop([host]) | {"target": f"node {host}"}]
 
 
 def evictions(target: Target) -> Iterator[SweepCase]:
@@ -106,6 +111,8 @@ def unusual_input(target: Target, never: Never) -> Iterator[SweepCase]:
         topic, row = feed.topic, Row(target.name, f"input:{feed.topic}")
         kinds = [kind for kind in _RECORDS if (kind, topic) not in never and _is_possible(target, kind, feed)]
         yield from (_unusual_record(target, row, kind, topic) for kind in kinds)
+        if Unusual.TRANSACTIONAL in kinds and target.keeps_position:
+            yield _restart_after_gaps(target, row, topic)
         if (Unusual.FLOOD, topic) not in never and can_flood(course, feed):
             yield _flood(target, row, feed)
         # A new partition moves keys, which changes the right result of a service that keeps state.
@@ -142,6 +149,22 @@ def _unusual_record(target: Target, row: Row, kind: Unusual, topic: str) -> Swee
         likelihood=Likelihood.HIGH,
         proofs=(Proof.UNUSUAL_INPUT,),
         never=f"{kind}:{topic}",
+    )
+
+
+def _restart_after_gaps(target: Target, row: Row, topic: str) -> SweepCase:
+    """A position that a service counts and stores for itself shows only when the service starts from it."""
+    case = _unusual_record(target, row, Unusual.TRANSACTIONAL, topic)
+    assert case.run.script is not None
+    script = case.run.script._replace(steps=scripts.after_two_batches(_restarting(target)))
+    return replace(
+        case,
+        column=f"{case.column}-restart",
+        what=f"{case.what}, and the service is restarted",
+        area=Area.RESTART,
+        run=case.run._replace(script=script),
+        likelihood=Likelihood.MEDIUM,
+        can_provoke=False,
     )
 
 

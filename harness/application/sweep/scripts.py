@@ -43,6 +43,11 @@ def around(faults: Sequence[Any] = ()) -> list[ScriptStep]:
     return [*_WARM_UP, ScriptStep(Action.INJECT, faults=faults), _BATCH, _STEADY, _AWAIT_FAULTS, _TAIL]
 
 
+def after_two_batches(faults: Sequence[Any]) -> list[ScriptStep]:
+    """Like `around`, for a service that has read past the marker between two transactions."""
+    return [*_WARM_UP, *around(faults)]
+
+
 def steady() -> list[ScriptStep]:
     """Return the steps for faults that wait from the start. As in a run without a script, input keeps its rate."""
     return [ScriptStep(Action.FEED, 15 * _SECOND_US), _AWAIT_FAULTS, ScriptStep(Action.FEED, 5 * _SECOND_US)]

@@ -359,6 +359,36 @@ def test_each_kind_of_input_fails_only_the_service_that_cannot_take_it(fencepost
     assert [sweep(fencepost, *options, switch=one)["verdict"] for one in (kind, "none")] == ["invalid", "valid"]
 
 
+#: It keeps its position in a file. With `counts`, that is the number of its records.
+OWN_POSITION = """
+import asyncio, os, pathlib, signal, sys
+from aiokafka import AIOKafkaConsumer, AIOKafkaProducer, TopicPartition
+
+async def main(servers=os.environ["KAFKA_BOOTSTRAP_SERVERS"]):
+    file, stop = pathlib.Path(os.environ["FENCEPOST_RUN_DIR"], "position"), asyncio.Event()
+    asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, stop.set)
+    producer = AIOKafkaProducer(bootstrap_servers=servers)
+    async with producer, AIOKafkaConsumer(bootstrap_servers=servers) as consumer:
+        consumer.assign([orders := TopicPartition("orders", 0)])
+        consumer.seek(orders, position := int(file.read_text()) if file.exists() else 0)
+        while not stop.is_set():
+            for record in (await consumer.getmany(timeout_ms=500)).get(orders, []):
+                await producer.send_and_wait("numbered", record.value, record.key)
+                file.write_text(str(position := 1 + (position if "counts" in sys.argv else record.offset)))
+
+asyncio.run(main())
+"""
+
+
+@pytest.mark.soak
+def test_a_counted_position_shows_after_gaps_and_a_restart(fencepost: Command) -> None:
+    Path("service.py").write_text(OWN_POSITION)
+    Path("own.toml").write_text('topic = ["orders", "numbered"]\nfeed = "orders:10/s"\npipeline = "orders:numbered"')
+    options = (*SMALL, "--virtual-time", "--case", "transactional*")
+    results = [sweep(fencepost, *options, switch=one, config="own.toml") for one in ("counts", "")]
+    assert [[case["state"] for case in one["cases"]] for one in results] == [["passed", "failed"], ["passed"] * 2]
+
+
 @pytest.mark.soak
 def test_a_commit_of_blocked_output_shows_only_when_the_service_ends(fencepost: Command) -> None:
     Path("service.py").write_text(FRAGILE)
