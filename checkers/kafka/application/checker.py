@@ -23,6 +23,7 @@ from fencepost.checkers.core.outcomes import Outcome
 from fencepost.checkers.core.routing import Handler
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.application import coverage, expiry, rules
+from fencepost.checkers.kafka.application.groups import commit_beyond_end
 from fencepost.checkers.kafka.application.known_bugs import bug_behind
 from fencepost.checkers.kafka.application.pipelines import order
 from fencepost.checkers.kafka.application.pipelines.account import Account
@@ -67,6 +68,7 @@ class Application(Guarantees):
         rules.KEY_ORDER,
         rules.SAME_OUTPUT,
         rules.CONSUMER_PROGRESS,
+        rules.COMMIT_AHEAD,
         rules.PRODUCER_PROGRESS,
         rules.SAME_OUTCOME,
         rules.OUTPUT_ENDS,
@@ -365,6 +367,10 @@ class Application(Guarantees):
         if self._facts.was_stopped:
             self.compared(rules.OUTPUT_ENDS, len(writers))
         self.compared(rules.CONSUMER_PROGRESS, len(coverage.checked_groups(progress)))
+        if not self.reader.faults:  # a fault can shorten a log
+            self.compared(rules.COMMIT_AHEAD, len(coverage.checked_groups(progress)))
+            for standing in progress.standings:
+                self.found(rules.COMMIT_AHEAD, commit_beyond_end(self.reader, standing))
         self._report_progress(progress, end)
         if not claim.comparisons:
             claim.waive(NOTHING_TO_COMPARE.name)

@@ -22,6 +22,7 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from fencepost.checkers.kafka.application.requests import ApplicationReader, Group
+from fencepost.checkers.kafka.guarantees.damage import Damage, Party
 from fencepost.checkers.kafka.guarantees.traffic import Batch, Commit, Partition, Read, Stored
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.partition_names import topic_of
@@ -108,6 +109,23 @@ def standing_of(reader: ApplicationReader, group: Group, now_us: int, faults_end
         _add_partition(standing, partition, now_us, faults_end_us, reader.expired.get(partition.key, 0))
     standing.advances.sort()
     return standing
+
+
+def commit_beyond_end(reader: ApplicationReader, standing: Standing) -> Damage | None:
+    """Return a last commit of the application that is beyond a partition's end, and beyond all that it has fetched."""
+    name = standing.group.name
+    for partition in standing.partitions:
+        if partition.key not in standing.beyond_end or not (partition.log and partition.commits.get(name)):
+            continue
+        offset, event = partition.commits[name][-1]
+        is_own = any((one.key, one.offsets.get(partition.key)) == (name, offset) for one in reader.commit_attempts)
+        if is_own and offset > max((fetch_position([read]) for read in partition.reads), default=offset):
+            what = (
+                f"Group {name} committed offset {offset} of {partition.key}, which ends at {partition.log.next_offset}"
+            )
+            why = "its next consumer skips records or loses its position. Commit the last processed offset plus 1"
+            return Damage(what, Party.APPLICATION_OR_LIBRARY.blamed(why), event, key=partition.key)
+    return None
 
 
 def unfetched(reader: ApplicationReader, group: Group, now_us: int) -> tuple[ev.AppAssignment, str] | None:

@@ -311,6 +311,9 @@ class Progress:
             return Party.APPLICATION.blamed(f"its last consumer left the group at {seconds(standing.left_us)}")
         if self.has_ended and not self.reader.facts.was_stopped:
             return Party.APPLICATION.blamed()
+        if standing.has_jumped:
+            why = "its consumer went on behind records that it had not fetched, as auto.offset.reset=latest does"
+            return Party.APPLICATION_OR_LIBRARY.blamed(why)
         if not standing.is_delivered:
             return Party.APPLICATION_OR_LIBRARY.blamed("the records were there, but were not fetched")
         return Party.APPLICATION_OR_LIBRARY.blamed("the records were fetched, but not committed")

@@ -31,6 +31,12 @@ CONSUMER_PROGRESS = Rule(
     "manual",
     assumes=(),
 )
+COMMIT_AHEAD = Rule(
+    "NoCommitBeyondEnd",
+    "Without faults, no group ends with an offset beyond the end of its partition.",
+    "manual",
+    assumes=(),
+)
 PRODUCER_PROGRESS = Rule(
     "ProducerProgress", "After the faults, a producer with an unfinished write succeeds again.", "manual", assumes=()
 )

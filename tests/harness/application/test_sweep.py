@@ -359,6 +359,14 @@ def test_each_kind_of_input_fails_only_the_service_that_cannot_take_it(fencepost
     assert [sweep(fencepost, *options, switch=one)["verdict"] for one in (kind, "none")] == ["invalid", "valid"]
 
 
+@pytest.mark.soak
+def test_a_commit_beyond_the_end_fails_without_a_fault(fencepost: Command) -> None:
+    ahead = "commit({one: records[-1].offset + 2 for one, records in batches.items()})"
+    Path("service.py").write_text(FRAGILE.replace("commit()", ahead))
+    code, out, _ = fencepost("exec", *SMALL[:-2], "--config", ".", "--", "python", "service.py", "none")
+    assert (code, "NoCommitBeyondEnd" in out) == (1, True)
+
+
 #: It keeps its position in a file. With `counts`, that is the number of its records.
 OWN_POSITION = """
 import asyncio, os, pathlib, signal, sys

@@ -77,12 +77,20 @@ def slow() -> Run:
         (consumer().fault().fetch(connection=2).produce("x").leave(), {}, "valid", "had 6 records left"),
         (consumer().fault().wait(99), SERVICE, "unknown", "committed no offset"),
         (consumer().commit(2).fetch(2).fetch(2).wait(31), SERVICE, "invalid", "fetches that record again and again"),
-        (consumer().produce("x").commit(99), SERVICE, "unknown", "beyond the end of in-0"),
+        (consumer().commit(6), SERVICE, "valid", ""),
+        (consumer().commit(7), SERVICE, "invalid", "committed offset 7 of in-0, which ends at 6"),
+        (consumer().fault().produce("x").commit(99), SERVICE, "unknown", "beyond the end of in-0"),
         (
             Run().produce("a", to="in-0").end_setup().produce("x"),
             {**SERVICE, **CATCHING_UP},
             "unknown",
             "never read in",
+        ),
+        (
+            consumer().commit(6).produce("x", to="in-0").ask("app-wait", "in-0", offset=7).wait(99),
+            SERVICE,
+            "invalid",
+            "went on behind records that it had not fetched",
         ),
         (looping(), SERVICE, "invalid", "rebalanced 4 times"),
         (looping(), {}, "invalid", "max.poll.interval.ms"),
@@ -118,7 +126,7 @@ def test_progress(run: Run, facts: dict[str, Any], verdict: str, words: str) -> 
     result = run.check(pipelines=[], **facts)
     assert result.verdict == verdict
     assert words in " ".join([*result.notes, *(one.message for one in result.violations)])
-    assert all(one.rule.endswith("Progress") for one in result.violations)
+    assert all(one.rule.endswith(("Progress", "BeyondEnd")) for one in result.violations)
 
 
 def test_a_history_without_the_end_of_the_application_is_not_checked_for_progress() -> None:

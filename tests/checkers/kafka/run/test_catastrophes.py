@@ -174,6 +174,7 @@ REPORTED = {
     "ConsumerProgress",
     "ProducerProgress",
     "OutputEnds",
+    "NoCommitBeyondEnd",
     "SameOutcome",
     "VerifySucceeds",
     *(rule.name for rule in GUARANTEES),
