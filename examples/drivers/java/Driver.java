@@ -254,6 +254,7 @@ public class Driver {
     static void consume(KafkaConsumer<String, String> consumer) throws InterruptedException {
         boolean commits = !JOB.consumer.get("enable.auto.commit").getAsBoolean();
         long end = JOB.close_after_ms == 0 ? Long.MAX_VALUE : System.currentTimeMillis() + JOB.close_after_ms;
+        JOB.close_after_ms *= 2;
         while (System.currentTimeMillis() < end) {
             Step step = nextStep();
             if (step.cancel_ms > 0) {

@@ -182,6 +182,7 @@ async function consumer() {
   for (;;) {
     const client = await startConsumer(report)
     await sleep(job.close_after_ms || 2 ** 30)
+    job.close_after_ms *= 2
     await call('disconnect', () => client.disconnect()).catch(() => {})
     say('return', { method: 'run' })
   }

@@ -150,12 +150,14 @@ func (job *Job) Start(library, module, oldestVersion string, unsupported ...stri
 // NextStep goes through the steps again and again.
 func (job *Job) NextStep() Step { return job.Steps[int(job.steps.Add(1)-1)%len(job.Steps)] }
 
-// CloseTime returns when a consumer that is created now has to be closed.
+// CloseTime returns when a consumer that is created now has to be closed. The next gets twice as long.
 func (job *Job) CloseTime() time.Time {
 	if job.CloseAfter == 0 {
 		return time.Now().AddDate(1, 0, 0)
 	}
-	return time.Now().Add(job.CloseAfter.Duration())
+	end := time.Now().Add(job.CloseAfter.Duration())
+	job.CloseAfter *= 2
+	return end
 }
 
 // Say prints one line.

@@ -123,6 +123,9 @@ def _drops_offset_fetch(bug: Suspect, traffic: _Traffic) -> Suspect:
 def _never_sends_offsets(bug: Suspect, traffic: _Traffic) -> Suspect:
     added = [one for one in traffic.of("AddOffsetsToTxn").values() if one.response and not one.response["error_code"]]
     hangs = any(traffic.is_last(one, "TxnOffsetCommit", "EndTxn", "InitProducerId") for one in added)
+    # A retry after a broken connection needs the coordinator in the same way.
+    lost = [one for one in traffic.of("TxnOffsetCommit").values() if one.response is None]
+    hangs |= any(traffic.is_last(one, "AddOffsetsToTxn", "EndTxn", "InitProducerId") for one in lost)
     return bug._replace(subjects=traffic.work) if hangs else bug
 
 

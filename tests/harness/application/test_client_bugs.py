@@ -60,6 +60,7 @@ def named(client_id: str, sent: Sent, run: Run, *uncaught: str) -> list[str]:
         ),
         ("librdkafka-offset-fetch", NO_OFFSETS, OFFSETS),
         ("librdkafka-offset-fetch", NO_OFFSETS, {"Fetch in": (59, FINE)}),
+        ("librdkafka-send-offsets", {"TxnOffsetCommit g": (5, None)}, {"EndTxn abort": (6, FINE)}),
         ("librdkafka-send-offsets", {"AddOffsetsToTxn g": (5, FINE)}, {"EndTxn abort": (6, FINE)}),
         (
             "kafka-python-transaction",

@@ -156,8 +156,9 @@ class Job:
         self._names = (f"{process}-{number}" for number in itertools.count(1))
 
     def steps_until_close(self) -> Iterator[dict[str, Any]]:
-        """Yield the steps of one consumer."""
+        """Yield the steps of one consumer. The next gets twice as long, so that one outlasts any rebalance."""
         end_s = time.monotonic() + self._close_after_s
+        self._close_after_s *= 2
         return itertools.takewhile(lambda _: time.monotonic() < end_s, self.steps)
 
     def new_records(self, step: Mapping[str, Any]) -> Iterator[tuple[str, bytes, int]]:
