@@ -69,7 +69,8 @@ SESSION_MESSAGES = (*_with_responses("Connect"), "ClientRequest", "ClientReply",
 KRAFT_CONTROLLER_MESSAGES = _with_responses("BrokerRegistration", "BrokerHeartbeat")
 ZK_CONTROLLER_MESSAGES = _with_responses("LeaderAndIsr", "UpdateMetadata", "StopReplica", "ControlledShutdown")
 ADMIN_MESSAGES = (*_with_responses("Admin", "AllocateProducerIds", "Describe", "Metadata"), "EnvelopeRequest")
-REPLICATION_MESSAGES = _with_responses("AlterPartition", "FollowerFetch", "OffsetsForLeaderEpoch")
+FOLLOWER_MESSAGES = _with_responses("FollowerFetch", "OffsetsForLeaderEpoch")
+REPLICATION_MESSAGES = (*_with_responses("AlterPartition"), *FOLLOWER_MESSAGES)
 RECORD_MESSAGES = _with_responses("Produce", "Fetch", "ListOffsets", "InitProducerId")
 GROUP_MESSAGES = (
     *_with_responses("FindCoordinator", "JoinGroup", "SyncGroup", "OffsetCommit", "OffsetFetch"),

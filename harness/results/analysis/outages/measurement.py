@@ -28,6 +28,7 @@ from fencepost.histories.event import INVOKE, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, group_partition
 from fencepost.histories.header import Header
 from fencepost.histories.partition_names import topic_of
+from fencepost.nemesis.core.events import FOLLOWER_MESSAGES
 
 CONTROLLER, LEADER, WRITES, COORDINATOR = SERVICES = ("controller", "leader", "writes", "coordinator")
 SHORTEST_US = 20_000
@@ -299,7 +300,8 @@ class _Observer:
         stop = None if replica.role else self._timeline.node(member).at(self._index).stop
         if stop is not None and stop.index > (replica.start.index if replica.start else partition.since):
             return False  # It has not begun to follow since its process stopped.
-        if reach.holds and reach.is_stalled(leader, member, self._fetch_passed_us.get((leader, member), 0)):
+        passed_us = self._fetch_passed_us.get((leader, member), 0)
+        if reach.holds and reach.is_stalled(leader, member, passed_us, FOLLOWER_MESSAGES):
             return False
         return reach.connected(leader, member) and replica.epoch <= partition.replicas[leader].epoch
 

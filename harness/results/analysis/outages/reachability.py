@@ -10,6 +10,7 @@ from collections.abc import Iterable, Sequence
 from fencepost.checkers.state.timeline import Timeline
 from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.vocabulary import Injected
+from fencepost.nemesis.core.events import RAFT_MESSAGES
 
 FOREVER_US = 1 << 62
 
@@ -19,7 +20,7 @@ class Reachability:
 
     next_end_us: when the next cut or hold ends.
     cuts: the links that are cut now, each as (sender, receiver).
-    holds: each link that is held now -> when its latest hold began.
+    holds: each link that is held now, with the type of its message if only one is held -> when its latest hold began.
     """
 
     def __init__(self, timeline: Timeline) -> None:
@@ -34,7 +35,7 @@ class Reachability:
         self._index, self.next_end_us = -1, FOREVER_US
         self._runs: dict[int, bool] = {}
         self.cuts: set[tuple[int, int]] = set()
-        self.holds: dict[tuple[int, int], int] = {}
+        self.holds: dict[tuple[int, int, str | None], int] = {}
 
     def _end_us(self, fault: Injected, with_heal: bool = True) -> int:
         end_us = self._timeline.fault_end_us(fault, with_heal)
@@ -50,14 +51,20 @@ class Reachability:
                 self.next_end_us = min(self.next_end_us, end_us)
                 links = [(one, other) for one, other in fault.links or ()]
                 if has_trait(fault.f, Trait.HOLDS_MESSAGES):
-                    self.holds.update(dict.fromkeys(links, fault.time_us))
+                    self.holds.update({(*link, fault.message): fault.time_us for link in links})
                 else:
                     self.cuts.update(links)
         return before != (self.cuts, self.holds)
 
-    def is_stalled(self, one: int, other: int, passed_us: int) -> bool:
-        """Whether a `hold` stalls a connection of two nodes, over which a message last passed at `passed_us`."""
-        return max(self.holds.get((one, other), -1), self.holds.get((other, one), -1)) >= passed_us
+    def is_stalled(self, one: int, other: int, passed_us: int, messages: Sequence[str]) -> bool:
+        """Whether a `hold` stalls a connection of two nodes, over which a message last passed at `passed_us`.
+
+        messages: the types that it carries. A held message of another type is on another connection.
+        """
+        return any(
+            began_us >= passed_us and {sender, receiver} == {one, other} and message in (None, *messages)
+            for (sender, receiver, message), began_us in self.holds.items()
+        )
 
     def is_cut(self, one: int, other: int) -> bool:
         """Whether the link between two nodes is cut, in one direction or both."""
@@ -81,7 +88,8 @@ class Reachability:
         reached = [
             other
             for other in others
-            if node == other or (self.connected(node, other) and not self.is_stalled(node, other, passed_us))
+            if node == other
+            or (self.connected(node, other) and not self.is_stalled(node, other, passed_us, RAFT_MESSAGES))
         ]
         return not others or 2 * len(reached) > len(others)
 

@@ -252,6 +252,14 @@ def test_a_hold_does_not_stop_a_controller_that_commits(history: HistoryBuilder)
     assert [each[:5] for each in history.outages()] == [("controller", None, 5, 6, "hold")]
 
 
+@pytest.mark.parametrize(("message", "is_outage"), [("RaftFetchRequest", True), ("FollowerFetchRequest", False)])
+def test_a_held_message_stalls_only_its_own_protocol(history: HistoryBuilder, message: str, is_outage: bool) -> None:
+    history.observes(1, "controller-claimed", 101, controller_epoch=1)
+    for voter in (102, 103):
+        history.injects(5, "hold-message", [voter], 2, links=[[voter, 101]], message=message)
+    assert bool(history.outages()) == is_outage
+
+
 def test_the_majority_is_that_of_the_current_voters(history: HistoryBuilder) -> None:
     history.observes(1, "controller-claimed", 101, controller_epoch=1)
     history.observes(2, "raft-voters", 101, value={"voters": [[101, "a", ""]]})
