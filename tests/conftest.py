@@ -14,6 +14,7 @@ import os
 import signal
 from typing import Any
 
+import no_local_constants  # noqa: F401
 import pytest
 from examples_budget import IS_SOAK, evenly
 from folder_times import FolderTimes

@@ -71,6 +71,7 @@ def test_a_shrunk_run_is_reported(stored_run: Path, full_disk: None, fencepost: 
     assert (data["run_directory"], data["unstored"]) == (None, f"store: {WHY}")
 
 
+@pytest.mark.soak
 def test_a_comparison_is_reported_if_its_plot_cannot_be_written(
     fencepost: Command, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:

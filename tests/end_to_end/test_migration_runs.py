@@ -111,6 +111,7 @@ AT_DUAL_WRITE = {"at_point": {"point": "migration.dual-write", "count": 1, "from
 SECOND = {"target": {"role": "node", "id": 2}}
 
 
+@pytest.mark.soak
 @pytest.mark.parametrize(
     ("fault", "late"),
     [
@@ -119,7 +120,6 @@ SECOND = {"target": {"role": "node", "id": 2}}
         ({"kind": "forget-broker", **AT_DUAL_WRITE, "duration_us": 6_000_000, **SECOND}, "kraft"),
     ],
 )
-@pytest.mark.sample(1)
 def test_the_operator_migrates_a_forgotten_broker_later(fault: dict[str, Any], late: str) -> None:
     """Also for a broker that was still on ZooKeeper when the migration was ended."""
     result = migrate([fault], 12_000_000)
@@ -138,6 +138,7 @@ def roll_back(delay_us: int) -> dict[str, Any]:
 HALF_WAY = {"kind": "delay-migration", "at_us": 3_600_000, "duration_us": 3_000_000}
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize(
     ("faults", "joined"),
     [([roll_back(700_000)], []), ([roll_back(1_300_000)], [1, 2]), ([roll_back(1_300_000), HALF_WAY], [1, 2])],
@@ -164,6 +165,7 @@ def from_dual_write(kind: str, delay_us: int) -> dict[str, Any]:
     return {"kind": kind, "at_point": point, "duration_us": 0}
 
 
+@pytest.mark.soak
 @pytest.mark.parametrize(
     ("faults", "on_the_way"),
     [
@@ -181,7 +183,6 @@ def from_dual_write(kind: str, delay_us: int) -> dict[str, Any]:
         ),
     ],
 )
-@pytest.mark.sample(1)
 def test_a_rollback_from_dual_writes_ends_on_zookeeper(faults: list[dict[str, Any]], on_the_way: list[str]) -> None:
     """Under load, and by all rules of both modes."""
     duration_us = 12_000_000 if len(faults) == 1 else 26_000_000
@@ -197,6 +198,7 @@ def test_a_rollback_from_dual_writes_ends_on_zookeeper(faults: list[dict[str, An
     assert {result.checker: result.verdict for result in result.results}["liveness-in-zookeeper"] == "valid"
 
 
+@pytest.mark.soak
 def test_a_finalised_migration_cannot_be_rolled_back() -> None:
     faults = [from_dual_write("roll-back", 4_000_000)]
     result = migrate(faults, 12_000_000)
@@ -205,6 +207,7 @@ def test_a_finalised_migration_cannot_be_rolled_back() -> None:
     assert not result.events[-1].value["operator"]["rolls_back"]
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize(
     "shape",
     [

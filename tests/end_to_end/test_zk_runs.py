@@ -25,6 +25,7 @@ def test_a_clean_seed_is_valid(seed: int) -> None:
     assert result.verdict == "valid", [v.message for result in result.results for v in result.violations]
 
 
+@pytest.mark.soak
 def test_a_written_out_spec_gives_the_same_history() -> None:
     first = run(RunSpec(seed=3, mode="zk", duration_us=6_000_000))
     assert run(spec_from_data(json.loads(json.dumps(first.spec.to_data())), "spec.json")).digest == first.digest
@@ -71,6 +72,7 @@ def test_the_shared_rules_apply_and_the_raft_rules_do_not() -> None:
         assert verdicts[name] == "valid"
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize(
     "properties", [{"inter.broker.protocol.version": "2.6"}, {"zookeeper.session.timeout.ms": "900"}]
 )

@@ -9,8 +9,17 @@ from xml.etree import ElementTree
 
 from locations import ROOT
 
-#: `python -m pytest`, with as few collections as in `conftest.py`.
-_PYTEST = "import gc; gc.set_threshold(50_000, 20, 200); import pytest; raise SystemExit(pytest.main())"
+#: `python -m pytest`, as lean as `conftest.py` makes it.
+_PYTEST = f"""
+import gc, runpy, sys
+gc.set_threshold(50_000, 20, 200)
+import pytest
+class Lean:
+    def pytest_collection_finish(self):
+        if "hypothesis" in sys.modules:
+            runpy.run_path({str(Path(__file__).with_name("no_local_constants.py"))!r})
+raise SystemExit(pytest.main(plugins=[Lean()]))
+"""
 
 
 def run_pytest(folder: Path, source: str, *arguments: str) -> subprocess.CompletedProcess[str]:
@@ -23,7 +32,7 @@ def run_pytest(folder: Path, source: str, *arguments: str) -> subprocess.Complet
     (folder / "test_kafka.py").write_text(source, encoding="utf-8")
     path = os.pathsep.join([str(ROOT / "src"), str(_installed(folder))])
     environment = {**os.environ, "PYTHONPATH": path, "COLUMNS": "160", "CI": "true"}
-    # Hypothesis collects the constants of all imported sources, which takes seconds without its cache.
+    # Hypothesis builds tables of Unicode, which takes seconds without its cache.
     environment["HYPOTHESIS_STORAGE_DIRECTORY"] = str(ROOT / ".hypothesis")
     environment.pop("PYTEST_ADDOPTS", None)
     return subprocess.run(

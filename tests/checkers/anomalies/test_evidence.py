@@ -129,6 +129,7 @@ def _growth(model: str, history: Callable[[int], list[Step]], size: int, **optio
     return large.lines / small.lines
 
 
+@pytest.mark.sample(5)
 @every_model
 def test_work_grows_linearly(model: str) -> None:
     assert _growth(model, lambda size: valid(model, rounds=size), 20) < 14
@@ -156,6 +157,7 @@ def _indeterminate_adds(size: int) -> list[Step]:
     return [*(Step(process, "add", 1, 1, INFO) for process in range(size)), Step("r", "read", None, 1)]
 
 
+@pytest.mark.sample(2)
 @pytest.mark.parametrize(
     ("model", "history", "options"),
     [

@@ -86,6 +86,7 @@ def test_a_check_consults_the_budget_often_and_is_unknown_whenever_it_runs_out(n
         assert "the limit of looks" in report.words()
 
 
+@pytest.mark.soak
 def test_a_verdict_stands_though_the_budget_ends_before_further_options_are_tried() -> None:
     calls, analyse = transactions("w"), partial(ANOMALY_MODELS["rw-register"].analyse, all_anomalies=True)
     unlimited = CountingBudget()

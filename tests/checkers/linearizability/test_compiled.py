@@ -304,6 +304,7 @@ def test_a_limit_of_memory_gives_unknown(engine: Any) -> None:
     assert analysis.undecided[0].reason == "the memory limit of 1,000,000 bytes"
 
 
+@pytest.mark.soak
 @built
 @pytest.mark.usefixtures("small_heap")
 def test_nothing_leaks() -> None:

@@ -179,6 +179,7 @@ def test_every_model_has_a_script() -> None:
     assert sorted(SCRIPTS) == sorted(MODELS)
 
 
+@pytest.mark.sample(8)
 @pytest.mark.parametrize("model", MODELS)
 def test_a_corrupted_history_is_not_valid(tmp_path: Path, model: str) -> None:
     script, permitted = SCRIPTS[model]

@@ -73,7 +73,8 @@ def test_only_a_commit_that_reaches_the_database_takes_effect() -> None:
         assert sorted(direct.execute("TABLE faults")) == [("lose-answers call=3",), ("slow-calls delay=10ms",)]
 
 
-@pytest.mark.parametrize("clock", ["--skip-waits", pytest.param("--no-skip-waits", marks=pytest.mark.soak)])
+@pytest.mark.soak
+@pytest.mark.parametrize("clock", ["--skip-waits", "--no-skip-waits"])
 def test_a_commit_after_a_failed_write_is_invalid(executed: Exec, clock: str) -> None:
     [violation] = executed("--config", "careless.toml", "--duration", "1s", clock)["violations"]
     assert violation["rule"] == "NoSkippedInput"

@@ -75,6 +75,7 @@ def test_the_result_says_why_the_clock_did_not_jump(fencepost: Command, monkeypa
     assert "not skipped: sleep cannot use the clock" in out
 
 
+@pytest.mark.soak
 @needs_skipping
 def test_a_slow_dependency_causes_no_timeout(fencepost: Command) -> None:
     def answer_late() -> None:

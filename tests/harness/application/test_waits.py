@@ -57,6 +57,7 @@ def test_the_place_is_shown(
     assert about["failures"] == []
 
 
+@pytest.mark.soak
 def test_stacks_on_standard_output_do_not_reach_a_listener(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """A JVM prints them there, and a driver's lines must keep to its protocol."""
     monkeypatch.chdir(tmp_path)

@@ -157,6 +157,7 @@ def test_ids_that_are_there_before_the_application_prove_nothing() -> None:
     assert not after(output_ids="cat later || { echo 7 > later; false; }").gaps
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize(("ending", "code"), [("", 0), ("; print('2 rows differ'); sys.exit(1)", 1)])
 def test_verify_runs_against_the_recovered_cluster(fencepost: Command, ending: str, code: int) -> None:
     Path("check.py").write_text(f"{PRODUCER}send('check'){ending}")
@@ -188,6 +189,7 @@ def test_runs_without_faults_must_agree(fencepost: Command, key: str, code: int,
     assert (found, data["schedule"]) == (code, name)
 
 
+@pytest.mark.soak
 def test_shutdown_sends_sigterm_and_keeps_the_connections() -> None:
     Path("app.py").write_text(
         PRODUCER
@@ -216,8 +218,8 @@ if not os.path.exists("stopped"):
     assert (cluster.course.restarts, cluster.course.failures) == (1, [])
 
 
+@pytest.mark.soak
 @pytest.mark.parametrize(("when", "rules"), [("before", ["NoRepeatedInput"]), ("after", [])])
-@pytest.mark.sample(1)
 def test_a_crash_before_the_commit_hits_a_consumer_without_output_topics(when: str, rules: list[str]) -> None:
     with LiveCluster("orders:1", pipelines="orders:", output_ids="cat ids") as cluster:
         cluster.produce_many("orders", {"1": "one", "2": "two"})

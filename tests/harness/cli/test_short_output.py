@@ -68,6 +68,7 @@ def test_a_valid_campaign(lines):
     assert re.search(r"acknowledged records [1-9]\d* written", lines(0, 23, "campaign", "--mode", "zk", *ONE_SEED))
 
 
+@pytest.mark.soak
 def test_a_campaign_tells_its_failure_once_and_shrunk(lines):
     bug = ("--schedule", "zombie-controller", "--bug", "ZOMBIE-CTRL")
     out = lines(1, 23, "campaign", *bug, "--seeds", 1, "--branches", 0, "--jobs", 1, "--budget", "0s")

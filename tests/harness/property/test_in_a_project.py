@@ -39,6 +39,7 @@ def test_both(cluster, fencepost_cluster):
 """
 
 
+@pytest.mark.soak
 def test_the_names_of_a_project_stay_its_own(tmp_path: Path) -> None:
     (tmp_path / "theirs.py").write_text(f"{PLUGIN}\npytest.register_assert_rewrite('fencepost')\n")
     found = failures(tmp_path, FOREIGN, "-p", "theirs")

@@ -179,6 +179,7 @@ TestShort.settings = settings(max_examples=1, stateful_step_count=1)
 """
 
 
+@pytest.mark.soak
 def test_the_examples_of_a_hypothesis_test_are_added_up(tmp_path: Path):
     output = run_pytest(tmp_path, f"WRITE = {WRITE}\n{TESTS}", "-vs", "-W", "default::UserWarning").stdout
     assert re.findall(r"FAILED \S+::(\w+)", output) == ["test_missing"], output

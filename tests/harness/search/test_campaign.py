@@ -163,9 +163,9 @@ def test_campaigns_of_other_options_have_summaries_of_their_own(config):
         *(
             replace(config, **change)
             for change in (
-                {"spec": RunSpec(seed=0, duration_us=2_000_000)},
-                {"spec": RunSpec(seed=0, draw_from="core")},
-                {"spec": RunSpec(seed=0, properties={"min.insync.replicas": "1"})},
+                {"tested": RunSpec(seed=0, duration_us=2_000_000)},
+                {"tested": RunSpec(seed=0, draw_from="core")},
+                {"tested": RunSpec(seed=0, properties={"min.insync.replicas": "1"})},
                 {"keep": "all"},
                 {"until_failure": True},
             )

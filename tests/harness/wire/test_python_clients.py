@@ -182,8 +182,8 @@ def test_a_client_writes_and_reads_through_failovers(client: Callable[[str], lis
     assert differences(events) == []
 
 
+@pytest.mark.soak
 @pytest.mark.parametrize("client", [with_confluent_kafka, with_kafka_python, with_aiokafka])
-@pytest.mark.sample(1)
 def test_a_client_writes_and_reads_through_faults_of_the_protocol(client: Callable[[str], list[Sent]]) -> None:
     faults = [*PROTOCOL_FAULTS, *(SESSION_FAULTS if client is with_kafka_python else ())]
     spec = wire_spec(1, topics=[Topic("orders", 1)], faults=map(typed_fault, faults), first_broker_id=0)

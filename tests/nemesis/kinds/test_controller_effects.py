@@ -48,6 +48,7 @@ def count_during_fault(result: RunResult, f: str) -> int:
     return sum(event.f == f and BEGIN_US <= event.time_us <= BEGIN_US + LENGTH_US for event in result.events)
 
 
+@pytest.mark.sample(4)
 @pytest.mark.parametrize("kind", FAULTS)
 def test_the_cluster_survives_and_recovers(kind: str) -> None:
     result = run_with(kind)

@@ -177,8 +177,8 @@ def test_combined_nodes_are_brokers_and_controllers() -> None:
         check([kill(target="node 101")], shape=Shape(combined=True))
 
 
+@pytest.mark.soak
 @pytest.mark.parametrize("mode", ["kraft", "zk"])
-@pytest.mark.sample(1)
 def test_no_generated_or_shrunk_schedule_is_refused(mode: str) -> None:
     for seed in SEEDS:
         spec = _generated(mode, seed)

@@ -261,6 +261,7 @@ def test_simulated_databases_get_their_levels() -> None:
         assert {level: check(history(workload), level).verdict for level in verdicts} == verdicts
 
 
+@pytest.mark.soak
 def test_a_long_history_gets_the_same_verdict_without_the_graph(monkeypatch: pytest.MonkeyPatch) -> None:
     histories = [random_history(seed, lists=False) for seed in range(examples(400) // 4)]
     usual = [check(calls, level).verdict for calls in histories for level in models()]

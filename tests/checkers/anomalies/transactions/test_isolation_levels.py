@@ -83,6 +83,7 @@ def is_causal(calls: list[Call]) -> bool:
     return bool(nx.is_directed_acyclic_graph(order))
 
 
+@pytest.mark.soak
 @pytest.mark.parametrize("block", [3, 4096])
 def test_longer_histories_agree_with_the_plain_algorithm(block: int, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(visibility, "BLOCK", block)

@@ -3,6 +3,7 @@
 from dataclasses import dataclass, replace
 from random import Random
 
+import pytest
 from application_history import Run
 from hypothesis import given, settings
 from hypothesis import strategies as st
@@ -136,6 +137,7 @@ def test_a_corruption_is_never_valid(plan: Plan, corruption: str, clock: int) ->
     assert verdict == "invalid" or (corruption, verdict) == ("stall", "unknown")
 
 
+@pytest.mark.soak
 @settings(max_examples=200)
 @given(plans(), st.integers(1, 999), st.integers(0, 999))
 def test_new_timestamps_and_other_batches_are_harmless(plan: Plan, clock: int, batching: int) -> None:

@@ -153,6 +153,7 @@ def test_lookahead_accepts_where_plain_depth_first_gets_stuck() -> None:
     assert 3 * foreseeing < plain
 
 
+@pytest.mark.soak
 def test_lookahead_restarts_and_makes_progress(monkeypatch: pytest.MonkeyPatch) -> None:
     """With frequent restarts it skips many configurations, and is still correct."""
     monkeypatch.setattr("fencepost.checkers.linearizability.pure.lookahead_search._PATIENCE", 1)

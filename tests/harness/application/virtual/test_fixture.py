@@ -95,6 +95,7 @@ async def forget_await() -> None:
     exit_early()
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize(
     ("mistake", "words"),
     [

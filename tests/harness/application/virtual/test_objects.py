@@ -152,6 +152,7 @@ def test_mocks_logs_output_and_files_get_the_calls(virtual_cluster, monkeypatch,
     assert (capsys.readouterr().out, (tmp_path / "orders").read_text()) == ("done\n", "orders: a")
 
 
+@pytest.mark.soak
 def test_a_client_fails_only_the_test_that_uses_it_and_a_later_run_is_the_same(virtual_cluster) -> None:
     service, started = Service(), Service.started
     one, other = virtual_cluster.run(service.run), virtual_cluster.run(service.run)
@@ -162,6 +163,7 @@ def test_a_client_fails_only_the_test_that_uses_it_and_a_later_run_is_the_same(v
         assert not service.producer
 
 
+@pytest.mark.soak
 @pytest.mark.virtual_cluster(instances=2)
 def test_instances_and_killed_processes_add_up_in_the_order_of_time(virtual_cluster) -> None:
     ticks, counts, seen, called = [], Counter(tick=10), defaultdict(set), mock.Mock()
@@ -186,6 +188,7 @@ def test_instances_and_killed_processes_add_up_in_the_order_of_time(virtual_clus
         assert state.total <= 3
 
 
+@pytest.mark.soak
 def test_a_list_that_processes_change_differently_is_unavailable(virtual_cluster) -> None:
     orders, seen = [1, 2, 3], set()
 
@@ -317,6 +320,7 @@ def test_unavailable_values_cannot_pass_for_distinct(virtual_cluster) -> None:
         set(charged)
 
 
+@pytest.mark.soak
 def test_side_effects_context_and_a_logger_that_does_not_propagate(virtual_cluster, caplog, monkeypatch) -> None:
     charge, opened = mock.Mock(side_effect=[1, 2]), mock.mock_open()
     variable, local, logger = ContextVar[list]("orders"), threading.local(), logging.getLogger("quiet shop")

@@ -8,6 +8,7 @@ import pytest
 from fencepost.harness.application.virtual.sleeper import Sleeper
 
 
+@pytest.mark.soak
 @pytest.mark.parametrize("lines", [2, 3, 4])
 def test_the_cleanup_after_sigterm_can_still_run_the_work(lines):
     seen, callers = [], []

@@ -84,6 +84,7 @@ def test_a_run_that_cannot_be_read_says_why(server: StoreServer) -> None:
     assert (status, "results are a JSON object" in text, "<img" in text) == (422, True, False)
 
 
+@pytest.mark.soak
 def test_a_browser_lists_the_store(server: StoreServer, tmp_path: Path) -> None:
     document, console = opened(f"http://127.0.0.1:{server.server_address[1]}/", tmp_path / "profile")
     assert console == []

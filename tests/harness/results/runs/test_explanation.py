@@ -69,6 +69,7 @@ def test_a_request_without_a_response_shows_who_waits(monkeypatch: pytest.Monkey
     assert "its work went no further" in traced
 
 
+@pytest.mark.soak
 def test_the_debugger_names_the_handler_of_each_step(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -83,6 +84,7 @@ def test_the_debugger_names_the_handler_of_each_step(
     assert (code, "the steps are numbered from 1 to 6" in error) == (254, True)
 
 
+@pytest.mark.sample(2)
 @pytest.mark.parametrize(
     ("bug_id", "said"),
     [
