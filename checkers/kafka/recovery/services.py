@@ -4,13 +4,13 @@ An operation is late if it begins in the second half of the recovery period or a
 recovered.
 
 *GroupEventuallyJoined.* Example: a coordinator never completes a join, while its existing members continue normally.
-INCONSISTENT_GROUP_PROTOCOL is a permanent refusal only from a group with members.
 
 *EventuallyWriteAcked*, *GroupEventuallyJoined*, *CommitEventuallyAccepted*, *CommitEventuallyReadable*,
 *EventuallyReadable*, *EventuallyAdministered.* One successful request for each partition, group or topic is enough, and
 a permanent refusal, such as a denial, counts as one. These are not failures:
 
 - a client's first error about a stale leader or generation;
+- a refused join that conflicts with a member, commit of a client that is none, or creation with given replicas;
 - a request still open at the end, within its timeout;
 - a request that began before its topic existed.
 
@@ -78,6 +78,9 @@ STALE = (
 #: Preferred elections move coordinators even in a healthy cluster. So these errors are ignored if a load ends later.
 #: The new coordinator gives the second until it has begun to load.
 LOADING = ("COORDINATOR_LOAD_IN_PROGRESS", "NOT_COORDINATOR")
+#: A new member shares no assignor with the others, or has the instance id of one.
+_CONFLICTS = ("INCONSISTENT_GROUP_PROTOCOL", "UNRELEASED_INSTANCE_ID")
+_NOT_A_MEMBER = ("UNKNOWN_MEMBER_ID", "ILLEGAL_GENERATION", "GROUP_ID_NOT_FOUND")
 
 
 class Service(NamedTuple):
@@ -128,11 +131,13 @@ class Attempts:
     event: int = 0
     replicas: int = 0
 
-    def complete(self, event: Event, client: int) -> None:
+    def complete(self, event: Event, client: int, may_be_improper: bool) -> None:
         began_us = self.open.pop(event.process)
         error = event.error or ""
         if event.type == OK or error.endswith(FINAL_ERRORS):
             self.answered = True
+        elif may_be_improper:
+            return
         elif error in STALE and (client, error) not in self.stale_errors:
             self.stale_errors.add((client, error))
         else:
@@ -190,8 +195,7 @@ class LateOperations(Consumer):
         if event.process in self._open:
             invocation, attempts = self._open.pop(event.process)
             if attempts is not None:
-                attempts.complete(event, event.process % self._clients)
-                attempts.answered |= event.error == "INCONSISTENT_GROUP_PROTOCOL" and self._has_members(event.key)
+                attempts.complete(event, event.process % self._clients, self._may_be_improper(event))
             if event.type == OK and isinstance(event, ev.Poll):
                 self._take_poll(invocation, event)
             elif event.type == OK and isinstance(event, ev.Produce):
@@ -199,8 +203,24 @@ class LateOperations(Consumer):
             elif event.type == OK and event.f == "delete-topic":  # its next creation is another test
                 self._attempts.pop(("create-topic", event.key or ""), None)
 
+    def _may_be_improper(self, event: ev.Operation) -> bool:
+        """Whether a working cluster may refuse the request so. Generated ones know nothing of their object's state."""
+        if isinstance(event, ev.Subscribe):
+            return event.error in _CONFLICTS and self._has_members(event.key)
+        if isinstance(event, ev.CommitOffsets) and event.error in _NOT_A_MEMBER:
+            # Only simulated members say that they are.
+            members = self._state.timeline.earlier(NOW, ev.GroupHeartbeats, key=event.key)
+            is_stranger = all(one.member != event.member for one in members)
+            return (
+                self._state.timeline.header.target is None
+                and is_stranger
+                and (bool(event.member) or self._has_members(event.key))
+            )
+        is_placed = isinstance(event, ev.CreateTopic) and event.assignments is not None
+        return is_placed and event.error == "INVALID_REPLICA_ASSIGNMENT"
+
     def _has_members(self, group: str | None) -> bool:
-        """Whether the group may have members, with which a new one must share an assignor."""
+        """Whether the group may have members."""
         last = self._state.timeline.last(NOW, ev.GroupGeneration, ev.ConsumerGroupChanged, key=group)
         return last is not None and (not isinstance(last, ev.GroupGeneration) or bool(last.members))
 

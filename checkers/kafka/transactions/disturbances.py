@@ -4,7 +4,8 @@ Such an error is a violation unless something explains it. There are two explana
 
 - The producer lost its transactional id: a rival initialised it, its transaction timed out, or the id expired. The
   coordinator's log shows that, as states whose `why` says what wrote them.
-- A partition's leader forgot the producer, or its verification of a batch, after producer.id.expiration.ms.
+- A partition's leader forgot the producer, or its verification of a batch, after producer.id.expiration.ms. Or it
+  never knew the producer, and got a later batch first.
 
 `shared` is the checkers' common view of the history. Its `timeline` finds events before or after an index.
 
@@ -15,7 +16,7 @@ A `Transaction` is what the client saw: its `invocation`, and its `completion` w
 
 from collections.abc import Iterator, Sequence
 
-from fencepost.checkers.policy.causes import PRODUCER_EXPIRED, Cause
+from fencepost.checkers.policy.causes import OVERTAKEN_BATCH, PRODUCER_EXPIRED, Cause
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.transaction_logs import ONGOING, OPEN, Appended, State
 from fencepost.checkers.state.transactions import Transaction
@@ -97,7 +98,7 @@ def _was_due_to_abort(shared: SharedState, first: State, until: Event) -> bool:
 
 
 def expiry_behind(shared: SharedState, transaction: Transaction, expiration_us: int) -> Cause | None:
-    """Return the expiry in a partition that explains the transaction's error, or None.
+    """Return what a partition has forgotten or never known that explains the transaction's error, or None.
 
     expiration_us: producer.id.expiration.ms. What a partition forgets earlier explains nothing.
     """
@@ -109,22 +110,18 @@ def expiry_behind(shared: SharedState, transaction: Transaction, expiration_us: 
         found = (_forgotten_sequence(shared, transaction, key, expiration_us) for key in _unwritten(transaction))
         expiry, what = next(filter(None, found), None), "sequence"
         if expiry is None:
-            overtaken = (
-                overtaking_after_expiry(shared, transaction, key, expiration_us) for key in _unwritten(transaction)
-            )
+            overtaken = (overtaking(shared, transaction, key, expiration_us) for key in _unwritten(transaction))
             return next(filter(None, overtaken), None)
     else:
         return None
     return None if expiry is None else _forgotten(expiry, what)
 
 
-def overtaking_after_expiry(
-    shared: SharedState, transaction: Transaction, key: str, expiration_us: int
-) -> Cause | None:
-    """Return the expiry that let a later batch of an aborted transaction overtake its first one in this partition.
+def overtaking(shared: SharedState, transaction: Transaction, key: str, expiration_us: int) -> Cause | None:
+    """Return what let a later batch of an aborted transaction overtake its first one in this partition.
 
     In protocol version 1, a leader accepts any sequence from a producer that it does not know. Only its note of the
-    first batch's verification keeps the order, and that expires.
+    first batch's verification keeps the order. That expires, and is never made if the batch went to a former leader.
     """
     completion, timeline = transaction.completion, shared.timeline
     later = [record for partition, record, _ in completion.sends if partition == key][1:]
@@ -142,7 +139,23 @@ def overtaking_after_expiry(
                 and expiry.age_us >= expiration_us
             ):
                 return _forgotten(expiry, "verification")
+        if _may_have_missed_leader(shared, transaction, batch):
+            words = (
+                f"The first batch for {key} did not reach broker {batch.event.node}, which did not know the producer"
+            )
+            return Cause(OVERTAKEN_BATCH, words, (batch.event.index,))
     return None
+
+
+def _may_have_missed_leader(shared: SharedState, transaction: Transaction, batch: Appended) -> bool:
+    """Whether the partition has had another leader, and only this batch was verified. It was then the first to come."""
+    timeline, append = shared.timeline, batch.event
+    requests = timeline.later(transaction.invocation.index, ev.TxnRequest, key=transaction.id)
+    verified = sum(
+        one.index < append.index and one.api == "verify" and append.key in one.partitions for one in requests
+    )
+    starts = timeline.earlier(append.index, ev.LeaderStart, key=append.key)
+    return verified == 1 and any(one.node != append.node for one in starts)
 
 
 def _is_producer_known(shared: SharedState, batch: Appended) -> bool:

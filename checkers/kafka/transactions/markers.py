@@ -39,7 +39,7 @@ from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
 from fencepost.checkers.kafka.record_rules import ORDER
 from fencepost.checkers.kafka.transactions.base import ATOMICITY, FENCING, PRECOMMITTED, TransactionChecker
-from fencepost.checkers.kafka.transactions.disturbances import overtaking_after_expiry
+from fencepost.checkers.kafka.transactions.disturbances import overtaking
 from fencepost.checkers.policy.causes import DELETED_TOPIC, PRODUCER_EXPIRED, Cause
 from fencepost.checkers.state.partition_ledger import PartitionLedger
 from fencepost.checkers.state.replica_logs import LogEntry
@@ -324,7 +324,7 @@ class Markers(TransactionChecker):
                     "the later record",
                     written[record].event,
                     transaction.events,
-                    cause=overtaking_after_expiry(self.state, transaction, partition, self._expiration_us)
+                    cause=overtaking(self.state, transaction, partition, self._expiration_us)
                     or self.cause_of(transaction),
                 )
                 return

@@ -114,3 +114,17 @@ def test_only_a_group_with_members_may_refuse_an_assignor(monkeypatch: pytest.Mo
     result = run(RunSpec(1, duration_us=2_000_000, faults=[], workload=[*topic_creations("t", 500_000, 3, {}), *joins]))
     assert any(one.error == errors.INCONSISTENT_GROUP_PROTOCOL and one.time_us > 14_000_000 for one in result.events)
     assert any(one.rule == "GroupEventuallyJoined" for each in result.results for one in each.violations) != has_member
+
+
+def test_late_requests_that_must_be_refused_are_no_failure() -> None:
+    commit = operation_at(14_000_000, 0, "commit-offsets", group="g", offsets=[["t", 0, 1]], generation=1)
+    (creation,) = topic_creations("u", 14_000_000, -1, {})
+    workload = [
+        *topic_creations("t", 500_000, 3, {}),
+        commit,
+        commit,
+        creation | {"partitions": -1, "assignments": [[1, 1]]},
+    ]
+    result = run(RunSpec(1, duration_us=2_000_000, faults=[], workload=workload))
+    assert sum(bool(one.error) and one.f in ("commit-offsets", "create-topic") for one in result.events) >= 3
+    assert not [one for each in result.results for one in each.violations]

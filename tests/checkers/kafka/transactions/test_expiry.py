@@ -139,3 +139,19 @@ def test_a_batch_may_be_overtaken_only_if_its_own_verification_has_expired(chang
     history.fails("OUT_OF_ORDER_SEQUENCE_NUMBER", sends=[[KEY, "x", None], [KEY, "r0", 0]])
     rules = broken_rules(history.header, history.events, Markers, TransactionTimeouts)
     assert rules == [*(["ProducerOrder", *SPURIOUS] if change else []), "NoHangingTransaction"], "no marker follows"
+
+
+@pytest.mark.parametrize(("former_leader", "verifications", "is_wrong"), [(2, 1, False), (2, 2, True), (1, 1, True)])
+def test_a_first_batch_that_went_to_a_former_leader_may_be_overtaken(former_leader, verifications, is_wrong):
+    history = ProducerHistory()
+    history.leads(former_leader, 0, (1, 2, 3))
+    history.leads(1, 0, (1, 2, 3))
+    history.begin()
+    for number in range(verifications):
+        request = {"request": number, "api": "verify", "producer": [7, 0], "partitions": [KEY]}
+        history.add("observe", "txn-request", node=1, key="app", value=request)
+    history.batch()
+    history.reaches(1, 0, 1, (1, 2, 3))
+    history.fails("OUT_OF_ORDER_SEQUENCE_NUMBER", sends=[[KEY, "x", None], [KEY, "r0", 0]])
+    rules = broken_rules(history.header, history.events, Markers, TransactionTimeouts)
+    assert rules == [*["ProducerOrder", *SPURIOUS] * is_wrong, "NoHangingTransaction"], "no marker follows"
