@@ -174,6 +174,8 @@ class _Watcher:
         self._inputs, self._committed = set[str](), set[str]()
         #: By service, the topics that it has read and written, also `REQUESTS`.
         self._reads, self._writes = defaultdict[str, set[str]](set), defaultdict[str, set[str]](set)
+        #: The groups that have subscribed to a topic. Others only elect a leader or share tasks.
+        self._subscribers = set[str]()
         #: By topic, the partitions that were read.
         self._partitions = defaultdict[str, set[str]](set)
         #: By each service that has called a dependency, the tables to which it has added rows.
@@ -182,6 +184,8 @@ class _Watcher:
         self._unsent = [feed for feed in self._course.feeds if feed.endpoint is not None]
         self._requests: Places = {}
         self._wrong_addresses: list[str] = []
+        #: The topics that clients had asked for in vain at the last look.
+        self._asked = set[str]()
         self._outputs = self._missing = 0
         self._is_working = False
 
@@ -242,6 +246,8 @@ class _Watcher:
         for supervisor in supervisors:
             self._note_end(supervisor)
         seen.failures += self._wrong_addresses
+        idle = [name for name, topics in seen.groups.items() if not topics and name in self._subscribers]
+        seen.failures += [f"group {name} got no partition; name its input in topic" for name in idle]
         return seen
 
     def _note_call(self, instance: int, call: bytes) -> None:
@@ -351,6 +357,8 @@ class _Watcher:
                 seen.read.add(topic)
                 self._partitions[topic].add(event.key)
                 self._reads[services[event.instance].name].add(topic)
+            case ev.AppJoin() if event.topics:
+                self._subscribers.add(event.key)
             case ev.AppAssignment():
                 seen.groups.setdefault(event.key, set()).update(map(topic_of, event.partitions))
             case ev.AppCommit():
@@ -358,9 +366,14 @@ class _Watcher:
                 self._committed.update(topic_of(key) for key, offset in event.offsets.items() if offset > 0)
 
     def _create_missing_topics(self) -> bool:
+        seen = self._seen
         with self._server.locked() as execution:
-            missing = execution.context.missing_topics - {topic.name for topic in topics_of(execution)}
-        wanted = sorted(topic for topic in missing if not _INTERNAL.search(topic))
+            asked = {topic for topic in execution.context.missing_topics if not _INTERNAL.search(topic)}
+            missing = asked - {topic.name for topic in topics_of(execution)}
+        if not (seen.fed or self._requests or seen.has_ended):
+            # The request that has failed may have created the topic, and some consumers never ask again.
+            missing |= asked - seen.read - seen.written - self._asked
+        wanted, self._asked = sorted(missing), asked
         for topic in wanted:
             self._writer.write(topic, [], None)
         return bool(wanted)

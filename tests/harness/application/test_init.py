@@ -203,3 +203,16 @@ def test_a_fixed_address_is_led_to_the_cluster(fencepost: Command, address: str,
     assert fencepost("exec", "--init", "--skip-waits", *WATCHED)[0] == 0
     service = tomllib.loads(Path("fencepost.toml").read_text())["service"]["g"]
     assert (service["hosts"], service["pipeline"]) == ({address: "{kafka}"}, "in:out")
+
+
+@pytest.mark.soak
+def test_a_consumer_that_gives_up_on_a_new_topic_is_started_again(fencepost: Command) -> None:
+    pytest.importorskip("aiokafka")
+    asks_once = """async with AIOKafkaProducer(**servers) as first:
+        if "in" not in (await first.client.fetch_all_metadata()).topics():
+            await first.partitions_for("in")
+            await asyncio.sleep(999)
+    async with"""
+    Path("service.py").write_text(SERVICE.replace("async with", asks_once))
+    assert fencepost("exec", "--init", "--virtual-time", *WATCHED)[0] == 0
+    assert 'pipeline = "in:out"' in Path("fencepost.toml").read_text()
