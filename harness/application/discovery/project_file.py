@@ -116,7 +116,8 @@ class Draft:
         served += self.services if self._given.url else ()
         for name in served[:1]:
             start = f"http://{LOOPBACK}:{self.services[name].port or '{port}'}"
-            url = self._given.url_at(start) or f"{MARK}Where does {name} take its input? Such as {start}/orders"
+            question = f"{MARK}Where does {name} take its input? Such as {start}/orders"
+            url = self._given.url_at(start) or question + ("" if name in self.pipelines else ", or remove this table")
             yield from feed_table(replace(feed, topic=f"{name}-requests"), url, name)
 
     def _service(self, name: str, own: Wiring) -> Iterator[str]:

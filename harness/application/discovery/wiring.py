@@ -73,10 +73,19 @@ class Wiring:
         )
         self.environment = self._environment()
         self.command = self._command()
+        #: Containers can all have one port, but processes cannot.
+        self._moved_port: dict[str, str] = {}
+        rivals = [one for one in project.having(Role.SERVICE) if self.port in one.ports]
+        if sum(one.definition.service.replicas for one in rivals) > 1 and not self._is_go:
+            self._moved_port, self.port = {f"localhost:{self.port}": "{port}"}, "{port}"
+
+    @property
+    def _is_go(self) -> bool:
+        return (self.directory / "go.mod").is_file()
 
     def fixed_port(self, server: Container) -> int | None:
         """Return the port that a server must really have, because `hosts` cannot redirect localhost for Go."""
-        if not (self.container.is_on_host and (self.directory / "go.mod").is_file()):
+        if not (self.container.is_on_host and self._is_go):
             return None
         advertised = re.findall(r"://(?:localhost|127\.0\.0\.1):(\d+)", " ".join(server.stage.environment.values()))
         return next(map(int, sorted(server.published, key=lambda port: port not in advertised)), None)
@@ -94,7 +103,7 @@ class Wiring:
         needed = [one for one in servers if named.intersection(one.hosts)]
         if all(one.role is not Role.BROKER for one in self.servers):
             needed += self._project.having(Role.BROKER)
-        return {
+        return self._moved_port | {
             f"{host}:{port}": f"{{{placeholder_of(one)}}}"
             for one in needed
             if one not in self.servers
@@ -121,6 +130,9 @@ class Wiring:
         if name.upper().endswith("PORT") and [value] == self.container.ports[:1]:
             self.port = "{port}"
             return self.port
+        if [value.removeprefix("0.0.0.0")] == [f":{port}" for port in self.container.ports[:1]]:
+            self.port = "{port}"
+            return f"{LOOPBACK}:{self.port}"
         if re.search("BOOTSTRAP|BROKERS?$", name, re.IGNORECASE) and ":" in value and "//" not in value:
             self.servers += self._project.having(Role.BROKER)
             return "{kafka}"

@@ -134,9 +134,11 @@ class Command(NamedTuple):
 
     @property
     def takes_port(self) -> bool:
-        """Whether its arguments or its variables have `{port}`."""
+        """Whether its arguments, its variables or its hosts have `{port}`."""
         words = [self.words.text] if isinstance(self.words, ShellCommand) else self.words
-        return any("{port}" in text for text in (*words, *dict(self.environment.pairs).values()))
+        return any(
+            "{port}" in text for text in (*words, *dict(self.environment.pairs).values(), *dict(self.hosts).values())
+        )
 
     def words_with(self, values: Mapping[str, str]) -> list[str]:
         """Return the arguments for `subprocess`.

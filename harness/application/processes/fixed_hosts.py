@@ -35,7 +35,7 @@ def can_redirect() -> bool:
 class FixedHosts:
     """Those of one instance. Close it. Raises InputError.
 
-    hosts: `HOST:PORT`, and the placeholder of a server.
+    hosts: `HOST:PORT`, and the placeholder of a server; or `{port}` if the program itself listens there.
     values: those of the instance's placeholders.
     """
 
@@ -49,7 +49,9 @@ class FixedHosts:
         self._is_forwarded = True
         for address, (new_ip, new_port) in targets.items():
             name, _, port = address.partition(":")
-            if name == "localhost" or re.fullmatch(r"[\d.]+", name):
+            if dict(hosts)[address] == "{port}":
+                name, ip = "+", LOOPBACK
+            elif name == "localhost" or re.fullmatch(r"[\d.]+", name):
                 name, ip = "-", name.replace("localhost", LOOPBACK)
             else:
                 ip = self._ips.setdefault(name, "127." + ".".join(str(2 + secrets.randbelow(250)) for _ in range(3)))
@@ -93,6 +95,8 @@ class FixedHosts:
 
 def _target(placeholder: str, values: Mapping[str, str]) -> tuple[str, int]:
     name = placeholder.strip("{}")
+    if name == "port" and name in values:
+        return LOOPBACK, int(values[name])
     registry = re.fullmatch(r"http://([\w.-]+):(\d+)/?", values.get(name, ""))
     host, port = registry.groups() if registry else (values.get(f"{name}_host"), values.get(f"{name}_port"))
     with contextlib.suppress(OSError):

@@ -2,6 +2,7 @@
 
 import json
 import os
+import os
 import shutil
 import socket
 import subprocess
@@ -19,6 +20,7 @@ from fencepost.harness.application.cluster.live_cluster import LiveCluster
 from fencepost.harness.application.dependencies.own_server import free_port
 from fencepost.harness.application.deployment.addresses import read_address
 from fencepost.harness.application.processes.complaints import Complaints
+from fencepost.harness.application.processes.fixed_hosts import FixedHosts
 from fencepost.harness.application.results import load
 from fencepost.harness.application.virtual.launch import close_fork_servers
 from fencepost.histories.errors import InputError
@@ -96,6 +98,16 @@ def test_a_fixed_name_works_in_go(run: Exec) -> None:
     Path("main.go").write_text(DIALLER)
     subprocess.run(["go", "build", "main.go"], check=True)
     assert run("./main", 'hosts = { "kafka.invalid:39092" = "{kafka}" }')["application"]["failures"] == []
+
+
+@needs_library
+def test_a_fixed_port_of_a_program_becomes_that_of_its_instance() -> None:
+    with free_port() as taken:
+        with free_port() as own:
+            hosts = FixedHosts([(f"localhost:{taken}", "{port}")], {"port": str(own)})
+        code = f"import socket; print(*socket.create_server(('127.0.0.1', {taken})).getsockname())"
+        said = subprocess.check_output([sys.executable, "-c", code], env=hosts.with_library(os.environ), text=True)
+    assert said == f"127.0.0.1 {own}\n"
 
 
 def test_a_program_is_told_what_it_tried(run: Exec) -> None:

@@ -140,6 +140,17 @@ def test_a_program_beside_its_servers_gets_their_published_ports(fencepost: Comm
     assert (written.get("port"), database.get("proxy-port")) == ((29092, 5433) if is_go else (None, None))
 
 
+def test_containers_with_one_port_get_their_own(fencepost: Command) -> None:
+    Path("compose.yaml").write_text("""services:
+      a: {build: ., command: a, ports: ["5000:5000"]}
+      b: {build: ., command: b, ports: ["5001:5000"], environment: {LISTEN: ":5000"}}
+      c: {build: ., command: c, ports: [6000]}""")
+    fencepost("exec", "--init")
+    services = tomllib.loads(Path("fencepost.toml").read_text())["service"]
+    assert [one.get("hosts") for one in services.values()] == [{"localhost:5000": "{port}"}, None, None]
+    assert services["b"]["environment"]["LISTEN"] == "127.0.0.1:{port}"
+
+
 def test_a_containerfile_is_a_dockerfile(fencepost: Command) -> None:
     Path("Containerfile").write_text("FROM node\nCMD npm start")
     fencepost("exec", "--init")

@@ -1,7 +1,8 @@
 /* Preloaded into a service with `hosts`: leads the addresses that are fixed in it to the servers of the run.
  *
  * FENCEPOST_HOSTS has "NAME IP PORT NEW_IP NEW_PORT" for each. NAME resolves to IP, and a connection to IP:PORT goes to
- * NEW_IP:NEW_PORT. NAME is "-" if the program has the IP itself, or localhost.
+ * NEW_IP:NEW_PORT. NAME is "-" if the program has the IP itself, or localhost. It is "+" if the program listens on PORT,
+ * and is to listen on NEW_IP:NEW_PORT.
  */
 #define _GNU_SOURCE
 #include <arpa/inet.h>
@@ -47,12 +48,31 @@ int getaddrinfo(const char *name, const char *service, const struct addrinfo *hi
 
 struct hostent *gethostbyname(const char *name) { return NEXT(gethostbyname)(resolved(name)); }
 
+union address {
+    struct sockaddr any;
+    struct sockaddr_in v4;
+    struct sockaddr_in6 v6;
+};
+
+int bind(int file, __CONST_SOCKADDR_ARG own, socklen_t size) {
+    union address copy = {0};
+    if (own.__sockaddr__) memcpy(&copy, own.__sockaddr__, size < sizeof copy ? size : sizeof copy);
+    int is_v6 = copy.any.sa_family == AF_INET6, is_only_v6 = 0;
+    for (struct host *host = hosts; (is_v6 || copy.any.sa_family == AF_INET) && host < hosts + host_count; host++) {
+        if (strcmp(host->name, "+") || ntohs(copy.v4.sin_port) != host->port) continue;
+        copy.v4.sin_port = htons(host->new_port);
+        if (is_v6) {
+            getsockopt(file, IPPROTO_IPV6, IPV6_V6ONLY, &is_only_v6, &(socklen_t){sizeof is_only_v6});
+            inet_pton(AF_INET6, is_only_v6 ? "::1" : "::ffff:0.0.0.0", &copy.v6.sin6_addr);
+        }
+        if (!is_only_v6) *(is_v6 ? &copy.v6.sin6_addr.s6_addr32[3] : &copy.v4.sin_addr.s_addr) = host->new_ip;
+        return NEXT(bind)(file, &copy.any, is_v6 ? sizeof copy.v6 : sizeof copy.v4);
+    }
+    return NEXT(bind)(file, own, size);
+}
+
 int connect(int file, __CONST_SOCKADDR_ARG peer, socklen_t size) {
-    union {
-        struct sockaddr any;
-        struct sockaddr_in v4;
-        struct sockaddr_in6 v6;
-    } copy = {0};
+    union address copy = {0};
     if (peer.__sockaddr__) memcpy(&copy, peer.__sockaddr__, size < sizeof copy ? size : sizeof copy);
     int is_v6 = copy.any.sa_family == AF_INET6, is_named = 0;
     if (is_v6 && IN6_IS_ADDR_LOOPBACK(&copy.v6.sin6_addr)) inet_pton(AF_INET6, "::ffff:127.0.0.1", &copy.v6.sin6_addr);
@@ -61,7 +81,7 @@ int connect(int file, __CONST_SOCKADDR_ARG peer, socklen_t size) {
     in_addr_t *ip = is_v6 ? &copy.v6.sin6_addr.s6_addr32[3] : &copy.v4.sin_addr.s_addr;
     for (struct host *host = hosts; host < hosts + host_count; host++) {
         if (*ip != host->ip) continue;
-        is_named |= strcmp(host->name, "-") != 0;
+        is_named |= strcmp(host->name, "-") && strcmp(host->name, "+");
         if (ntohs(copy.v4.sin_port) != host->port) continue; /* both families have the port in the same place */
         *ip = host->new_ip;
         copy.v4.sin_port = htons(host->new_port);
