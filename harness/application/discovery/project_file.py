@@ -3,6 +3,7 @@
 import os
 import re
 import shlex
+from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
@@ -44,13 +45,18 @@ class Draft:
 
     def __init__(self, project: Project, given: GivenInput) -> None:
         self._project, self._given = project, given
-        self.services = {_name_of(one): Wiring(one, project) for one in project.having(Role.SERVICE)}
+        self.services, self._instances = dict[str, Wiring](), Counter[str]()
+        for container in project.having(Role.SERVICE):
+            new = Wiring(container, project)
+            name = next((name for name, own in self.services.items() if own.absorb(new)), _name_of(container))
+            self.services.setdefault(name, new)
+            self._instances[name] += container.definition.service.replicas
         self._jobs = [Wiring(one, project) for one in project.having(Role.JOB)]
         others = project.having(Role.POSTGRESQL, Role.REDIS, Role.OTHER)
         self.dependencies = [one for one in others if any(_uses(own, one) for own in self.services.values())]
         self.left_out = [one for one in others if one not in self.dependencies]
         named = [topic for own in self.services.values() for _, topic in _topics_of(own)]
-        self.topics = dict.fromkeys(named, 2) | project.topics
+        self.topics = dict.fromkeys(named, max(2, *self._instances.values())) | project.topics
         self.pipelines = {name: one for name, own in self.services.items() if (one := self._pipeline_of(own))}
         # A file can have one pipeline from requests, and one into a table.
         for side in range(2):
@@ -128,7 +134,7 @@ class Draft:
         ]
         keys = {
             "directory": own.directory != Path() and own.directory.as_posix(),
-            "instances": definition.service.replicas > 1 and definition.service.replicas,
+            "instances": self._instances[name] > 1 and self._instances[name],
             "restarts": policy not in ("no", "none", "false")
             and int([*re.findall(r":(\d{1,6})", policy), RESTARTS][0]),
             "grace-period": "".join(definition.texts_at("stop_grace_period")),

@@ -137,7 +137,8 @@ def discover(plan: Plan, seed: int, sample: Feed, watch: ProgressListener) -> Di
 
 def _watch_once(plan: Plan, seed: int, sample: Feed, watch: ProgressListener) -> Discovery:
     options = plan.deployment.cluster
-    options = replace(options, properties={"num.partitions": "2", **options.properties})
+    partitions = max(2, *(one.instances for one in plan.deployment.services))
+    options = replace(options, properties={"num.partitions": str(partitions), **options.properties})
     # Without its expectations, no checking command is run.
     expected = replace(plan.deployment.expected, verify=None, input_ids=None, output_ids=None)
     plan = replace(plan, deployment=(deployment := replace(plan.deployment, cluster=options, expected=expected)))

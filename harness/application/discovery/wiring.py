@@ -20,6 +20,8 @@ _KEY_NAME = re.compile(r"(?:KEYS?|SALT|SEED|SID|CERT|JAAS_CONFIG)$", re.IGNORECA
 _TOKEN = re.compile(r"(?<![A-Za-z0-9])(?=[A-Za-z]*\d)(?=\d*[A-Za-z])[A-Za-z0-9]{16,}")
 _HOST_NAME = re.compile(r"(.*?)_?(?:HOST(?:NAME)?|SERVERS?|ADDR(?:ESS)?|BROKERS?|URL)", re.IGNORECASE)
 _PROGRAM_FILE = re.compile(r"(?:\.?/\S+)|[\w./-]+\.(?:py|[cm]?js|ts|jar|sh|dll|rb)")
+#: Such a variable tells instances apart. Others, such as a group or a role, choose what a program does.
+_OWN_NAME = re.compile(r"(?:\w+_)?(?:WORKER|INSTANCE|CLIENT|CONSUMER|NODE)_(?:NAME|ID)", re.IGNORECASE)
 _SHELLS = ("sh", "bash", "ash")
 #: A shorter secret is part of too many other words.
 _SHORTEST_SECRET = 4
@@ -82,6 +84,21 @@ class Wiring:
     @property
     def _is_go(self) -> bool:
         return (self.directory / "go.mod").is_file()
+
+    def absorb(self, other: "Wiring") -> bool:
+        """Take the other as a further instance if it differs only in its own name, and return whether it does."""
+        own, others = (
+            {
+                name: "{service}-{instance}" if value in one.container.hosts and _OWN_NAME.fullmatch(name) else value
+                for name, value in one.environment.items()
+            }
+            for one in (self, other)
+        )
+        builds = [one.container.definition.keys.get("build") for one in (self, other)]
+        if (own, builds[0], self.command, self.directory) != (others, builds[1], other.command, other.directory):
+            return False
+        self.environment = own
+        return True
 
     def fixed_port(self, server: Container) -> int | None:
         """Return the port that a server must really have, because `hosts` cannot redirect localhost for Go."""

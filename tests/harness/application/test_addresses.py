@@ -2,7 +2,6 @@
 
 import json
 import os
-import os
 import shutil
 import socket
 import subprocess

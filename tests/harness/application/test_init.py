@@ -151,6 +151,19 @@ def test_containers_with_one_port_get_their_own(fencepost: Command) -> None:
     assert services["b"]["environment"]["LISTEN"] == "127.0.0.1:{port}"
 
 
+@pytest.mark.parametrize(
+    ("variable", "instances", "topic"), [("WORKER_NAME", [3], "in:3"), ("GROUP_ID", [1] * 3, "in:2")]
+)
+def test_copies_of_a_container_are_instances(
+    fencepost: Command, variable: str, instances: list[int], topic: str
+) -> None:
+    copies = {name: {"build": ".", "command": "work", "environment": {"TOPIC": "in", variable: name}} for name in "abc"}
+    Path("compose.yaml").write_text(json.dumps({"services": copies}))
+    fencepost("exec", "--init")
+    written = tomllib.loads(Path("fencepost.toml").read_text())
+    assert ([one.get("instances", 1) for one in written["service"].values()], written["topic"]) == (instances, [topic])
+
+
 def test_a_containerfile_is_a_dockerfile(fencepost: Command) -> None:
     Path("Containerfile").write_text("FROM node\nCMD npm start")
     fencepost("exec", "--init")
