@@ -22,6 +22,7 @@ _HOST_NAME = re.compile(r"(.*?)_?(?:HOST(?:NAME)?|SERVERS?|ADDR(?:ESS)?|BROKERS?
 _PROGRAM_FILE = re.compile(r"(?:\.?/\S+)|[\w./-]+\.(?:py|[cm]?js|ts|jar|sh|dll|rb)")
 #: Such a variable tells instances apart. Others, such as a group or a role, choose what a program does.
 _OWN_NAME = re.compile(r"(?:\w+_)?(?:WORKER|INSTANCE|CLIENT|CONSUMER|NODE)_(?:NAME|ID)", re.IGNORECASE)
+_OF_ITS_FILES = ("build", "image", "volumes", "configs", "secrets")
 _SHELLS = ("sh", "bash", "ash")
 #: A shorter secret is part of too many other words.
 _SHORTEST_SECRET = 4
@@ -94,7 +95,7 @@ class Wiring:
             }
             for one in (self, other)
         )
-        builds = [one.container.definition.keys.get("build") for one in (self, other)]
+        builds = [list(map(one.container.definition.keys.get, _OF_ITS_FILES)) for one in (self, other)]
         if (own, builds[0], self.command, self.directory) != (others, builds[1], other.command, other.directory):
             return False
         self.environment = own

@@ -164,6 +164,12 @@ def test_copies_of_a_container_are_instances(
     assert ([one.get("instances", 1) for one in written["service"].values()], written["topic"]) == (instances, [topic])
 
 
+def test_containers_with_other_files_stay_services(fencepost: Command) -> None:
+    both = {name: {"build": ".", "command": "work", "volumes": [f"./{name}.ini:/app.ini"]} for name in "ab"}
+    Path("compose.yaml").write_text(json.dumps({"services": both}))
+    assert json.loads(fencepost("exec", "--init", "--json")[1])["services"] == ["a", "b"]
+
+
 def test_a_containerfile_is_a_dockerfile(fencepost: Command) -> None:
     Path("Containerfile").write_text("FROM node\nCMD npm start")
     fencepost("exec", "--init")
