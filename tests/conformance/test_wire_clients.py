@@ -3,6 +3,7 @@
 import json
 import shutil
 import subprocess
+import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -142,6 +143,10 @@ def test_the_share_consumer_and_the_tools_of_share_groups() -> None:
         assert groups("--list").split() == ["workers"]
         lines = groups("--describe --group workers").splitlines()
         assert [line.split()[-1] for line in lines if "input" in line] == ["0", "0"]  # the lags
+        # A member that is closed while its coordinator is down cannot leave, and stays for its session of 45 s.
+        deadline_s = time.monotonic() + 90
+        while "Empty" not in groups("--describe --group workers --state"):
+            assert time.monotonic() < deadline_s, "the closed member is still in its group"
         groups("--group workers --reset-offsets --topic input --to-earliest --execute")
         read = tool("consumer.ConsoleShareConsumer", "--topic input --group workers --max-messages 20")
         assert sorted(filter(str.isdecimal, read.splitlines())) == numbers
