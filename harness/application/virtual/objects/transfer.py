@@ -11,7 +11,7 @@ import pickle
 import sys
 import threading
 import warnings
-from types import FunctionType, ModuleType, SimpleNamespace
+from types import BuiltinFunctionType, FunctionType, ModuleType, SimpleNamespace
 from typing import Any, NoReturn
 
 import pytest
@@ -135,6 +135,8 @@ class _Lenient(_Exact):
             return super().reducer_override(value)
         if kind is Unavailable:
             return Unavailable, (value._fencepost_why, value._fencepost_kind)
+        if kind is BuiltinFunctionType and self._has(value):  # pickle itself calls some, such as getattr
+            return NotImplemented
         if issubclass(kind, type | FunctionType):
             if self._has(value):
                 return NotImplemented
