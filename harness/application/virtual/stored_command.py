@@ -29,6 +29,8 @@ from fencepost.histories.store import COMMAND, read_json
 #: A run with a script has the second format, because a reader of the first would repeat it without.
 _FORMAT, _SCRIPTED_FORMAT = 1, 2
 _KEY_BYTES = 32
+#: Only a case of a library's sweep has slashes in the name of its run. The store replaces them.
+_NAME = re.compile(r"(sweep/(producer|consumer|pipeline)/[\w:-]+/)?[^/\\]+")
 
 
 class StoredCommand(NamedTuple):
@@ -67,9 +69,10 @@ def write_command(command: StoredCommand, path: Path) -> None:
         "instances": run.instances,
         "baseline": run.baseline,
         "only": run.only,
+        "committing": run.committing,
     }
     if run.script:
-        content |= {"script": run.script, "committing": run.committing}
+        content["script"] = run.script
     if prepared is None:
         content |= {"topics": None, "records": None}
     else:
@@ -101,7 +104,7 @@ def _command_of(data: dict[str, Any]) -> StoredCommand:
     if not isinstance(data["arguments"], list) or not data["arguments"]:
         raise TypeError
     texts = [*data["arguments"], data["directory"], data["sources"], data["name"]]
-    if any(type(one) is not str for one in texts) or not re.fullmatch(r"[^/\\]+", data["name"]):
+    if any(type(one) is not str for one in texts) or not _NAME.fullmatch(data["name"]):
         raise TypeError
     baseline = data["baseline"] and {
         topic: [(_bytes(key), _bytes(value)) for key, value in records] for topic, records in data["baseline"].items()
@@ -109,8 +112,9 @@ def _command_of(data: dict[str, Any]) -> StoredCommand:
     faults = faults_from_json(data["faults"])
     run = Run(data["name"], abs(int(data["seed"])), faults, int(data["instances"]), baseline)
     run = run._replace(only=[abs(int(one)) for one in data.get("only", ())])
+    run = run._replace(committing=list(map(str, data.get("committing", ()))))
     if "script" in data:
-        run = run._replace(script=script_from_json(data["script"]), committing=list(map(str, data["committing"])))
+        run = run._replace(script=script_from_json(data["script"]))
     prepared = None
     if data["topics"] is not None:
         records = [(topic, int(index), [_record(*one) for one in share]) for topic, index, share in data["records"]]
