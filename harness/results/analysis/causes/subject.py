@@ -123,8 +123,10 @@ class Subject:
 
     def __init__(self, past: Past, violation: Mapping[str, Any], evidence: Sequence[Event]) -> None:
         self.time_us: int = violation["time_us"]
-        # "quiet-end" is the end of the recovery period, which is a deadline too.
-        self.is_overdue = bool(_DEADLINE.search(violation["rule"])) or any(one.f == "quiet-end" for one in evidence)
+        # The end of the recovery period is a deadline too. But the loss of a record is only noticed then.
+        is_loss = any(isinstance(one, ev.Produce | ev.ProduceAnswered) for one in evidence)
+        is_at_end = any(isinstance(one, ev.QuietEnd) for one in evidence)
+        self.is_overdue = bool(_DEADLINE.search(violation["rule"])) or (is_at_end and not is_loss)
         self.last_us = self.time_us - (1 if self.is_overdue else 0)
         self.end = next((one.index + 1 for one in reversed(past.events) if one.time_us <= self.last_us), 0)
         self.evidence = [one for one in evidence if one.type != FAULT and one.index < self.end]
