@@ -12,6 +12,7 @@ from fencepost.model.configuration.known import RELEASE_OF_MODE, SCOPES, known_n
 from fencepost.model.configuration.known import definitions as known_definitions
 from fencepost.model.configuration.node import read_as
 from fencepost.model.configuration.properties_file import PropertyError, read_properties_file
+from fencepost.model.configuration.releases import named_release
 
 BASES = {
     "zk": "broker.id=4\nzookeeper.connect=a:1\n",
@@ -140,7 +141,10 @@ def test_no_name_is_unknown_and_no_default_differs(release):
         assert name in known_names(scope)
         known = known_definitions(scope, release)[name]
         assert (known.kind, known.default, known.valid) == (kind, default, valid)
-        if scope == "broker" and name in modelled:
+        is_unused = (
+            name.startswith(("group.share.", "share.")) and not named_release(release, "kraft", "").has_share_groups
+        )
+        if scope == "broker" and name in modelled and not is_unused:
             # Kafka may spell a version with -IV0. An empty default means that another property decides.
             assert default in ("", modelled[name], f"{modelled[name]}-IV0"), name
 
