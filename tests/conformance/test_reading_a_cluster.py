@@ -21,6 +21,7 @@ _VERSION = "4.4.0"
 _PASSWORD = "open-sesame"
 _MODULE = "org.apache.kafka.common.security.plain.PlainLoginModule required"
 _READ_REQUESTS = {
+    "DescribeLogDirs",
     "ApiVersions",
     "Metadata",
     "DescribeConfigs",
