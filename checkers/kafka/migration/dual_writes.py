@@ -21,7 +21,8 @@ and it is removed without an acknowledgement.
 advances the offset in /migration, so ZooKeeper is never wrong about what it has.
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
+from itertools import takewhile
 from types import MappingProxyType
 from typing import Any, NamedTuple
 
@@ -108,6 +109,7 @@ class DualWrites(MigrationChecker, DeadlineChecker):
     @handles()
     def _on_applied(self, event: ev.MetadataApplied) -> None:
         if event.node in self._ensemble:
+            self._take_unapplied(event)
             for position, kind, fields in event.records:
                 for entry in self._zookeeper.apply(kind, fields):
                     self._changed_at[entry] = position
@@ -116,11 +118,11 @@ class DualWrites(MigrationChecker, DeadlineChecker):
                     if self._owed.pop(entry, None) is not None:
                         self._note_owed(entry, event)
         elif event.role == "controller":
-            self._on_quorum(event)
+            self._on_quorum(event.records, event.end_offset, event)
         self._time_oldest_owed()
 
-    def _on_quorum(self, event: ev.MetadataApplied) -> None:
-        for offset, kind, fields in event.records:
+    def _on_quorum(self, records: Iterable[tuple[int, str, Any]], end_offset: int, event: Event) -> None:
+        for offset, kind, fields in records:
             if offset < self._known_end:
                 continue
             for entry in self._quorum.apply(kind, fields):
@@ -130,7 +132,19 @@ class DualWrites(MigrationChecker, DeadlineChecker):
                     self._note_owed(entry, event)
             if takes_over(kind, fields):
                 self._has_taken_over = True
-        self._known_end = max(self._known_end, event.end_offset)
+        self._known_end = max(self._known_end, end_offset)
+
+    def _take_unapplied(self, event: Event) -> None:
+        """Take what the writer has committed as leader. A busy controller applies that later than its driver does."""
+        timeline, writer = self.state.timeline, self._writer
+        mark = None if writer is None else timeline.last(event.index, ev.RaftHighWatermark, node=writer)
+        if mark is None:
+            return
+        earlier = timeline.earlier(mark.index, ev.MetadataWrite, node=writer)
+        for write in reversed(list(takewhile(lambda one: one.end_offset > self._known_end, earlier))):
+            if write.controller_epoch == mark.leader_epoch and write.end_offset <= mark.high_watermark:
+                records = [(offset, *record) for offset, record in enumerate(write.records, write.base_offset)]
+                self._on_quorum(records, write.end_offset, event)
 
     @handles()
     def _on_driver(self, event: ev.MigrationState | ev.NodeStopped) -> None:

@@ -202,6 +202,20 @@ def test_zookeeper_follows_the_quorum_and_may_leave_changes_out(history: Migrati
     assert history.rules() == []
 
 
+@pytest.mark.parametrize(("committed", "epoch", "is_ahead"), [(1, 1, False), (0, 1, True), (1, 2, True)])
+def test_zookeeper_may_get_what_a_busy_controller_has_committed_and_not_applied(
+    history: MigrationHistory, committed: int, epoch: int, is_ahead: bool
+) -> None:
+    history.migrated().observe("migration-state", 101, {"state": "DUAL_WRITE"})
+    end, observe = history.ends["quorum"], history.recorder.observe
+    write = {"base_offset": end, "end_offset": end + 1, "records": [setting("2")]}
+    observe(history.time_us, "metadata-write", 101, None, write, None, {"controller_epoch": 1})
+    mark = {"high_watermark": end + committed, "state": "leader"}
+    observe(history.time_us, "raft-high-watermark", 101, None, mark, None, {"leader_epoch": epoch})
+    history.in_zookeeper(setting("2"))
+    assert history.rules() == ["WrittenBehind"] * is_ahead
+
+
 @pytest.mark.parametrize("late", ["2", "5"])
 def test_zookeeper_goes_neither_back_nor_ahead(history: MigrationHistory, late: str) -> None:
     history.migrated().in_quorum(setting("2"), setting("3"))
