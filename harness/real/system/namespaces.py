@@ -50,7 +50,7 @@ def enter() -> Path:
     Raises OSError if namespaces are not permitted (see `why_not`).
     """
     sweep()
-    folder, _lock = make_folder()
+    folder, lock = make_folder()
     signals = ending_signals()
     sys.stdout.flush()
     sys.stderr.flush()
@@ -61,6 +61,7 @@ def enter() -> Path:
     if child:
         _supervise(child, folder, signals)
     linux.die_with_parent(signal.SIGKILL)
+    os.close(lock)  # or a sweep right after the parent's death would find it held
     os.setsid()
     _isolate()
     linux.mount("tmpfs", str(folder))
