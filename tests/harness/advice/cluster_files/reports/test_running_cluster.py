@@ -110,6 +110,8 @@ def test_hidden_settings_are_not_taken_for_defaults(broker):
     assert "broker 1 does not show min.insync.replicas" in refusal("--bootstrap-server", broker.address)
 
 
+# kafka-python reconnects after the timeout. If it is closed meanwhile, it leaves that socket to the garbage collector.
+@pytest.mark.filterwarnings("ignore:unclosed <socket:ResourceWarning")
 def test_a_request_without_an_answer_ends(broker):
     broker.silent = {DESCRIBE_CONFIGS}
     with pytest.raises(InputError, match="broker 1 did not answer DescribeConfigs"):
