@@ -10,7 +10,8 @@ recovered.
 a permanent refusal, such as a denial, counts as one. These are not failures:
 
 - a client's first error about a stale leader or generation;
-- a refused join that conflicts with a member, commit of a client that is none, or creation with given replicas;
+- a join that conflicts with a member, or a commit of a client that is no member;
+- a creation that names a replica twice, or a broker that is not available;
 - a request still open at the end, within its timeout;
 - a request that began before its topic existed.
 
@@ -216,8 +217,11 @@ class LateOperations(Consumer):
                 and is_stranger
                 and (bool(event.member) or self._has_members(event.key))
             )
-        is_placed = isinstance(event, ev.CreateTopic) and event.assignments is not None
-        return is_placed and event.error == "INVALID_REPLICA_ASSIGNMENT"
+        if isinstance(event, ev.CreateTopic) and event.error == "INVALID_REPLICA_ASSIGNMENT" and event.assignments:
+            usable = {broker for broker, one in self._state.metadata.brokers.items() if one.eligible}
+            factor = max(1, *map(len, event.assignments))
+            return any(len(usable.intersection(replicas)) < factor for replicas in event.assignments)
+        return False
 
     def _has_members(self, group: str | None) -> bool:
         """Whether the group may have members."""

@@ -140,15 +140,13 @@ def overtaking(shared: SharedState, transaction: Transaction, key: str, expirati
             ):
                 return _forgotten(expiry, "verification")
         if _may_have_missed_leader(shared, transaction, batch):
-            words = (
-                f"The first batch for {key} did not reach broker {batch.event.node}, which did not know the producer"
-            )
+            words = f"The first batch for {key} may have gone to a former leader, and the new one knew no sequence"
             return Cause(OVERTAKEN_BATCH, words, (batch.event.index,))
     return None
 
 
 def _may_have_missed_leader(shared: SharedState, transaction: Transaction, batch: Appended) -> bool:
-    """Whether the partition has had another leader, and only this batch was verified. It was then the first to come."""
+    """Whether the partition has had another leader, and only this batch was verified. Refusals are not recorded."""
     timeline, append = shared.timeline, batch.event
     requests = timeline.later(transaction.invocation.index, ev.TxnRequest, key=transaction.id)
     verified = sum(

@@ -12,6 +12,7 @@ from fencepost.model.broker.consumer_requests import ConsumerRequests
 from fencepost.model.broker.groups.classic.membership import GroupMembership
 from fencepost.model.broker.groups.coordinator import GroupCoordinator
 from fencepost.model.controller.quorum_controller import QuorumController
+from fencepost.model.controller.topic_control import TopicControl
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.controller import AdminResponse
 from fencepost.model.protocol.data import FetchResponse
@@ -128,3 +129,11 @@ def test_late_requests_that_must_be_refused_are_no_failure() -> None:
     result = run(RunSpec(1, duration_us=2_000_000, faults=[], workload=workload))
     assert sum(bool(one.error) and one.f in ("commit-offsets", "create-topic") for one in result.events) >= 3
     assert not [one for each in result.results for one in each.violations]
+
+
+def test_a_late_creation_with_usable_replicas_must_not_be_refused(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(TopicControl, "_check_manual", lambda *_: errors.INVALID_REPLICA_ASSIGNMENT)
+    (creation,) = topic_creations("u", 14_000_000, -1, {})
+    workload = [creation | {"partitions": -1, "assignments": [[1, 2]]}]
+    result = run(RunSpec(1, duration_us=2_000_000, faults=[], workload=workload))
+    assert "EventuallyAdministered" in {one.rule for each in result.results for one in each.violations}
