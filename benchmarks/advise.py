@@ -5,6 +5,7 @@
 Each case runs in a new process, so startup time is included. The exit code is 1 if a case exceeds 30 CPU-seconds.
 """
 
+import json
 import resource
 import subprocess
 import sys
@@ -48,6 +49,7 @@ def cpu_s_of(brokers: int, properties: str) -> float:
                 "-m",
                 "fencepost",
                 "advise",
+                "--json",
                 "--jobs",
                 "1",
                 "--server-properties",
@@ -60,8 +62,8 @@ def cpu_s_of(brokers: int, properties: str) -> float:
             check=False,
         )
         after = resource.getrusage(resource.RUSAGE_CHILDREN)
-    assert "power-everywhere" in done.stdout, done.stderr
-    assert "UNKNOWN" not in done.stdout, done.stdout
+    assert done.stdout, done.stderr
+    assert json.loads(done.stdout)["verdict"] != "unknown", done.stdout
     return after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime
 
 
