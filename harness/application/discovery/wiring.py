@@ -11,6 +11,7 @@ from fencepost.harness.application.discovery.dockerfile import words_of
 from fencepost.harness.application.discovery.project import Container, Project, Role
 from fencepost.harness.application.processes.command import PLACEHOLDERS
 from fencepost.harness.application.processes.command_secrets import secrets_in_command
+from fencepost.harness.application.processes.socket_trap import can_trap
 from fencepost.harness.wire.server import LOOPBACK
 
 #: These describe the image, and would mislead a process outside it.
@@ -79,12 +80,12 @@ class Wiring:
         #: Containers can all have one port, but processes cannot.
         self._moved_port: dict[str, str] = {}
         rivals = [one for one in project.having(Role.SERVICE) if self.port in one.ports]
-        if sum(one.definition.service.replicas for one in rivals) > 1 and not self._is_go:
+        if sum(one.definition.service.replicas for one in rivals) > 1 and self._can_redirect:
             self._moved_port, self.port = {f"localhost:{self.port}": "{port}"}, "{port}"
 
     @property
-    def _is_go(self) -> bool:
-        return (self.directory / "go.mod").is_file()
+    def _can_redirect(self) -> bool:
+        return not (self.directory / "go.mod").is_file() or can_trap()
 
     def absorb(self, other: "Wiring") -> bool:
         """Take the other as a further instance if it differs only in its own name, and return whether it does."""
@@ -96,14 +97,15 @@ class Wiring:
             for one in (self, other)
         )
         builds = [list(map(one.container.definition.keys.get, _OF_ITS_FILES)) for one in (self, other)]
-        if (own, builds[0], self.command, self.directory) != (others, builds[1], other.command, other.directory):
+        words = [[*one.container.stage.entrypoint, *one.container.stage.command] for one in (self, other)]
+        if (own, builds[0], words[0], self.directory) != (others, builds[1], words[1], other.directory):
             return False
         self.environment = own
         return True
 
     def fixed_port(self, server: Container) -> int | None:
-        """Return the port that a server must really have, because `hosts` cannot redirect localhost for Go."""
-        if not (self.container.is_on_host and self._is_go):
+        """Return the port that a server must really have, where `hosts` cannot redirect localhost for Go."""
+        if not self.container.is_on_host or self._can_redirect:
             return None
         advertised = re.findall(r"://(?:localhost|127\.0\.0\.1):(\d+)", " ".join(server.stage.environment.values()))
         return next(map(int, sorted(server.published, key=lambda port: port not in advertised)), None)

@@ -2,7 +2,7 @@
 
 A preloaded library resolves each name to an address of loopback that only this instance has, and redirects the
 connections. Go calls the kernel itself. So that address also listens and forwards, and a Go program gets an /etc/hosts
-of its own in a user namespace, or else libc's resolver.
+of its own in a user namespace, or else libc's resolver. Its addresses without a name need a `SocketTrap`.
 """
 
 import contextlib
@@ -12,12 +12,13 @@ import socket
 import subprocess
 import threading
 from collections.abc import Mapping, Sequence
-from functools import cache
+from functools import cache, cached_property
 from importlib.util import find_spec
 from os import environ
 from pathlib import Path
 from tempfile import NamedTemporaryFile
 
+from fencepost.harness.application.processes.socket_trap import Redirection, SocketTrap, can_trap
 from fencepost.harness.wire.server import LOOPBACK
 from fencepost.histories.errors import InputError
 
@@ -45,6 +46,7 @@ class FixedHosts:
         targets = {address: _target(placeholder, values) for address, placeholder in hosts}
         self._library, self._closing, self._rules = library.origin, contextlib.ExitStack(), list[str]()
         self._ips: dict[str, str] = {}
+        self._unnamed: list[Redirection] = []
         #: Each name has its own listener, so a program that passes libc by reaches no other server.
         self._is_forwarded = True
         for address, (new_ip, new_port) in targets.items():
@@ -56,6 +58,8 @@ class FixedHosts:
             else:
                 ip = self._ips.setdefault(name, "127." + ".".join(str(2 + secrets.randbelow(250)) for _ in range(3)))
                 self._forward((ip, int(port)), (new_ip, new_port))
+            if name not in self._ips:
+                self._unnamed.append(Redirection((ip, int(port)), (new_ip, new_port), is_own=name == "+"))
             self._rules.append(f"{name} {ip} {port} {new_ip} {new_port}")
 
     def close(self) -> None:
@@ -71,6 +75,13 @@ class FixedHosts:
         if self._ips and self._is_forwarded:
             own["GODEBUG"] = ",".join(filter(None, (known.get("GODEBUG"), "netdns=cgo")))
         return {**variables, **own}
+
+    @cached_property
+    def trap(self) -> SocketTrap | None:
+        """The one for a Go program; None if it needs none, or if the system forbids it."""
+        if not (self._unnamed and can_trap()):
+            return None
+        return self._closing.enter_context(contextlib.closing(SocketTrap(self._unnamed)))
 
     def launcher(self) -> list[str]:
         """Return the words that start a Go program with its own /etc/hosts; none if the system forbids that."""

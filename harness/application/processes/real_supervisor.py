@@ -254,12 +254,16 @@ class RealSupervisor(Supervisor):
             self._is_due.set()
 
     def _spawn(self, instance: Instance, words: list[str], variables: Mapping[str, str]) -> SupervisedProcess:
+        inherited: list[int] = []
         if self.hosts:
             if instance.number not in self._hosts:
                 self._hosts[instance.number] = FixedHosts(self.hosts, placeholders_in(variables))
-            variables = self._hosts[instance.number].with_library(variables)
-            if is_go(Path(self._command.find(words[0]) or "")):
-                words = [*self._hosts[instance.number].launcher(), *words]
+            hosts = self._hosts[instance.number]
+            variables = hosts.with_library(variables)
+            if starts_go := is_go(Path(self._command.find(words[0]) or "")):
+                words = [*hosts.launcher(), *words]
+            if (starts_go or Path(self._command.directory or "", "go.mod").is_file()) and (trap := hosts.trap):
+                words, inherited = [*trap.launcher, *words], [trap.descriptor]
         if self._command.listener is None:  # a library under test stays as it is
             variables = {CALL_SITES: self._sites_file.name, **variables}
         # Piped input can be read only once, so only the first process of a lone command inherits it.
@@ -279,6 +283,7 @@ class RealSupervisor(Supervisor):
             stdin=None if has_input else subprocess.DEVNULL,
             stdout=stdout,
             stderr=self._tail.stderr,
+            pass_fds=inherited,
             start_new_session=True,
         )
         with self._server.locked():

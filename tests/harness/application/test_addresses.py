@@ -7,6 +7,7 @@ import socket
 import subprocess
 import sys
 from collections.abc import Callable
+from contextlib import closing
 from dataclasses import replace
 from importlib.util import find_spec
 from pathlib import Path
@@ -20,6 +21,7 @@ from fencepost.harness.application.dependencies.own_server import free_port
 from fencepost.harness.application.deployment.addresses import read_address
 from fencepost.harness.application.processes.complaints import Complaints
 from fencepost.harness.application.processes.fixed_hosts import FixedHosts
+from fencepost.harness.application.processes.socket_trap import Redirection, SocketTrap, can_trap
 from fencepost.harness.application.results import load
 from fencepost.harness.application.virtual.launch import close_fork_servers
 from fencepost.histories.errors import InputError
@@ -107,6 +109,35 @@ def test_a_fixed_port_of_a_program_becomes_that_of_its_instance() -> None:
         code = f"import socket; print(*socket.create_server(('127.0.0.1', {taken})).getsockname())"
         said = subprocess.check_output([sys.executable, "-c", code], env=hosts.with_library(os.environ), text=True)
     assert said == f"127.0.0.1 {own}\n"
+
+
+@pytest.mark.skipif(not can_trap(), reason="it needs seccomp")
+def test_ports_move_without_a_preloaded_library() -> None:
+    with free_port() as fixed, free_port() as refusing, socket.create_server(("127.0.0.1", 0)) as server:
+        with free_port() as own:
+            target = server.getsockname()
+        moves = [
+            Redirection(("127.0.0.1", fixed), ("127.0.0.1", own), is_own=True),
+            Redirection(("127.0.0.1", refusing), target, is_own=False),
+        ]
+        code = f"""from socket import *
+print(create_server(('127.0.0.1', {fixed})).getsockname()[1])
+for port in {refusing}, {target[1]}: print(create_connection(('127.0.0.1', port)).getpeername()[1])"""
+        with closing(SocketTrap(moves)) as trap:
+            said = subprocess.check_output([*trap.launcher, sys.executable, "-c", code], pass_fds=[trap.descriptor])
+    assert list(map(int, said.split())) == [own, target[1], target[1]]
+
+
+@needs_library
+@pytest.mark.soak
+@pytest.mark.skipif(not (shutil.which("go") and can_trap()), reason="it needs Go and seccomp")
+def test_localhost_and_a_fixed_port_work_in_go(run: Exec) -> None:
+    with free_port() as own, free_port() as broker:
+        listen = f'func init() {{ if _, e := net.Listen("tcp", "localhost:{own}"); e != nil {{ panic(e) }} }}'
+        Path("main.go").write_text(DIALLER.replace("kafka.invalid:39092", f"localhost:{broker}") + listen)
+        subprocess.run(["go", "build", "main.go"], check=True)
+        hosts = f'hosts = {{ "localhost:{own}" = "{{port}}", "localhost:{broker}" = "{{kafka}}" }}'
+        assert run("./main", hosts)["application"]["failures"] == []
 
 
 def test_a_program_is_told_what_it_tried(run: Exec) -> None:

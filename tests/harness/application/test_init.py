@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 from command_line import Command, in_process
 
+from fencepost.harness.application.discovery import wiring
 from fencepost.harness.application.processes.fixed_hosts import can_redirect
 from fencepost.harness.application.virtual.launch import close_fork_servers
 
@@ -126,7 +127,10 @@ def test_a_project_is_read_without_its_secrets_and_without_starting_it(fencepost
 
 
 @pytest.mark.parametrize("is_go", [False, True])
-def test_a_program_beside_its_servers_gets_their_published_ports(fencepost: Command, is_go: bool) -> None:
+def test_a_program_beside_its_servers_gets_their_published_ports(
+    fencepost: Command, is_go: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(wiring, "can_trap", lambda: False)
     Path("go.mod" if is_go else "app.py").touch()
     Path("compose.yaml").write_text("""services:
       kafka: {image: apache/kafka, ports: ["127.0.0.1:29092:9092"]}
@@ -157,7 +161,10 @@ def test_containers_with_one_port_get_their_own(fencepost: Command) -> None:
 def test_copies_of_a_container_are_instances(
     fencepost: Command, variable: str, instances: list[int], topic: str
 ) -> None:
-    copies = {name: {"build": ".", "command": "work", "environment": {"TOPIC": "in", variable: name}} for name in "abc"}
+    copies = {
+        name: {"build": ".", "command": "/bin/built-inside", "environment": {"TOPIC": "in", variable: name}}
+        for name in "abc"
+    }
     Path("compose.yaml").write_text(json.dumps({"services": copies}))
     fencepost("exec", "--init")
     written = tomllib.loads(Path("fencepost.toml").read_text())
