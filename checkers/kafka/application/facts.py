@@ -66,6 +66,7 @@ class Facts:
     environment_gap: why a lack of progress or a failed `--verify` need not be its fault, such as a busy machine.
     committing: the groups that commit offsets in a run without faults.
     accepted_ids: those of the HTTP requests of a feed that have succeeded; None without such a feed.
+    accepted_us: by id, when each of those was answered; None if that is not known, or if there is other input.
     unsure_ids: those of its other requests, which may have taken effect. None is an id that is not known.
     fed: the topics of `--feed`.
     services: the name of each instance's service, if they have names.
@@ -124,6 +125,7 @@ class Facts:
     control: Mapping[str, Sequence[str]] | None = None
     halted_by: int | None = None
     unusual_keys: Sequence[str | None] = ()
+    accepted_us: Mapping[str, int] | None = None
 
     @classmethod
     def of(cls, header: Header) -> Self:

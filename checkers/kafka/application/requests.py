@@ -156,16 +156,22 @@ class ApplicationReader(Reader):
         ends = [*(stop.index for stop in stops), *(end for own, end in self.facts.exits if own == instance)]
         return any(index < end <= before for end in ends)
 
-    def are_independent(self, one: Stored, other: Stored) -> bool:
-        """They are if a pipeline has made them from different input partitions, and they share no key."""
+    def may_overtake(self, one: Stored, other: Stored, is_made_again: bool) -> bool:
+        """It may if they share no key, and come from overlapping HTTP requests or from different input partitions."""
         if self.facts.expect != "each" or one.send not in self.contents or other.send not in self.contents:
             return False
         first, second = self.contents[one.send], self.contents[other.send]
         if first.keys[one.place] is not None and first.keys[one.place] == second.keys[other.place]:
             return False
-        origins = self._origins_of(topic_of(str(one.send.sent.key)))
+        topic, accepted_us = topic_of(str(one.send.sent.key)), self.facts.accepted_us
+        if accepted_us is not None and any(topic in sinks and not sources for sources, sinks in self.facts.topics):
+            name = second.ids[other.place]
+            if name is None or name == first.ids[one.place]:
+                return False
+            return name not in accepted_us or accepted_us[name] > one.send.sent.time_us
+        origins = self._origins_of(topic)
         own, others = origins.get(first.ids[one.place]), origins.get(second.ids[other.place])
-        return own is not None and others is not None and own.isdisjoint(others)
+        return is_made_again and own is not None and others is not None and own.isdisjoint(others)
 
     def _origins_of(self, output: str) -> dict[str | None, set[str]]:
         key = output, len(self.contents)

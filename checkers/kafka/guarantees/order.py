@@ -12,7 +12,8 @@ that takes over from another, for example after an error has ended that, has an 
 
 *NoReorderedWrite.* A pipeline's input partitions have no order among each other. So after a failed send, it may turn to
 another partition before it processes the failed input again, unless the two outputs have the same key. This needs
-`--expect each`, where an output's id names its input.
+`--expect each`, where an output's id names its input. HTTP requests that overlap have no order either: a record with
+another key, or with none, may overtake that of a request which has not succeeded yet.
 """
 
 from collections.abc import Hashable, Iterable, Iterator, Sequence
@@ -65,12 +66,12 @@ def _sent_after(first: Send, channels: Sequence[Hashable], records: Iterable[_Pl
 
 
 def _wrongly_ahead(placed: _Placed, overtaking: Iterable[_Placed], reader: Reader) -> _Placed | None:
-    """Return the first that had to stay behind a record. That is any, unless the application has made it again."""
+    """Return the first that had to stay behind a record."""
     is_new = _is_made_again(placed.first, placed.stored)
     for one in overtaking:
         offset, send, place = one.stored
         records = (Stored(offset + step, send, place + step) for step in range(one.size))
-        if not (is_new and all(reader.are_independent(placed.stored, record) for record in records)):
+        if not all(reader.may_overtake(record, placed.stored, is_new) for record in records):
             return one
     return None
 

@@ -226,8 +226,11 @@ class Reader(Consumer):
         """Whether one process may have made both sends."""
         return True
 
-    def are_independent(self, one: Stored, other: Stored) -> bool:
-        """Whether two records of a partition could have been written in either order without any fault."""
+    def may_overtake(self, one: Stored, other: Stored, is_made_again: bool) -> bool:
+        """Whether a record of a partition could have been written before the other without any fault.
+
+        is_made_again: the application, and not its library, has repeated the other.
+        """
         return False
 
     def why_misplaced(self, partition: Partition, send: Send) -> Cause:

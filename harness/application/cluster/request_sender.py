@@ -136,11 +136,13 @@ class RequestSender:
             failure = str(error)
         except PayloadError as error:
             self._without_id[feed.topic] = str(error)
+        answered_us = self._now_us()
         with self._lock:
             self._outcomes.setdefault((feed.topic, address), []).append(_Outcome(sent_s, failure, is_rejected))
             self._course.sent_requests.append((sent_us, None if failure else own_id))
             if failure is None and own_id is not None:
                 self._course.accepted_ids.append(own_id)
+                self._course.accepted_us.append(answered_us)
             else:
                 self._course.unsure_ids.append(own_id)
 

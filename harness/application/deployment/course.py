@@ -170,6 +170,8 @@ class Course:
     accepted_ids: list[str] = field(default_factory=list)
     unsure_ids: list[str | None] = field(default_factory=list)
 
+    #: When each of `accepted_ids` was answered.
+    accepted_us: list[int] = field(default_factory=list)
     #: When each was sent, with its id if it has succeeded.
     sent_requests: list[tuple[int, str | None]] = field(default_factory=list)
     #: How much input the feeds have written, and the time limit for progress.
@@ -282,6 +284,9 @@ def _final_facts(execution: WireExecution, course: Course, gaps: Iterable[Gap]) 
         input_ids=hashed(course.input_ids),
         output_ids=hashed(course.output_ids),
         accepted_ids=hashed(course.accepted_ids) if course.deployment.endpoints else None,
+        accepted_us=dict(zip(hashed(course.accepted_ids) or (), course.accepted_us, strict=True))
+        if course.accepted_us and course.input_ids is None
+        else None,
         unsure_ids=contents.hashes_of_texts(course.unsure_ids),
         baseline=baseline,
         baseline_ids=_baseline_ids(execution, contents, course.baseline) if course.baseline else None,

@@ -394,3 +394,22 @@ def test_a_pipeline_may_turn_to_another_partition_after_a_failed_send(
         run.produce(batch, keys=[key or record for record in batch.lower()])
     result = run.commit(2).commit(2, of="in-1").check()
     assert list(result.counts) == ["NoReorderedWrite"] * is_reordered
+
+
+@pytest.mark.parametrize("retry", ["a", "A"])
+@pytest.mark.parametrize(
+    ("answered_us", "key", "is_reordered"),
+    [(10**9, None, False), (None, None, False), (0, None, True), (10**9, "k", True)],
+)
+def test_overlapping_requests_have_no_order(
+    retry: str, answered_us: int | None, key: str | None, is_reordered: bool
+) -> None:
+    run = Run().produce("a", FAIL, None, keys=key or "a").produce("b", keys=key or "b").produce(retry, keys=key or "a")
+    accepted_us = {"b": 10**9} | ({} if answered_us is None else {"a": answered_us})
+    result = run.check(
+        pipelines=[["", "out"]],
+        accepted_ids=list(accepted_us),
+        unsure_ids=["a"] * (answered_us is None),
+        accepted_us=accepted_us,
+    )
+    assert list(result.counts) == ["NoReorderedWrite"] * is_reordered
