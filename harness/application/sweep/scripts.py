@@ -43,6 +43,11 @@ def around(faults: Sequence[Any] = ()) -> list[ScriptStep]:
     return [*_WARM_UP, ScriptStep(Action.INJECT, faults=faults), _BATCH, _STEADY, _AWAIT_FAULTS, _TAIL]
 
 
+def at_the_end(faults: Sequence[Any]) -> list[ScriptStep]:
+    """Return the steps for faults that hit the last input. No later record finishes what they have left undone."""
+    return [*_WARM_UP, ScriptStep(Action.INJECT, faults=faults), _BATCH, _AWAIT_FAULTS]
+
+
 def after_two_batches(faults: Sequence[Any]) -> list[ScriptStep]:
     """Like `around`, for a service that has read past the marker between two transactions."""
     return [*_WARM_UP, *around(faults)]

@@ -153,10 +153,12 @@ class Target:
     def ends_during(self, output: str, refusal: Blow, occurrence: int = 1) -> Iterator[SweepCase]:
         """Yield a kill and a stop while a topic or dependency refuses its work, which loses what waits in memory.
 
-        A client that retries without a limit hides an early commit from each of these faults alone.
+        A client that retries without a limit hides an early commit from each of these faults alone. A third case ends
+        the input instead.
         """
         if not self.keeps_position:
             return
+        yield from self._fails_last(output, refusal, occurrence)
         hosts, name = self.hosts(), "refusal"
         length_us = self.long_us + self.service.command.grace_us + BEYOND_US
         refused = refusal.aimed(hosts, occurrence) | {"name": name, "duration_us": length_us}
@@ -172,6 +174,19 @@ class Target:
                 run=self.run_at_work([refused, *ends]),
                 likelihood=Likelihood.HIGH,
                 is_slow=True,
+            )
+
+    def _fails_last(self, output: str, refusal: Blow, occurrence: int) -> Iterator[SweepCase]:
+        """Yield the case in which a topic or dependency refuses its work for long, and no input follows."""
+        if self.deployment.fed and not self.deployment.endpoints:
+            yield SweepCase(
+                row=Row(self.name, f"blocked:{output}"),
+                column="last-input",
+                what=f"{refusal.what}, and no more input comes",
+                area=refusal.area,
+                run=self.run(scripts.at_the_end([refusal.aimed(self.hosts(), occurrence)])),
+                is_slow=True,
+                can_provoke=False,
             )
 
     def interruptions(self, step: str, points: tuple[str, str], hosts: Sequence[int]) -> Iterator[Blow]:

@@ -1,6 +1,7 @@
 """`fencepost exec --sweep`, mostly with the service of `examples/mistakes`."""
 
 import json
+import re
 import shlex
 import shutil
 import sys
@@ -98,7 +99,9 @@ def test_the_cases_follow_from_the_requests(planned: Planned) -> None:
     assert {"Produce:numbered/final-long", "OffsetCommit:numbering/abortable-once", "input:orders/aborted"} < {
         *planned.cases
     }
-    assert [name for name in planned.cases if "blocked" in name] == ["blocked:numbered/kill", "blocked:numbered/stop"]
+    assert [name for name in planned.cases if "blocked" in name] == [
+        f"blocked:numbered/{one}" for one in ("last-input", "kill", "stop")
+    ]
     assert not {"Produce:numbered/abortable-once", "input:orders/tombstone", "JoinGroup:numbering/lost"} & {
         *planned.cases
     }
@@ -400,9 +403,20 @@ def test_a_counted_position_shows_after_gaps_and_a_restart(fencepost: Command) -
 @pytest.mark.soak
 def test_a_commit_of_blocked_output_shows_only_when_the_service_ends(fencepost: Command) -> None:
     Path("service.py").write_text(FRAGILE)
-    options = (*SMALL, "--case", "blocked", "--case", "Produce/late")
+    options = (*SMALL, "--case", "blocked/kill", "--case", "blocked/stop", "--case", "Produce/late")
     states = [[case["state"] for case in sweep(fencepost, *options, switch=one)["cases"]] for one in ("blocked", "no")]
     assert states == [["failed", "failed", "passed"], ["passed"] * 3]
+
+
+@pytest.mark.soak
+def test_work_that_waits_for_the_next_record_shows_when_none_comes(fencepost: Command) -> None:
+    hurried = """began = time.time()
+            await producer.flush()
+            if batches and (mistake == "no" or time.time() < began + 10):"""
+    patient = FRAGILE.replace("**settings", "max_poll_interval_ms=600_000, **settings")
+    Path("service.py").write_text("import time" + re.sub(r"await asyncio.wait.*\s+if batches:", hurried, patient))
+    options = (*SMALL, "--case", "last-input")
+    assert [sweep(fencepost, *options, switch=one)["verdict"] for one in ("hurried", "no")] == ["invalid", "valid"]
 
 
 @pytest.mark.soak
