@@ -17,7 +17,7 @@ from fencepost.checkers.kafka.client_library.facts import (
     TRANSACTION_TIMEOUT_MS,
 )
 from fencepost.checkers.kafka.client_library.rules import ROLE_NEEDS, Feature, Role
-from fencepost.harness.application.client.variants import Variant
+from fencepost.harness.application.client.variants import NO_WAIT, ONE_BY_ONE, RESUMING, Variant
 from fencepost.model.kernel.randomness import Stream
 
 Job = dict[str, Any]
@@ -55,6 +55,12 @@ _HABITS: dict[str, tuple[object, ...]] = {
     "commit_with": ("position", "async"),
     "deadline_ms": (1, 5, 100, 1000),
     "cancel_ms": (1, 5, 100),
+}
+#: The fields of each step in a case that polls in an unusual way. Small polls must come often to keep up.
+_POLLING: dict[str, dict[str, object]] = {
+    ONE_BY_ONE: {"pause_ms": 20, "iterate": True},
+    NO_WAIT: {"pause_ms": 20, "poll_ms": 0},
+    RESUMING: {"resume": True},
 }
 _CLOSE_AFTER_MS, _DELIVERY_MS = 7000, 5000
 
@@ -100,6 +106,9 @@ def jobs_of_case(seed: int, properties: Mapping[str, str], variant: Variant) -> 
         # The second of every four steps does not commit, so a pipeline aborts soon and regularly.
         committing = (3,) if variant.commits_seldom else (0, 2, 3)
         job["steps"] = [step | {"commit": number % 4 in committing} for number, step in enumerate(job["steps"])]
+        if variant.polling is not None:
+            job["consumer"] |= {"max.poll.records": 2} if variant.polling == ONE_BY_ONE else {}
+            job["steps"] = [step | _POLLING[variant.polling] for step in job["steps"]]
     return jobs
 
 

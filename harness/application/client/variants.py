@@ -12,6 +12,7 @@ PREFIX = "sweep/"
 ON_CLOSE = "LeaveGroup"
 #: The parts of a row's title that change the job.
 AUTO, CLOSING, IDLE, EAGER, COOPERATIVE = "auto", "closing", "idle", "eager", "cooperative"
+ONE_BY_ONE, NO_WAIT, RESUMING = "one-by-one", "no-wait", "resuming"
 
 
 class Variant(NamedTuple):
@@ -21,6 +22,7 @@ class Variant(NamedTuple):
     is_cooperative: None leaves it to the seed.
     closes: a consumer is closed from time to time.
     expires: a producer's records time out during the fault.
+    polling: an unusual way to poll, or None.
     """
 
     role: Role
@@ -30,6 +32,7 @@ class Variant(NamedTuple):
     commits_seldom: bool
     closes: bool
     expires: bool
+    polling: str | None
 
 
 def variant_of(run: Run) -> Variant | None:
@@ -43,8 +46,9 @@ def variant_of(run: Run) -> Variant | None:
         role=Role(role),
         members=2 if is_shared else 1,
         is_cooperative=COOPERATIVE in parts if is_shared else None,
-        has_auto_commit=bool(parts & {AUTO, CLOSING}),
+        has_auto_commit=bool(parts & {AUTO, CLOSING, ONE_BY_ONE}),
         commits_seldom=IDLE in parts,
         closes=bool(parts & {ON_CLOSE, CLOSING}),
         expires=column.endswith(("-long", "late")),
+        polling=min(parts & {ONE_BY_ONE, NO_WAIT, RESUMING}, default=None),
     )

@@ -125,11 +125,13 @@ async def _unless_cancelled(call: Any, cancel_s: float | None) -> Any:
     return None if task.cancelled() else task.result()
 
 
-async def _poll(consumer: Any, cancel_s: float | None = None) -> tuple[list[Any], dict[Any, int]]:
+async def _poll(
+    consumer: Any, cancel_s: float | None = None, timeout_ms: int = POLL_MS
+) -> tuple[list[Any], dict[Any, int]]:
     """Return the records, and the offsets to commit after them."""
     try:
         with calling("getmany"):
-            polled = await _unless_cancelled(consumer.getmany(timeout_ms=POLL_MS), cancel_s) or {}
+            polled = await _unless_cancelled(consumer.getmany(timeout_ms=timeout_ms), cancel_s) or {}
     except KafkaError:
         await asyncio.sleep(RETRY_S)
         return [], {}
@@ -141,7 +143,10 @@ async def _consume(job: Job) -> None:
     while True:
         consumer = await _started(job, AIOKafkaConsumer, job.consumer, _Listener())
         for step in job.steps_until_close():
-            records, offsets = await _poll(consumer, limit_s(step, "cancel_ms"))
+            if step.get("resume"):
+                with calling("resume"):
+                    consumer.resume(*consumer.assignment())
+            records, offsets = await _poll(consumer, limit_s(step, "cancel_ms"), step.get("poll_ms", POLL_MS))
             for one in records:
                 say_record(one.topic, one.partition, one.offset, one.key, one.value)
             if records and step["commit"] and not job.has_auto_commit:

@@ -20,6 +20,7 @@ from .job import (
     committing,
     give_up,
     limit_s,
+    poll_ms,
     say,
     say_ended,
     say_partitions,
@@ -73,7 +74,9 @@ def _produce(job: Job) -> None:
         try:
             producer.poll(0)
         except _ERRORS as error:
-            say("error", message=repr(error.__cause__ or error))
+            cause = error.__cause__ or error
+            is_fatal = isinstance(cause, KafkaException) and cause.args[0].fatal()
+            say("fatal_error" if is_fatal else "error", message=repr(cause))
 
 
 def _answered(key: str, error: object, record: Any) -> None:
@@ -93,6 +96,7 @@ class _Member:
         strategy = {"partition.assignment.strategy": "cooperative-sticky"} if job.is_cooperative else {}
         config = _config(job, {**job.consumer, **strategy, "enable.auto.offset.store": False})
         config.pop("request.timeout.ms", None)
+        self._most_records = int(config.pop("max.poll.records", _MOST_RECORDS))
         if config.get("group.protocol") == "consumer":
             for name in _LEFT_TO_THE_BROKER:
                 config.pop(name, None)
@@ -114,7 +118,7 @@ class _Member:
         """Read the records that are ready, and return the offsets to commit after them."""
         self.records = []
         with contextlib.suppress(*_ERRORS), calling("poll"):
-            while len(self.records) < _MOST_RECORDS:
+            while len(self.records) < self._most_records:
                 record = self.consumer.poll(0 if self.records else timeout_ms / 1000)
                 if record is None:
                     break
@@ -135,7 +139,10 @@ def _consume(job: Job) -> None:
     while True:
         member = _Member(job, _report)
         for step in job.steps_until_close():
-            offsets = member.poll(step.get("cancel_ms", POLL_MS))
+            if step.get("resume"):
+                with contextlib.suppress(*_ERRORS), calling("resume"):
+                    member.consumer.resume(member.consumer.assignment())
+            offsets = member.poll(poll_ms(step))
             if offsets and step["commit"] and not job.has_auto_commit:
                 _commit(member.consumer, offsets, step)
             time.sleep(step["pause_ms"] / 1000)

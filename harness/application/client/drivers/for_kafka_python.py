@@ -22,6 +22,7 @@ from .job import (
     committing,
     give_up,
     limit_s,
+    poll_ms,
     say,
     say_ended,
     say_failed,
@@ -75,7 +76,7 @@ def _new(job: Job, kind: Any, settings: dict[str, Any]) -> Any:
 
 
 def _new_consumer(job: Job, listener: _Listener) -> Any:
-    consumer = _new(job, KafkaConsumer, job.consumer)
+    consumer = _new(job, KafkaConsumer, {**job.consumer, "consumer.timeout.ms": POLL_MS})
     consumer.subscribe(job.inputs, listener=listener)
     return consumer
 
@@ -100,11 +101,14 @@ def _succeeded(key: str, record: Any) -> None:
     say("producer_send_success", key=key, offset=record.offset)
 
 
-def _poll(consumer: Any, timeout_ms: int = POLL_MS) -> tuple[list[Any], dict[Any, Any]]:
+def _poll(consumer: Any, timeout_ms: int = POLL_MS, iterates: bool = False) -> tuple[list[Any], dict[Any, Any]]:
     """Return the records, and the offsets to commit after them."""
     polled = {}
     with contextlib.suppress(KafkaError), calling("poll"):
-        polled = consumer.poll(timeout_ms)
+        if not iterates:
+            polled = consumer.poll(timeout_ms)
+        elif (one := next(consumer, None)) is not None:
+            polled = {kafka.TopicPartition(one.topic, one.partition): [one]}
     # Empty metadata; and no leader epoch, in the versions that have that field.
     no_metadata = ("", -1)[: len(OffsetAndMetadata._fields) - 1]
     offsets = {where: OffsetAndMetadata(some[-1].offset + 1, *no_metadata) for where, some in polled.items() if some}
@@ -115,7 +119,10 @@ def _consume(job: Job) -> None:
     while True:
         consumer = _new_consumer(job, _Listener())
         for step in job.steps_until_close():
-            records, offsets = _poll(consumer, step.get("cancel_ms", POLL_MS))
+            if step.get("resume"):
+                with calling("resume"):
+                    consumer.resume(*consumer.assignment())
+            records, offsets = _poll(consumer, poll_ms(step), step.get("iterate", False))
             for one in records:
                 say_record(one.topic, one.partition, one.offset, one.key, one.value)
             if records and step["commit"] and not job.has_auto_commit:

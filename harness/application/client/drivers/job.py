@@ -115,6 +115,11 @@ def limit_s(step: Mapping[str, Any], field: str) -> float | None:
     return step[field] / 1000 if field in step else None
 
 
+def poll_ms(step: Mapping[str, Any]) -> int:
+    """Return the timeout of a poll that cannot be cancelled."""
+    return int(step.get("cancel_ms", step.get("poll_ms", POLL_MS)))
+
+
 def say_ended(transaction: str, is_committed: bool) -> None:
     """Report that the library has committed or aborted a transaction."""
     say("transaction_committed" if is_committed else "transaction_aborted", transaction=transaction)
