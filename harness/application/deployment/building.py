@@ -31,6 +31,7 @@ from fencepost.harness.application.deployment.placeholders import Placeholder
 from fencepost.harness.application.deployment.security import read_users
 from fencepost.harness.application.processes.command import GRACE_US, Command, Controls, Environment, SettingsFile
 from fencepost.harness.runtime.shell import ShellCommand
+from fencepost.harness.wire.server import LOOPBACK
 from fencepost.histories.errors import InputError
 from fencepost.histories.suggestions import did_you_mean
 
@@ -83,7 +84,10 @@ def with_service(feed: Feed, services: Sequence[Service]) -> Feed:
         raise InputError(f'feed.{feed.topic}: say whose {{port}} it means, as in service = "{names[0]}"')
     if name is not None and name not in names:
         raise InputError(f"feed.{feed.topic}: there is no service {name!r:.60}; {did_you_mean(name, names)}")
-    return replace(feed, endpoint=replace(feed.endpoint, service=name))
+    address, hosts = feed.endpoint.address, [pair for one in services if one.name == name for pair in one.command.hosts]
+    if (str(address).replace(LOOPBACK, "localhost"), "{port}") in hosts:
+        address = replace(address, host=LOOPBACK, port=0)
+    return replace(feed, endpoint=replace(feed.endpoint, service=name, address=address))
 
 
 def _check_topics(deployment: Deployment) -> None:

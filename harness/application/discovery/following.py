@@ -21,10 +21,22 @@ _DEEPEST, _MOST_ITEMS = 8, 3
 
 
 class Work(NamedTuple):
-    """The topics that one service has read and written."""
+    """The topics that one service has read and written.
+
+    causes: by output, its input, if that is known by other means than the ids.
+    """
 
     inputs: Collection[str]
     outputs: Collection[str]
+    causes: Mapping[str, str]
+
+
+class Columns(NamedTuple):
+    """Those that may show the work of a service, and the topic that fills them if that is known."""
+
+    service: str
+    places: Places
+    cause: str = ""
 
 
 class Followed(NamedTuple):
@@ -98,14 +110,11 @@ def follow(topics: Mapping[str, Places], origins: Sequence[str], work: Mapping[s
 
 
 def follow_into_tables(
-    topics: Mapping[str, Places], origins: Sequence[str], work: Mapping[str, Work], columns: Mapping[str, Places]
+    topics: Mapping[str, Places], origins: Sequence[str], work: Mapping[str, Work], columns: Iterable[Columns]
 ) -> Followed:
-    """Like `follow`, with the first service that stores each of its records. A file can have one such pipeline.
-
-    columns: by service, those that may show its work.
-    """
-    for name, own in columns.items():
-        storing = {name: work[name]._replace(outputs=[*work[name].outputs, TABLES])}
+    """Like `follow`, with the first service that stores each of its records. A file can have one such pipeline."""
+    for name, own, cause in columns:
+        storing = {name: Work(work[name].inputs, [*work[name].outputs, TABLES], {**work[name].causes, TABLES: cause})}
         found = follow({**topics, TABLES: own}, origins, {**work, **storing})
         if any(not one.outputs for one in found.pipelines[name]):
             return found
@@ -121,7 +130,8 @@ def _pipelines(ids: Mapping[str, Counter[str]], work: Work) -> Iterator[Pipeline
     inputs = sorted(one for one in work.inputs if one in ids and one not in work.outputs)
     by_sources: dict[tuple[str, ...], list[str]] = {}
     for output in sorted(one for one in work.outputs if one in ids):
-        if sources := tuple(topic for topic in inputs if ids[topic] & ids[output]):
+        possible = [cause] if (cause := work.causes.get(output, "")) in ids else inputs
+        if sources := tuple(topic for topic in possible if ids[topic] & ids[output]):
             by_sources.setdefault((REQUESTS,) if REQUESTS in sources else sources, []).append(output)
     for sources, sinks in by_sources.items():
         wanted = sum((ids[topic] for topic in sources), Counter[str]())
@@ -131,6 +141,8 @@ def _pipelines(ids: Mapping[str, Counter[str]], work: Work) -> Iterator[Pipeline
             has_all = sum((ids[topic] for topic in side), Counter[str]()) == wanted and len(wanted) == wanted.total()
             if has_all and not all(map(is_for_failures, side)):
                 yield Pipeline(() if sources == (REQUESTS,) else sources, () if side == (TABLES,) else side)
+                if sources == (REQUESTS,):  # a file can have one such pipeline
+                    break
 
 
 def is_for_failures(topic: str) -> bool:

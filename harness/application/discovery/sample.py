@@ -2,6 +2,7 @@
 
 import os
 import re
+from collections.abc import Iterable
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
@@ -12,12 +13,15 @@ from fencepost.harness.application.deployment.feeds import Feed
 from fencepost.harness.application.deployment.file_values import inside, read_text
 from fencepost.harness.application.deployment.templates import Template
 from fencepost.harness.application.discovery.following import fields_of
+from fencepost.harness.application.processes.output_tail import without_secrets
+from fencepost.harness.wire.codec.batches import ClientRecord
 from fencepost.harness.wire.payloads.json_text import from_json, span_of, unquoted
 from fencepost.harness.wire.payloads.schemas import PayloadError
 from fencepost.histories.errors import InputError
 
 _ID_NAME = re.compile(r"(?:(?:^|[._-])(?i:(?:uu)?id|number|key)|[a-z]I[dD])$")
 _UUID = re.compile(r'"[0-9a-fA-F]{8}(?:-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}"')
+_MOST_BYTES = 4096
 _OWN_ID = re.compile(r"\$\{(?:id|uuid)\}")
 
 
@@ -46,18 +50,35 @@ def read_input(sample: str | None, url: str | None) -> GivenInput:
         is_file = os.path.isfile(sample) or not re.search(r"[{\[]", sample)
         text = read_text(Path(sample), sample_files.MOST_BYTES, keeps_line_ends=True) if is_file else sample
         first = sample_files.read_samples(text, Path(sample).suffix.lower() if is_file else "", url is None)[0]
-        value, field, old = first.text, None, None
-        if found := _OWN_ID.search(value):
-            quoted = re.search(rf'"([^"\s]*{re.escape(found[0])}[^"\s]*)"\s*[,}}\]]', value)
-            new = quoted[1] if quoted and not re.search("[:,]", quoted[1]) else found[0]
-        else:
-            value = value.replace("${", "$${")
-            span = span_of(value, field := _id_field(value))
-            old, new = unquoted(value[span]), "${uuid}" if _UUID.fullmatch(value[span]) else "${id}"
-            value = value[: span.start] + (f'"{new}"' if value[span].startswith('"') else new) + value[span.stop :]
-        feed = Feed("", key=Template(new if first.key in (None, old) else str(first.key)), value=Template(value))
-        headers = tuple((name, Template(new if own == old else own or "")) for name, own in first.headers)
-        return GivenInput(replace(feed, headers=headers or feed.headers), field, url)
+        return _with_new_ids(first.text, first.key, first.headers)._replace(url=url)
+
+
+def feed_like(record: ClientRecord, topic: str) -> Feed | None:
+    """Return a feed of copies of a short record in JSON, with new ids if it has one; or None for another record."""
+    with suppress(PayloadError, InputError, UnicodeError):
+        if (data := record.value or b"").startswith(b"{") and len(data) <= _MOST_BYTES and from_json(data):
+            key, value = record.key.decode() if record.key else None, without_secrets(data.decode())
+            headers = [(name.decode(), without_secrets((own or b"").decode())) for name, own in record.headers]
+            with suppress(InputError):
+                if feed := _with_new_ids(value, key, headers).feed:
+                    return replace(feed, topic=topic)
+            return Feed(topic, value=Template(value.replace("${", "$${")))
+    return None
+
+
+def _with_new_ids(value: str, key: object, given: Iterable[tuple[str, str | None]]) -> GivenInput:
+    field, old = None, None
+    if found := _OWN_ID.search(value):
+        quoted = re.search(rf'"([^"\s]*{re.escape(found[0])}[^"\s]*)"\s*[,}}\]]', value)
+        new = quoted[1] if quoted and not re.search("[:,]", quoted[1]) else found[0]
+    else:
+        value = value.replace("${", "$${")
+        span = span_of(value, field := _id_field(value))
+        old, new = unquoted(value[span]), "${uuid}" if _UUID.fullmatch(value[span]) else "${id}"
+        value = value[: span.start] + (f'"{new}"' if value[span].startswith('"') else new) + value[span.stop :]
+    feed = Feed("", key=Template(new if key in (None, old) else str(key)), value=Template(value))
+    headers = tuple((name, Template(new if own == old else own or "")) for name, own in given)
+    return GivenInput(replace(feed, headers=headers or feed.headers), field)
 
 
 def _id_field(text: str) -> str:

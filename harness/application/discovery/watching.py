@@ -6,9 +6,9 @@ it reads and nobody writes gets a few records, whose ids then show where they go
 
 import re
 from collections import defaultdict
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, closing
-from dataclasses import dataclass, field, replace
+from dataclasses import replace
 from itertools import islice
 from pathlib import Path
 from typing import Any
@@ -18,11 +18,11 @@ from fencepost.harness.application.cluster.live_cluster import LiveCluster
 from fencepost.harness.application.cluster.topic_access import Writer, read_client_records, topics_of
 from fencepost.harness.application.cluster.watch import WATCH_S
 from fencepost.harness.application.dependencies.own_server import is_listening
-from fencepost.harness.application.deployment.description import Pipeline
 from fencepost.harness.application.deployment.feeds import Feed
+from fencepost.harness.application.discovery.findings import Discovery
 from fencepost.harness.application.discovery.following import (
     REQUESTS,
-    Followed,
+    Columns,
     Places,
     Work,
     common_places,
@@ -31,14 +31,15 @@ from fencepost.harness.application.discovery.following import (
     places_in,
 )
 from fencepost.harness.application.discovery.outside_kafka import columns_of, filled_tables, send_requests, table_of
+from fencepost.harness.application.discovery.sample import feed_like
+from fencepost.harness.application.discovery.stages import Stages, delays
 from fencepost.harness.application.processes.fixed_hosts import can_redirect
 from fencepost.harness.application.processes.instances import Supervisor
-from fencepost.harness.application.results.wrong_address import tried_brokers, wrong_address
+from fencepost.harness.application.results.wrong_address import tried_brokers, tried_databases, wrong_address
 from fencepost.harness.application.running.plan import Plan, Run, run_directory
 from fencepost.harness.application.running.real_time import set_up
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.wire.server import WireServer
-from fencepost.harness.wire.spec import Topic
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import OK, Event
 from fencepost.histories.partition_names import topic_of
@@ -48,6 +49,8 @@ _RECORDS, _MOST_RECORDS, _MOST_STARTS = 20, 10_000, 4
 _RESTARTS, _BACKOFF_US = 3, 1_000_000
 #: How long the input waits for a service that has not begun.
 _SLOW_START_S = 30
+#: The same while a group has not begun. It is longer than the usual session timeouts.
+_SESSION_S = 50
 #: How long nothing new must have happened before the next topic is created or fed.
 _STEP_S = 3
 #: The same before the watching ends.
@@ -58,84 +61,14 @@ _COMMIT_S = 35
 _START_S = 120
 #: The default of most clients. It is tried for a program that fails without naming an address.
 _USUAL_BROKER = "localhost:9092"
+#: Linux chooses free ports from here on.
+_FREE_PORTS = 32768
 #: The usual names of topics that a framework creates for itself.
 _INTERNAL = re.compile(r"^__|changelog|repartition")
 
 
-@dataclass(slots=True)
-class Discovery:
-    """What an application was seen to do.
-
-    topics: those that must exist before it starts.
-    groups: the topics of each.
-    read, written: the topics that it has fetched and produced.
-    fed: those that needed input.
-    work: the topics of each service.
-    followed: where the ids of the input went.
-    restarted: the services that had to be started again.
-    hosts: by service, the fixed addresses that must lead to the cluster.
-    narrow: the topics with several partitions of which only the first was read.
-    has_ended: it ended by itself.
-    failures, output: how it has failed, and its last lines or errors.
-    """
-
-    topics: list[Topic] = field(default_factory=list)
-    groups: dict[str, set[str]] = field(default_factory=dict)
-    read: set[str] = field(default_factory=set)
-    written: set[str] = field(default_factory=set)
-    fed: list[str] = field(default_factory=list)
-    work: dict[str, Work] = field(default_factory=dict)
-    followed: Followed = field(default_factory=lambda: Followed({}, {}))
-    restarted: list[str] = field(default_factory=list)
-    hosts: dict[str, dict[str, str]] = field(default_factory=dict)
-    narrow: list[str] = field(default_factory=list)
-    uses_transactions: bool = False
-    has_ended: bool = False
-    failures: list[str] = field(default_factory=list)
-    output: list[str] = field(default_factory=list)
-
-    @property
-    def pipelines(self) -> list[Pipeline]:
-        return [one for own in self.followed.pipelines.values() for one in own]
-
-    def unmatched(self, service: str) -> list[Pipeline]:
-        """Return the other inputs of a service, each with the topics that may be its outputs."""
-        pipelines, work = self.followed.pipelines[service], self.work[service]
-        inputs = sorted(set(work.inputs).difference([REQUESTS], *(one.inputs for one in pipelines)))
-        outputs = sorted(set(work.outputs).difference(*(one.outputs for one in pipelines)))
-        return [Pipeline((one,), tuple(outputs)) for one in inputs if one not in outputs and not is_for_failures(one)]
-
-
-def discover(plan: Plan, seed: int, sample: Feed, watch: ProgressListener) -> Discovery:
-    """Run the plan's services, and return what they do. Raises InputError.
-
-    sample: makes the records for a topic that has no feed.
-    """
-    seen = _watch_once(plan, seed, sample, watch)
-    hosts, seen.hosts = seen.hosts, {}
-    if hosts and can_redirect() and not plan.is_exact:
-        services = tuple(
-            replace(
-                one, command=one.command._replace(hosts=tuple(hosts.get(one.name, dict(one.command.hosts)).items()))
-            )
-            for one in plan.deployment.services
-        )
-        plan = replace(plan, deployment=replace(plan.deployment, services=services))
-        if (again := _watch_once(plan, seed, sample, watch)).hosts.keys() >= hosts.keys():
-            return seen
-        seen = replace(again, hosts={name: own for name, own in hosts.items() if name not in again.hosts})
-    options = plan.deployment.cluster
-    # Such a program is written for Kafka's default of one partition.
-    if single := [Topic(name, 1) for name in seen.narrow if all(one.name != name for one in options.topics)]:
-        deployment = replace(plan.deployment, cluster=replace(options, topics=(*options.topics, *single)))
-        seen = replace(_watch_once(replace(plan, deployment=deployment), seed, sample, watch), hosts=seen.hosts)
-    seen.failures += [
-        f'only partition 0 of {one} was read; if it has no other, write "{one}:1" in topic' for one in seen.narrow
-    ]
-    return seen
-
-
-def _watch_once(plan: Plan, seed: int, sample: Feed, watch: ProgressListener) -> Discovery:
+def watch_once(plan: Plan, seed: int, sample: Feed, watch: ProgressListener) -> Discovery:
+    """Run the plan's services on one cluster. Raises InputError."""
     options = plan.deployment.cluster
     partitions = max(2, *(one.instances for one in plan.deployment.services))
     options = replace(options, properties={"num.partitions": str(partitions), **options.properties})
@@ -177,6 +110,10 @@ class _Watcher:
         self._reads, self._writes = defaultdict[str, set[str]](set), defaultdict[str, set[str]](set)
         #: The groups that have subscribed to a topic. Others only elect a leader or share tasks.
         self._subscribers = set[str]()
+        #: The topics that groups have asked for, and those that were read since the last start.
+        self._subscribed, self._fetched = set[str](), set[str]()
+        #: Of each service that takes requests, from the first one on.
+        self._stages: dict[str, Stages] = {}
         #: By topic, the partitions that were read.
         self._partitions = defaultdict[str, set[str]](set)
         #: By each service that has called a dependency, the tables to which it has added rows.
@@ -196,6 +133,7 @@ class _Watcher:
         end_s = news_s + (deployment.duration_us or deployment.timeout_us) / 1_000_000
         self._read()
         self._is_working = False
+        self._fetched.clear()
         while (now_s := self._server.monotonic_s()) < end_s:
             next((one for one in supervisors if not one.has_ended), supervisors[0]).wait(WATCH_S)
             seen.has_ended = all(one.has_ended for one in supervisors) or any(one.failures for one in supervisors)
@@ -213,11 +151,29 @@ class _Watcher:
                 news_s = self._server.monotonic_s()
             elif now_s > news_s + self._patience_s():
                 break
-        self._wrong_addresses = self._misdirected(supervisors, is_sure=False)
-        for one in self._silent(supervisors):
-            if tried := tried_brokers(self._server, one) or ([_USUAL_BROKER] if one.complaints.errors else []):
-                seen.hosts[one.service] = dict(one.hosts) | dict.fromkeys(tried, "{kafka}")
+        self._note_addresses(supervisors)
         return True
+
+    def _note_addresses(self, supervisors: Sequence[Supervisor]) -> None:
+        seen, silent = self._seen, self._silent(supervisors)
+        for one in supervisors:
+            brokers = tried_brokers(self._server, one) or ([_USUAL_BROKER] if one.complaints.errors else [])
+            if databases := tried_databases(one):
+                seen.databases[one.service] = databases
+            elif brokers and one in silent:
+                seen.hosts[one.service] = dict.fromkeys(brokers, "{kafka}")
+            # Nobody else calls a lone service, and seldom a consumer.
+            if (self._reads[one.service] - {REQUESTS} or not supervisors[1:]) and (port := self._fixed_port(one)):
+                seen.ports[one.service] = port
+        others = [one for one in supervisors if one.service not in seen.databases]
+        self._wrong_addresses = self._misdirected(others, is_sure=False)
+
+    def _fixed_port(self, supervisor: Supervisor) -> int | None:
+        """Return the port that `hosts` should move. An instance has only one of its own."""
+        ports, asked = supervisor.ports(), {one.address.port for one in self._course.deployment.endpoints}
+        if not can_redirect() or not ports.isdisjoint(self._course.ports.values()):
+            return None
+        return min(ports & asked or {one for one in ports if one < _FREE_PORTS}, default=None)
 
     def conclude(self, supervisors: Sequence[Supervisor]) -> Discovery:
         """Return all that was seen. Call it when the application has ended."""
@@ -238,30 +194,56 @@ class _Watcher:
         for topic in sorted(used):
             records = islice(read_client_records(self._server, topic), _MOST_RECORDS)
             places[topic] = common_places(places_in(one, topic, execution.schemas) for *_, one in records)
-        seen.work = {
-            one.name: Work(self._reads[one.name] & places.keys(), self._writes[one.name] & places.keys())
-            for one in deployment.services
-        }
+        seen.work = {one.name: self._work_of(one.name, set(places)) for one in deployment.services}
+        seen.generators = {name: feeds for name in seen.work if (feeds := self._feeds_in_place_of(name))}
         seen.followed = follow_into_tables(places, [REQUESTS, *sorted(used & self._inputs)], seen.work, self._columns())
         seen.failures += [f"feed.{one.topic}: no service listens on the port of its url" for one in self._unsent]
         for supervisor in supervisors:
             self._note_end(supervisor)
         seen.failures += self._wrong_addresses
+        seen.failures += [
+            f"{name or 'the command'} could not reach {address}; complete its dependency, and run --init again"
+            for name, own in seen.databases.items()
+            for address in own
+        ]
+        seen.failures += [
+            f"{one} was assigned, but not read" for one in sorted(assigned - seen.read) if not seen.failures
+        ]
         idle = [name for name, topics in seen.groups.items() if not topics and name in self._subscribers]
         seen.failures += [f"group {name} got no partition; name its input in topic" for name in idle]
         return seen
 
-    def _note_call(self, instance: int, call: bytes) -> None:
-        self._tables[self._course.deployment.instances[instance].name] |= filled_tables(call)
+    def _work_of(self, service: str, topics: set[str]) -> Work:
+        stages = self._stages.get(service, Stages())
+        causes = {topic: stages.cause_at(index) for topic, index in stages.outputs.items()}
+        return Work(self._reads[service] & topics, self._writes[service] & topics, causes)
 
-    def _columns(self) -> dict[str, Places]:
+    def _feeds_in_place_of(self, service: str) -> list[Feed]:
+        """A service without any input makes up its records, and a fault cannot choose its moment among those."""
+        topics = sorted(self._writes[service])
+        if self._reads[service] or service in self._tables or not self._seen.read.issuperset(topics):
+            return []
+        feeds = [feed_like(one, topic) for topic in topics for *_, one in read_client_records(self._server, topic)[:1]]
+        return [] if None in feeds else list(filter(None, feeds))
+
+    def _note_call(self, instance: int, call: bytes) -> None:
+        service, tables = self._course.deployment.instances[instance].name, filled_tables(call)
+        self._tables[service] |= tables
+        for table in tables if service in self._stages else ():
+            self._stages[service].tables.setdefault(table, len(self._server.execution.recorder.events) - 1)
+
+    def _columns(self) -> Iterator[Columns]:
         """A row that a request or another service has added is there even if the consumer does nothing."""
-        columns, found = columns_of(self._course.deployment.dependencies, self._cluster.variables), dict[str, Places]()
+        columns = columns_of(self._course.deployment.dependencies, self._cluster.variables)
         for name in sorted(self._tables):
             foreign = {table for other, tables in self._tables.items() if other != name for table in tables}
-            if REQUESTS not in self._reads[name]:
-                found[name] = {query: ids for query, ids in columns.items() if table_of(query) not in foreign}
-        return found
+            own = {query: ids for query, ids in columns.items() if table_of(query) not in foreign}
+            if (stages := self._stages.get(name)) is None:
+                yield Columns(name, own)
+                continue
+            for table, index in stages.tables.items():
+                if (cause := stages.cause_at(index)) not in ("", REQUESTS):
+                    yield Columns(name, {query: ids for query, ids in own.items() if table_of(query) == table}, cause)
 
     def _note_end(self, supervisor: Supervisor) -> None:
         seen, name, errors = self._seen, supervisor.service, list(dict.fromkeys(supervisor.complaints.errors))
@@ -277,6 +259,9 @@ class _Watcher:
             seen.output += errors
         elif errors and not outputs and not seen.followed.pipelines[name]:
             seen.failures.append(f"{name or 'the command'} had no output that can be seen, and only logged errors")
+            seen.output += errors
+        elif name in self._stages and len(supervisor.complaints.logged) >= _RECORDS and seen.has_idle_consumer(name):
+            seen.failures.append(f"the consumer in {name or 'the command'} had no output, and logged errors")
             seen.output += errors
 
     def _silent(self, supervisors: Sequence[Supervisor]) -> list[Supervisor]:
@@ -294,6 +279,8 @@ class _Watcher:
         deployment = self._course.deployment
         others = {one.name for one in deployment.services} - {one.service for one in deployment.endpoints}
         have_begun = self._is_working and all(self._reads[name] or self._writes[name] for name in others)
+        if self._subscribed - self._fetched:  # a group may wait for the session of a member of the last start
+            return waited_s > _SESSION_S
         return have_begun or not others or waited_s > _SLOW_START_S
 
     def _give_input(self, supervisors: Sequence[Supervisor]) -> bool:
@@ -301,17 +288,24 @@ class _Watcher:
         if not (self._seen.fed or self._requests or self._seen.failures) and (self._seen.read or self._unsent):
             for supervisor in supervisors:
                 supervisor.complaints.errors.clear()
-        return self._send_requests() if self._unsent else self._feed_next_topic()
+        return self._send_requests(supervisors) if self._unsent else self._feed_next_topic()
 
-    def _send_requests(self) -> bool:
+    def _send_requests(self, supervisors: Sequence[Supervisor]) -> bool:
         feed, course = self._unsent[0], self._course
         assert feed.endpoint is not None
         assert isinstance(self._server, WireServer)
         service, address = feed.endpoint.service or "", feed.endpoint.address
         address = replace(address, port=address.port or course.ports[course.deployment.numbers_of(service)[0]])
+        own = next((one for one in supervisors if one.service == service), None)
+        if own and not feed.endpoint.address.port and (port := self._fixed_port(own)):
+            address, self._seen.ports[service] = replace(address, port=port), port
         if not is_listening(address):
             return False
         self._unsent.clear()  # one feed shows where requests go
+        if topics := sorted(self._reads[service]):
+            self._cluster.inject(*delays(topics))
+        self._stages[service] = Stages()
+        self._stages[service].inputs[REQUESTS] = self._events
         self._requests, failure = send_requests(feed, address, range(ID_STEP, ID_STEP + _RECORDS), self._server)
         self._seen.failures += filter(None, [failure])
         self._reads[service].add(REQUESTS)
@@ -321,6 +315,8 @@ class _Watcher:
     def _patience_s(self) -> float:
         if not self._is_working or self._unsent:
             return _START_S
+        if self._subscribed - self._fetched:
+            return _SESSION_S + _END_S
         return _END_S if self._is_ready(0) and self._committed.issuperset(self._seen.fed) else _COMMIT_S
 
     def _read(self) -> bool:
@@ -328,15 +324,32 @@ class _Watcher:
 
         def state() -> tuple[int, ...]:
             outputs = min(self._outputs, 2 * _RECORDS * (len(self._inputs) + (1 if self._requests else 0)))
-            return len(self._seen.read), len(self._seen.written), outputs, self._is_working, self._missing
+            return len(self._fetched), len(self._seen.written), outputs, self._is_working, self._missing
 
         before = state()
         with self._server.locked() as execution:
             events, self._events = execution.recorder.events[self._events :], len(execution.recorder.events)
             self._missing = len(execution.context.missing_topics)
         for event in events:
+            self._note_beginning(event)
             self._take(event)
         return state() != before
+
+    def _note_beginning(self, event: Event) -> None:
+        if (
+            not isinstance(event, ev.AppRequest)
+            or event.client_id == ev.OWN_CLIENT_ID
+            or event.index < self._course.first_event
+        ):
+            return
+        stages = self._stages.get(self._course.deployment.instances[event.instance].name)
+        match event:
+            case ev.AppJoin():
+                self._subscribed.update(event.topics)
+            case ev.AppProduce() if stages:
+                stages.outputs.setdefault(topic_of(event.key), event.index)
+            case ev.AppFetch() if stages and event.type == OK:
+                stages.inputs.setdefault(topic_of(event.key), event.index)
 
     def _take(self, event: Event) -> None:
         services = self._course.deployment.instances
@@ -356,6 +369,7 @@ class _Watcher:
                 self._outputs += event.count_
             case ev.AppFetch() | ev.AppWait():
                 seen.read.add(topic)
+                self._fetched.add(topic)
                 self._partitions[topic].add(event.key)
                 self._reads[services[event.instance].name].add(topic)
             case ev.AppJoin() if event.topics:
@@ -373,7 +387,7 @@ class _Watcher:
             missing = asked - {topic.name for topic in topics_of(execution)}
         if not (seen.fed or self._requests or seen.has_ended):
             # The request that has failed may have created the topic, and some consumers never ask again.
-            missing |= asked - seen.read - seen.written - self._asked
+            missing |= asked - seen.read - seen.written - self._asked - set[str]().union(*seen.groups.values())
         wanted, self._asked = sorted(missing), asked
         for topic in wanted:
             self._writer.write(topic, [], None)

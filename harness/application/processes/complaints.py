@@ -11,10 +11,10 @@ _ERROR = re.compile(
     r"(?:Error|Exception)\b|(?i:\b(?:error|fatal|panic|fail(?:ed)?|refused|could not|couldn't|unable)\b)"
     r"|ENOTFOUND|ECONNREFUSED"
 )
-#: `kafka:9092`, Java's `kafka/172.17.0.2:9092`, and Python's `('kafka', 9092)`.
+#: `kafka:9092`, Java's `kafka/172.17.0.2:9092`, Python's `('kafka', 9092)`, and libpq's `"db" (::1), port 5432`.
 _ADDRESS = re.compile(
     r"(?<![\w.:-])([A-Za-z][\w.-]{0,80}|\d{1,3}(?:\.\d{1,3}){3})"
-    r"(?:/[\d.]+|/<unresolved>)?(?::|', )(\d{4,5})(?![\d:.]?\d)"
+    r"""(?:/[\d.]+|/<unresolved>)?(?::|', |"(?: \([\w.:]{1,45}\))?, port )(\d{4,5})(?![\d:.]?\d)"""
 )
 _SOURCE_FILE = re.compile(r"\.(?:py|[cm]?js|ts|java|go|rs|rb|c|cc|cpp|kt|scala)$|^(?:net|dns|events)$")
 _UNKNOWN_NAME = re.compile(r"(?:ENOTFOUND|EAI_AGAIN|UnknownHostException:|dial tcp: lookup) ([\w.-]{1,80})")

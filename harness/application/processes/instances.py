@@ -159,6 +159,10 @@ class Supervisor(ABC):
         """Return the servers to which its processes have a connection or are opening one, if the system shows that."""
         return []
 
+    def ports(self) -> set[int]:
+        """Return those on which its processes listen, if the system shows that."""
+        return set()
+
     def run_for(self, number: int, command: ShellCommand, limit_s: float) -> str | None:
         """Run a command with the variables and placeholders of an instance. Return how it has failed, or None."""
         values, variables = self._context_of(number)

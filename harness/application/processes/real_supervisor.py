@@ -38,7 +38,7 @@ from fencepost.harness.application.processes.instances import (
 from fencepost.harness.application.processes.output_tail import LinePipe, OutputTail
 from fencepost.harness.application.processes.probe.sitecustomize import CALL_SITES
 from fencepost.harness.application.processes.signalled import Miss, Signalled
-from fencepost.harness.application.processes.socket_holders import peers_of
+from fencepost.harness.application.processes.socket_holders import peers_of, ports_of
 from fencepost.harness.application.processes.stack_dumps import dump_stacks, is_go, with_probe
 from fencepost.harness.application.processes.survivors import SurvivorWatch, instance_holding
 from fencepost.harness.real.system.signals import deferred
@@ -116,6 +116,10 @@ class RealSupervisor(Supervisor):
     def peers(self) -> list[tuple[str, int]]:
         processes = [one.process for one in self._instances.values()]
         return [peer for process in processes if process is not None for peer in peers_of(process.pid)]
+
+    def ports(self) -> set[int]:
+        processes = [one.process for one in self._instances.values()]
+        return {port for process in processes if process is not None for port in ports_of(process.pid)}
 
     def signalled(self) -> list[Signalled]:
         self._look_for_survivors()

@@ -96,13 +96,22 @@ def group_holding(connection: socket.socket, groups: Sequence[int]) -> int | Non
 def peers_of(group: int) -> list[tuple[str, int]]:
     """Return the IPv4 address and the port of the other end of each connection of a process group."""
     found = []
+    for (_, port), end in _rows_of(group):
+        if port:
+            ip = socket.inet_ntoa(int(end.peer[-8:], 16).to_bytes(4, sys.byteorder))
+            found.append(("localhost" if ip == "0.0.0.1" else ip, port))  # the end of ::1
+    return found
+
+
+def ports_of(group: int) -> list[int]:
+    """Return the ports on which a process group listens."""
+    return [own for (own, other), _ in _rows_of(group) if not other]
+
+
+def _rows_of(group: int) -> Iterator[tuple[tuple[int, int], _End]]:
     with contextlib.suppress(OSError):
         links = {link for pid in members(group) for link in _links_of(pid)}
-        for (_, port), end in _rows():
-            if port and end.link in links:
-                ip = socket.inet_ntoa(int(end.peer[-8:], 16).to_bytes(4, sys.byteorder))
-                found.append(("localhost" if ip == "0.0.0.1" else ip, port))  # the end of ::1
-    return found
+        yield from ((ports, end) for ports, end in _rows() if end.link in links)
 
 
 def is_seen_running(connection: socket.socket) -> bool:

@@ -18,11 +18,12 @@ from fencepost.harness.application.deployment.feeds import Feed
 from fencepost.harness.application.deployment.questions import MARK
 from fencepost.harness.application.deployment.security import Users
 from fencepost.harness.application.discovery import watched_file
+from fencepost.harness.application.discovery.attempts import discover
+from fencepost.harness.application.discovery.findings import Discovery
 from fencepost.harness.application.discovery.project import read_project
 from fencepost.harness.application.discovery.project_file import Draft
 from fencepost.harness.application.discovery.sample import GivenInput, read_input
 from fencepost.harness.application.discovery.toml_lines import ALLOW_HINT, comment, feed_table, heading, setting
-from fencepost.harness.application.discovery.watching import Discovery, discover
 from fencepost.harness.application.processes import output_tail
 from fencepost.harness.application.processes.command import Environment
 from fencepost.harness.application.processes.command_secrets import without_command_secrets
@@ -88,6 +89,7 @@ def _from_project(path: Path, given: GivenInput, options: Mapping[str, Any]) -> 
     for label, names in (*found.items(), ("left out", [one.name for one in draft.left_out])):
         screen.listed(label, [", ".join(names)] if names else [])
     screen.listed("answer", questions)
+    screen.listed("then", ["run --init again, which watches the services and finds what the file lacks"])
     _add_next_steps(screen, path, options)
     screen.show()
     return EXIT_VALID
@@ -97,7 +99,7 @@ def _from_command(path: Path, plan: Plan, given: GivenInput, options: Mapping[st
     [service] = plan.deployment.services
     service = replace(service, command=service.command._replace(environment=Environment((_ONE_ADDRESS,))))
     deployment, seen = _watch(replace(plan, deployment=replace(plan.deployment, services=(service,))), given, options)
-    if not (seen.read or seen.written):
+    if not (seen.read or seen.written or seen.databases):
         seen.failures.append("the command read and wrote no topic; the cluster's address is in KAFKA_BOOTSTRAP_SERVERS")
         return _print(None, seen, options)
     secrets = [*deployment.cluster.users.passwords.values(), *plan.deployment.secrets, *output_tail.inherited_secrets()]
@@ -157,11 +159,12 @@ def _lines(deployment: Deployment, seen: Discovery, given: GivenInput, options: 
     for feed in deployment.feeds:
         yield from () if feed.endpoint else feed_table(feed, None)
     yield from watched_file.feed_lines(deployment, seen, given.feed or Feed(""), _shown_url(given))
+    yield from watched_file.dependency_lines(deployment, seen)
     yield from heading("service", min(filter(SERVICE_NAME.fullmatch, seen.groups), key=len, default="app"))
     yield from (comment(f"Group {name} reads {', '.join(sorted(own))}.") for name, own in seen.groups.items() if own)
     yield setting("command", _command_line(service.command.words_with({})))
     yield "environment." + setting(*_ONE_ADDRESS)
-    yield from watched_file.start_lines(seen, service)
+    yield from watched_file.start_lines(deployment, seen, service)
     yield from [setting("pipeline", pipelines)] if pipelines else watched_file.service_lines(deployment, seen, service)
 
 
@@ -206,7 +209,8 @@ def _print(
         "pipelines": list(map(str, seen.pipelines)),
     }
     if options["as_json"]:
-        output.print_json({"file": path and str(path), **found, "failures": seen.failures, "add": additions or []})
+        changes = {"add": additions or [], "remove": list(seen.generators)}
+        output.print_json({"file": path and str(path), **found, "failures": seen.failures, **changes})
         return code
     screen, verb = Screen(verbose=True), "Wrote" if additions is None else "Watched the services of"
     screen.heading((f"{verb} {path}" if path else "No file was written", "bold"))

@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 from command_line import Command, in_process
 
+from fencepost.harness.application.dependencies.own_server import free_port
 from fencepost.harness.application.discovery import wiring
 from fencepost.harness.application.processes.fixed_hosts import can_redirect
 from fencepost.harness.application.virtual.launch import close_fork_servers
@@ -63,6 +64,40 @@ async def main():
                 logging.exception("bad order")
             else:
                 await producer.send_and_wait("out", json.dumps({"of": [{"ref": number}]}).encode(), b"customer")
+
+asyncio.run(main())
+"""
+SOURCE = """
+import asyncio, os
+from aiokafka import AIOKafkaProducer
+
+async def main():
+    async with AIOKafkaProducer(bootstrap_servers=os.environ["KAFKA_BOOTSTRAP_SERVERS"]) as producer:
+        for number in range(999):
+            await producer.send("in", b'{"order": {"orderId": %d}}' % number)
+            await asyncio.sleep(0.2)
+
+asyncio.run(main())
+"""
+#: A request writes to `in` and a little later to `log`. The consumer copies `in` to `out`.
+STAGES = """
+import asyncio, contextlib, os, sys
+from aiokafka import AIOKafkaConsumer, AIOKafkaProducer
+
+async def main():
+    async def answer(reader, writer):
+        with contextlib.suppress(EOFError), contextlib.closing(writer):
+            body = (await reader.readuntil(b"}}")).splitlines()[-1]
+            for topic in "in", "log":
+                await producer.send_and_wait(topic, body)
+                await asyncio.sleep(0.02)
+            writer.write(b"HTTP/1.0 204 OK\\r\\n\\r\\n")
+
+    servers = {"bootstrap_servers": os.environ["KAFKA_BOOTSTRAP_SERVERS"]}
+    async with AIOKafkaProducer(**servers) as producer, AIOKafkaConsumer("in", **servers, group_id="g") as consumer:
+        await asyncio.start_server(answer, "127.0.0.1", int(sys.argv[1]))
+        async for record in consumer:
+            await producer.send("out", record.value)
 
 asyncio.run(main())
 """
@@ -253,3 +288,43 @@ def test_a_consumer_that_gives_up_on_a_new_topic_is_started_again(fencepost: Com
     Path("service.py").write_text(SERVICE.replace("async with", asks_once))
     assert fencepost("exec", "--init", "--virtual-time", *WATCHED)[0] == 0
     assert 'pipeline = "in:out"' in Path("fencepost.toml").read_text()
+
+
+def test_a_missing_database_becomes_a_dependency(fencepost: Command) -> None:
+    said = 'connection to server at "localhost" (::1), port 5433 failed: Connection refused'
+    code = fencepost("exec", "--init", "--skip-waits", *WATCHED[:2], "--", "sh", "-c", f"echo '{said}'; exit 1")[0]
+    written = tomllib.loads(Path("fencepost.toml").read_text())
+    assert (code, written["service"]["app"]["hosts"]) == (2, {"localhost:5433": "{postgresql}"})
+    assert written["dependency"]["postgresql"]["user"].startswith("??? ")
+
+
+@pytest.mark.soak
+def test_a_feed_takes_the_place_of_a_service_that_makes_up_input(fencepost: Command) -> None:
+    pytest.importorskip("aiokafka")
+    Path("service.py").write_text(SERVICE)
+    Path("source.py").write_text(SOURCE)
+    tables = [
+        f"[service.{name}]\ncommand = {json.dumps([sys.executable, f'{name}.py'])}" for name in ("source", "service")
+    ]
+    Path("fencepost.toml").write_text("\n".join(['topic = ["in", "in.dlq"]', *tables]))
+    seen = json.loads(fencepost("exec", "--init", "--json", "--virtual-time", *WATCHED[:2])[1])
+    added = tomllib.loads("\n".join(seen["add"]))
+    assert (seen["remove"], seen["pipelines"]) == (["source"], ["in:out"])
+    assert added["feed"]["in"]["value"] == '{"order": {"orderId": ${id}}}'
+    assert added["service"]["service"]["dead-letters"] == ["in.dlq"]
+
+
+@pytest.mark.soak
+@pytest.mark.skipif(not can_redirect(), reason="it needs the library of hosts")
+@pytest.mark.parametrize("works", [True, False])
+def test_the_stages_of_one_service_are_told_apart(fencepost: Command, works: bool) -> None:
+    pytest.importorskip("aiokafka")
+    Path("service.py").write_text(STAGES if works else STAGES.replace('await producer.send("out",', 'print("error",'))
+    with free_port() as port:
+        url = f"http://127.0.0.1:{port}/"
+    code = fencepost("exec", "--init", "--skip-waits", "--url", url, *WATCHED, str(port))[0]
+    service = tomllib.loads(Path("fencepost.toml").read_text())["service"]["g"]
+    assert (code, service["pipeline"]) == ((0, [":in", "in:out"]) if works else (2, ":in"))
+    assert service["hosts"] == {f"localhost:{port}": "{port}"}
+    if works:
+        assert fencepost("exec", "--duration", "1s")[0] == 0
