@@ -293,7 +293,9 @@ class Campaign:
         kinds = [claim.subject for claim in missing if claim.subject]
         for claim in missing:
             advice = config.subject.advice(kinds)
-            claim.leave_open(Gap(GapKind.FAULT_MISSED, f"no run injected {joined(kinds) or 'a fault'}; {advice}"))
+            claim.leave_open(
+                Gap(GapKind.FAULT_MISSED, f"no run injected {joined(kinds) if kinds else 'a fault'}; {advice}")
+            )
         return claims
 
     def runs_words(self, noun: str = "run") -> str:

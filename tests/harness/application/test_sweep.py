@@ -1,13 +1,13 @@
 """`fencepost exec --sweep`, mostly with the service of `examples/mistakes`."""
 
 import json
-import re
 import shlex
 import shutil
 import sys
 from collections.abc import Iterator
 from contextlib import nullcontext
 from dataclasses import replace
+from functools import reduce
 from pathlib import Path
 from typing import Any
 
@@ -410,11 +410,15 @@ def test_a_commit_of_blocked_output_shows_only_when_the_service_ends(fencepost: 
 
 @pytest.mark.soak
 def test_work_that_waits_for_the_next_record_shows_when_none_comes(fencepost: Command) -> None:
-    hurried = """began = time.time()
-            await producer.flush()
-            if batches and (mistake == "no" or time.time() < began + 10):"""
-    patient = FRAGILE.replace("**settings", "max_poll_interval_ms=600_000, **settings")
-    Path("service.py").write_text("import time" + re.sub(r"await asyncio.wait.*\s+if batches:", hurried, patient))
+    edits = {
+        "**settings": "max_poll_interval_ms=600_000, **settings",
+        "            for record in": "            began = time.time()\n            for record in",
+        "if batches:": 'if batches and (mistake == "no" or time.time() < began + 10):',
+        "commit()": "commit({one: some[-1].offset + 1 for one, some in batches.items()})",
+    }
+    Path("service.py").write_text(
+        reduce(lambda text, edit: text.replace(*edit), edits.items(), "import time" + FRAGILE)
+    )
     options = (*SMALL, "--case", "last-input")
     assert [sweep(fencepost, *options, switch=one)["verdict"] for one in ("hurried", "no")] == ["invalid", "valid"]
 
