@@ -19,6 +19,10 @@ from fencepost.harness.results.terminal.violations import rules
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.runtime.text.plain import say
 from fencepost.harness.runtime.text.words import joined
+from fencepost.histories.durations import rough_duration
+
+#: A longer repeat is announced also among many runs, whose progress would seem to hang.
+_SILENT_US = 120_000_000
 
 
 def confirmed(
@@ -49,9 +53,10 @@ def _repeat(
     failed = f"{joined(_rules(skipped))} failed with skipped waits"
     if skipped.is_interrupted:
         return _undecided(plan, run, f"{failed}, and the run was interrupted before its repeat in real time", watch)
-    if not run.is_quiet:
+    assert skipped.course.durations is not None
+    if (time_us := skipped.course.durations.clock_us) > _SILENT_US or not run.is_quiet:
         with watch.paused():
-            say(f"fencepost: {failed}; repeating the run in real time", err=True)
+            say(f"fencepost: {failed}; repeating the run in real time, for about {rough_duration(time_us)}", err=True)
     real = plan.run(run, watch)
     if real.verdict == "valid":
         return real, Confirmation.PASSED
