@@ -170,12 +170,18 @@ class Generations(BaseChecker):
                 event,
                 against=self._last(event, ev.GroupGeneration),
             )
+        advice = (
+            ""
+            if self.header.application is None
+            else ". Kafka does not check this; forget the offsets of revoked partitions"
+        )
         for partition in event.offsets:
             owner = group.assigned.get(partition)
             if owner is not None and owner.generation == generation and owner.member != member:
                 self.report(
                     OWNER,
-                    f"{accepted} for {partition}, which is assigned to member {owner.member} in that generation",
+                    f"{accepted} for {partition}, which is assigned to member {owner.member} in that "
+                    f"generation{advice}",
                     event,
                     against=self._last(event, ev.GroupAssignment),
                     details=Details(keys=(partition,)),

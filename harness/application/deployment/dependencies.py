@@ -3,7 +3,7 @@
 import re
 import shlex
 from collections.abc import Collection, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
@@ -33,7 +33,7 @@ class Dependency:
     ready: succeeds once that server can be used.
     scripts: are then run once, for example to create tables.
     proxy_port: that of the first instance's proxy, which the others follow; 0 takes free ones.
-    psql: the command line of its client, if it is a PostgreSQL that Fencepost starts.
+    psql, redis_cli: the command line of its client, if it is such a server that Fencepost starts.
     """
 
     name: str
@@ -44,6 +44,7 @@ class Dependency:
     scripts: tuple[ShellCommand, ...] = ()
     proxy_port: int = 0
     psql: str | None = None
+    redis_cli: str | None = field(default=None, repr=False)
 
     def variables(self, address: Address) -> dict[str, str]:
         """Return the environment that leads a command to this address."""
@@ -120,7 +121,9 @@ def _with_known_server(name: str, keys: Mapping[str, Any], directory: str | None
         scripts.append(ShellCommand(f"script {path}", f"{server.client} < {shlex.quote(path)}", directory))
     own = {key: value for key, value in keys.items() if key not in _OF_KNOWN_SERVERS}
     dependency = _dependency(name, server._asdict() | own, directory)
-    return replace(dependency, scripts=tuple(scripts), psql=server.client if keys["server"] == "postgresql" else None)
+    if keys["server"] == "postgresql":
+        return replace(dependency, scripts=tuple(scripts), psql=server.client)
+    return replace(dependency, scripts=tuple(scripts), redis_cli=server.client.removesuffix(" --pipe"))
 
 
 def _dependency(name: str, keys: Mapping[str, Any], directory: str | None) -> Dependency:

@@ -200,16 +200,21 @@ class Deployment:
         """Whether an early exit with input left is not on purpose."""
         return self.duration_us is not None or bool(self.feeds)
 
+    @property
+    def with_own_port(self) -> set[str | None]:
+        """The services whose instances each get a `{port}`."""
+        served = {endpoint.service for endpoint in self.endpoints if not endpoint.address.port}
+        return served | {service.name for service in self.services if service.command.takes_port}
+
     def unreplaced(self, variables: Collection[str]) -> Iterator[str]:
         """Yield a sentence for each placeholder that stays as it is in a run with these variables."""
-        served = {endpoint.service for endpoint in self.endpoints if not endpoint.address.port}
         for one in self.placeholders:
             name = one.path[1] if one.path[0] == "service" else ""
             known = {*variables, *os.environ, *(PLACEHOLDERS[own] for own in ("bootstrap", "instance", "service"))}
             for service in self.services:
                 if service.name == name:
                     known.update(takewhile(one.path[-1].__ne__, dict(service.command.environment.pairs)))
-            if one.needs not in known and not (one.needs == PORT and name in served):
+            if one.needs not in known and not (one.needs == PORT and name in self.with_own_port):
                 yield one.note
 
     def numbers_of(self, service: str) -> list[int]:

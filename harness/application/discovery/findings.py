@@ -23,6 +23,7 @@ class Discovery:
     fed: those that needed input.
     work: the topics of each service.
     followed: where the ids of the input went.
+    callers: the services that have called a dependency.
     restarted: the services that had to be started again.
     hosts: by service, the fixed addresses that must lead to the servers of a run.
     databases: by service, the kind of server at each address that it has tried in vain.
@@ -40,6 +41,7 @@ class Discovery:
     fed: list[str] = field(default_factory=list)
     work: dict[str, Work] = field(default_factory=dict)
     followed: Followed = field(default_factory=lambda: Followed({}, {}))
+    callers: list[str] = field(default_factory=list)
     restarted: list[str] = field(default_factory=list)
     hosts: dict[str, dict[str, str]] = field(default_factory=dict)
     databases: dict[str, dict[str, str]] = field(default_factory=dict)

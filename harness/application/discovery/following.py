@@ -139,10 +139,16 @@ def _pipelines(ids: Mapping[str, Counter[str]], work: Work) -> Iterator[Pipeline
         shared = sorted((one for one in sinks if "retr" not in one.lower() and one != TABLES), key=is_for_failures)
         for side in dict.fromkeys([*((topic,) for topic in sinks), tuple(shared)]):
             has_all = sum((ids[topic] for topic in side), Counter[str]()) == wanted and len(wanted) == wanted.total()
+            # An accepted request needs its output. If a few lack it, the pipeline will show that.
+            has_all |= sources == (REQUESTS,) and not sinks[1:] and _has_most(ids[sinks[0]], wanted) and bool(side)
             if has_all and not all(map(is_for_failures, side)):
                 yield Pipeline(() if sources == (REQUESTS,) else sources, () if side == (TABLES,) else side)
                 if sources == (REQUESTS,):  # a file can have one such pipeline
                     break
+
+
+def _has_most(found: Counter[str], wanted: Counter[str]) -> bool:
+    return found <= wanted and 2 * len(found) > wanted.total()
 
 
 def is_for_failures(topic: str) -> bool:

@@ -1,4 +1,4 @@
-"""The two ends of a pipeline that are no topics: HTTP requests, and the tables of PostgreSQL."""
+"""The two ends of a pipeline that are no topics: HTTP requests, and what PostgreSQL and Redis store."""
 
 import json
 import re
@@ -12,6 +12,7 @@ from fencepost.harness.application.deployment.feeds import Feed
 from fencepost.harness.application.deployment.http_requests import NoResponseError, advice_for, response_to, whole_body
 from fencepost.harness.application.discovery.following import Places, common_places, fields_of
 from fencepost.harness.application.processes.command import placeholders_in
+from fencepost.harness.runtime.shell import ShellCommand
 from fencepost.harness.wire.payloads.json_text import from_json
 from fencepost.harness.wire.payloads.schemas import PayloadError
 from fencepost.harness.wire.server import WireServer
@@ -25,6 +26,10 @@ _COLUMNS = """SELECT json_build_array(query, xpath('/table/row/*/text()',
 FROM (SELECT format('SELECT %I FROM %s', column_name, format('%I.%I', table_schema, table_name)::regclass) AS query
   FROM information_schema.columns WHERE table_schema NOT IN ('pg_catalog', 'information_schema')
   AND data_type ~ 'int|char|text|uuid|numeric' ORDER BY table_name, ordinal_position) AS columns"""
+_LASTING_KEYS = """local found = {} for _, key in ipairs(redis.call("KEYS", "*")) do
+  if redis.call("TTL", key) < 0 then found[#found + 1] = key end end return found"""
+#: The start of a key such as `order:17`, if it needs no quoting in a pattern.
+_PREFIX = re.compile(r"(?:[\w.:-]{0,100}:)?", re.ASCII)
 _INSERT = re.compile(r'(?i)(?:INSERT\s+INTO|MERGE\s+INTO|COPY)\s+(?:"?\w{1,63}"?\.)?"?(\w{1,63})')
 
 
@@ -68,4 +73,19 @@ def columns_of(dependencies: Sequence[Dependency], variables: Mapping[str, str])
             with suppress(ValueError):
                 query, values = json.loads(line)
                 found[f"{database.name}: {query}" if own[1:] else query] = values
+    return found
+
+
+def keys_of(dependencies: Sequence[Dependency], variables: Mapping[str, str]) -> Places:
+    """Return the ends of the keys in a Redis that Fencepost has started, by the command that lists them.
+
+    Keys that expire are left out, because a lock or a cache is no output.
+    """
+    found: dict[str, list[str]] = {}
+    for client in filter(None, (one.redis_cli for one in dependencies)):
+        command = ShellCommand("--init", f"{client} EVAL '{_LASTING_KEYS}' 0")
+        for key in command.run(placeholders_in(variables), _QUERY_S, keep_bytes=_MOST_BYTES).stdout.splitlines():
+            prefix = _PREFIX.findall(key)[0]
+            choice = f" --pattern '{prefix}*' | cut -c {len(prefix) + 1}-" if prefix else ""
+            found.setdefault(f"{client} --scan{choice}", []).append(key.removeprefix(prefix))
     return found

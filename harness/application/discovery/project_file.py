@@ -58,10 +58,12 @@ class Draft:
         named = [topic for own in self.services.values() for _, topic in _topics_of(own)]
         self.topics = dict.fromkeys(named, max(2, *self._instances.values())) | project.topics
         self.pipelines = {name: one for name, own in self.services.items() if (one := self._pipeline_of(own))}
-        # A file can have one pipeline from requests, and one into a table.
-        for side in range(2):
-            for name in [name for name, one in self.pipelines.items() if not one[side]][1:]:
-                del self.pipelines[name]
+        self._served = self._takers_of_requests()
+        for name in [name for name, one in self.pipelines.items() if not one.inputs and [name] != self._served]:
+            del self.pipelines[name]
+        # A file can have one pipeline into a table.
+        for name in [name for name, one in self.pipelines.items() if not one.outputs][1:]:
+            del self.pipelines[name]
 
     def lines(self, typed: Mapping[str, object]) -> Iterator[str]:
         """Yield the file. `typed` has the keys of the options that were given."""
@@ -110,6 +112,20 @@ class Draft:
         has_store = any(_uses(own, one) for one in self.dependencies)
         return Pipeline((named[0][1],), ()) if has_store and not outputs else None
 
+    def _takers_of_requests(self) -> list[str]:
+        """Return the services that are most likely to take the input by HTTP."""
+        url = self._given.url or ""
+        return (
+            [
+                name
+                for name, own in self.services.items()
+                if any(f":{port}/" in f"{url}/" for port in own.container.published)
+            ]
+            or [name for name, one in self.pipelines.items() if not one.inputs]
+            or [name for name, own in self.services.items() if own.port and name not in self.pipelines]
+            or list(self.services if url else ())
+        )
+
     def _feeds(self) -> Iterator[str]:
         feed = self._given.feed or _SAMPLE
         written = {topic for one in self.pipelines.values() for topic in one.outputs}
@@ -117,14 +133,17 @@ class Draft:
             topic for one in self.pipelines.values() for topic in one.inputs if topic not in written
         ):
             yield from feed_table(replace(feed, topic=topic), None)
-        served = [name for name, one in self.pipelines.items() if not one.inputs]
-        served += [name for name, own in self.services.items() if own.port and name not in self.pipelines]
-        served += self.services if self._given.url else ()
-        for name in served[:1]:
+        for name in self._served[:1]:
             start = f"http://{LOOPBACK}:{self.services[name].port or '{port}'}"
-            question = f"{MARK}Where does {name} take its input? Such as {start}/orders"
-            url = self._given.url_at(start) or question + ("" if name in self.pipelines else ", or remove this table")
-            yield from feed_table(replace(feed, topic=f"{name}-requests"), url, name)
+            if others := self._served[1:]:
+                start = f"http://{LOOPBACK}:{{port}}"
+            question = f"{MARK}Where does {'it' if others else name} take its input? Such as {start}/orders"
+            # A published port exists only with the container.
+            published = "|".join(self.services[name].container.published)
+            given = self._given._replace(url=re.sub(rf"^http://[\w.]+:(?:{published})(?=/)", "", self._given.url or ""))
+            url = given.url_at(start) or question + ("" if name in self.pipelines else ", or remove this table")
+            service = f"{MARK}Which service takes the requests: {', '.join(self._served)}?" if others else name
+            yield from feed_table(replace(feed, topic="requests" if others else f"{name}-requests"), url, service)
 
     def _service(self, name: str, own: Wiring) -> Iterator[str]:
         definition = own.container.definition

@@ -23,7 +23,13 @@ _OF_POSTGRESQL = {
 def top_lines(deployment: Deployment, seen: Discovery) -> Iterator[str]:
     """Yield the keys before the first table, apart from the topics."""
     expected, places = deployment.expected, seen.followed.places
-    own = {topic: places[topic] for one in seen.pipelines for side in one for topic in side}
+    own = {
+        topic: places[topic]
+        for one in (*seen.pipelines, *expected.pipelines)
+        for side in one
+        for topic in side
+        if topic in places
+    }
     if own and expected.key == "key" and not expected.topic_keys and (used := set(own.values())) != {"key"}:
         yield from (
             "# Where the records of a pipeline have their id.",
@@ -31,6 +37,13 @@ def top_lines(deployment: Deployment, seen: Discovery) -> Iterator[str]:
         )
     if expected.output_ids is None and any(not one.outputs for one in seen.pipelines):
         yield setting("output-ids", places[TABLES])
+    elif expected.output_ids is None and expected.verify is None:
+        # Without an answer, each failed call would pass, whatever it loses.
+        for unchecked in [one for name in seen.callers for one in seen.unmatched(name) if not one.outputs][:1]:
+            question = (
+                f'What lists the ids that were processed? Add the pipeline "{unchecked}" too, or remove this line'
+            )
+            yield setting("output-ids", MARK + question)
     if not (
         seen.fed or seen.databases or seen.has_ended or deployment.runs_until_stopped or deployment.until_caught_up
     ):
@@ -66,13 +79,9 @@ def service_lines(deployment: Deployment, seen: Discovery, service: Service) -> 
         texts = list(map(str, seen.followed.pipelines[service.name]))
         yield "# Each input must have exactly one output with the same id."
         yield setting("pipeline", texts if texts[1:] else texts[0])
-    inputs = seen.work[service.name].inputs
-    dead = [one.name for one in deployment.cluster.topics if USUAL_NAME.search(one.name) and one.name not in inputs]
-    if (
-        dead
-        and not deployment.expected.dead_letters
-        and any(one.inputs for one in seen.followed.pipelines[service.name])
-    ):
+    inputs = {topic for one in seen.followed.pipelines[service.name] for topic in one.inputs}
+    topics = {one.name for one in (*deployment.cluster.topics, *seen.topics)}
+    if inputs and not deployment.expected.dead_letters and (dead := sorted(filter(USUAL_NAME.search, topics - inputs))):
         yield setting("dead-letters", dead) + "  # a guess from the name"
     for pipeline in seen.unmatched(service.name):
         if not any(pipeline.inputs[0] in one.inputs for one in known):

@@ -30,7 +30,13 @@ from fencepost.harness.application.discovery.following import (
     is_for_failures,
     places_in,
 )
-from fencepost.harness.application.discovery.outside_kafka import columns_of, filled_tables, send_requests, table_of
+from fencepost.harness.application.discovery.outside_kafka import (
+    columns_of,
+    filled_tables,
+    keys_of,
+    send_requests,
+    table_of,
+)
 from fencepost.harness.application.discovery.sample import feed_like
 from fencepost.harness.application.discovery.stages import Stages, delays
 from fencepost.harness.application.processes.fixed_hosts import can_redirect
@@ -195,6 +201,7 @@ class _Watcher:
             records = islice(read_client_records(self._server, topic), _MOST_RECORDS)
             places[topic] = common_places(places_in(one, topic, execution.schemas) for *_, one in records)
         seen.work = {one.name: self._work_of(one.name, set(places)) for one in deployment.services}
+        seen.callers = sorted(self._tables)
         seen.generators = {name: feeds for name in seen.work if (feeds := self._feeds_in_place_of(name))}
         seen.followed = follow_into_tables(places, [REQUESTS, *sorted(used & self._inputs)], seen.work, self._columns())
         seen.failures += [f"feed.{one.topic}: no service listens on the port of its url" for one in self._unsent]
@@ -240,6 +247,9 @@ class _Watcher:
             own = {query: ids for query, ids in columns.items() if table_of(query) not in foreign}
             if (stages := self._stages.get(name)) is None:
                 yield Columns(name, own)
+                # Beside another output, a key is rather a mark against duplicates.
+                if len(self._tables) == 1 and not (self._writes[name] or self._tables[name]):
+                    yield Columns(name, keys_of(self._course.deployment.dependencies, self._cluster.variables))
                 continue
             for table, index in stages.tables.items():
                 if (cause := stages.cause_at(index)) not in ("", REQUESTS):

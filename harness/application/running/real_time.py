@@ -59,10 +59,10 @@ def set_up(cluster: LiveCluster, output: int | None, watch: ProgressListener) ->
 def _prepare_feeds(cluster: LiveCluster) -> None:
     course, deployment = cluster.course, cluster.course.deployment
     course.feeds = [prepared(feed, deployment, cluster.registry, cluster.variables) for feed in deployment.feeds]
-    served = {endpoint.service for endpoint in deployment.endpoints if not endpoint.address.port}
-    served |= {service.name for service in deployment.services if service.command.takes_port}
     with ExitStack() as held:
-        numbers = [number for number, service in enumerate(deployment.instances) if service.name in served]
+        numbers = [
+            number for number, service in enumerate(deployment.instances) if service.name in deployment.with_own_port
+        ]
         course.ports = {number: held.enter_context(free_port()) for number in numbers}
 
 

@@ -219,7 +219,12 @@ def _print(
     if path is not None:
         for label, names in found.items():
             screen.listed(label, [", ".join(names) or "none"])
-        if seen.fed and not options["sample"] and additions is None and (seen.failures or not seen.pipelines):
+        if (
+            seen.fed
+            and not (options["sample"] or seen.databases)
+            and additions is None
+            and (seen.failures or not seen.pipelines)
+        ):
             screen.listed("note", ['its input was {"id": N}; run `fencepost exec --init --sample JSON` with yours'])
         if has_stars:
             screen.listed("note", [f"{_STARS} stands for a secret; pass that in a variable"])

@@ -1,6 +1,7 @@
 """`exec --init`: from a project's files, and with a sample."""
 
 import json
+import shutil
 import sys
 import tomllib
 from collections.abc import Iterator
@@ -11,6 +12,7 @@ from command_line import Command, in_process
 
 from fencepost.harness.application.dependencies.own_server import free_port
 from fencepost.harness.application.discovery import wiring
+from fencepost.harness.application.discovery.following import REQUESTS, Work, follow
 from fencepost.harness.application.processes.fixed_hosts import can_redirect
 from fencepost.harness.application.virtual.launch import close_fork_servers
 
@@ -328,3 +330,37 @@ def test_the_stages_of_one_service_are_told_apart(fencepost: Command, works: boo
     assert service["hosts"] == {f"localhost:{port}": "{port}"}
     if works:
         assert fencepost("exec", "--duration", "1s")[0] == 0
+
+
+@pytest.mark.parametrize(("url", "service", "port"), [("http://localhost:82/x", "b", "3002"), ("/x", "?", "{port}")])
+def test_only_its_port_tells_which_service_takes_the_requests(
+    fencepost: Command, url: str, service: str, port: str
+) -> None:
+    Path("compose.yaml").write_text("""services:
+      a: {build: ., command: a, ports: ["81:3001"], environment: {TOPIC: t}}
+      b: {build: ., command: b, ports: ["82:3002"], environment: {TOPIC: t}}""")
+    fencepost("exec", "--init", "--url", url)
+    written = tomllib.loads(Path("fencepost.toml").read_text())
+    [feed] = written["feed"].values()
+    assert (feed["service"][0], feed["url"]) == (service, f"http://127.0.0.1:{port}/x")
+    assert [one["pipeline"] == ":t" for one in written["service"].values()] == [False, service == "b"]
+
+
+@pytest.mark.parametrize(("written", "pipelines"), [("abc", [":out"]), ("a", []), ("abcx", [])])
+def test_a_lost_request_does_not_hide_its_pipeline(written: str, pipelines: list[str]) -> None:
+    places = {REQUESTS: {"own": list("abcd")}, "out": {"key": list(written)}}
+    assert (
+        list(map(str, follow(places, [REQUESTS], {"api": Work([REQUESTS], ["out"], {})}).pipelines["api"])) == pipelines
+    )
+
+
+@pytest.mark.soak
+@pytest.mark.skipif(not shutil.which("redis-server"), reason="it needs Redis")
+@pytest.mark.parametrize(("expiry", "ids"), [("", "--scan --pattern 'order:*' | cut -c 7-"), ("EX 999", "??? ")])
+def test_keys_in_redis_are_followed_or_asked_for(fencepost: Command, expiry: str, ids: str) -> None:
+    pytest.importorskip("aiokafka")
+    store = f'os.system(f"redis-cli -p $FENCEPOST_DEPENDENCY_DB_PORT SET order:{{number}} 1 {expiry} >/dev/null") #'
+    Path("service.py").write_text(SERVICE.replace("await producer.send_and_wait", store))
+    Path("fencepost.toml").write_text(f'dependency.db = "redis"\ncommand = {json.dumps(WATCHED[-2:])}')
+    added = json.loads(fencepost("exec", "--init", "--json", "--skip-waits", *WATCHED[:3])[1])["add"]
+    assert ids in tomllib.loads("\n".join(added))["output-ids"]
