@@ -164,13 +164,13 @@ class ApplicationReader(Reader):
         if first.keys[one.place] is not None and first.keys[one.place] == second.keys[other.place]:
             return False
         topic, accepted_us = topic_of(str(one.send.sent.key)), self.facts.accepted_us
-        if accepted_us is not None and any(topic in sinks and not sources for sources, sinks in self.facts.topics):
-            name = second.ids[other.place]
+        origins, name = self._origins_of(topic), second.ids[other.place]
+        takes_requests = any(topic in sinks and not sources for sources, sinks in self.facts.topics)
+        if accepted_us is not None and takes_requests and name not in origins:
             if name is None or name == first.ids[one.place]:
                 return False
             return name not in accepted_us or accepted_us[name] > one.send.sent.time_us
-        origins = self._origins_of(topic)
-        own, others = origins.get(first.ids[one.place]), origins.get(second.ids[other.place])
+        own, others = origins.get(first.ids[one.place]), origins.get(name)
         return is_made_again and own is not None and others is not None and own.isdisjoint(others)
 
     def _origins_of(self, output: str) -> dict[str | None, set[str]]:

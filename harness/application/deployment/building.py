@@ -84,8 +84,9 @@ def with_service(feed: Feed, services: Sequence[Service]) -> Feed:
         raise InputError(f'feed.{feed.topic}: say whose {{port}} it means, as in service = "{names[0]}"')
     if name is not None and name not in names:
         raise InputError(f"feed.{feed.topic}: there is no service {name!r:.60}; {did_you_mean(name, names)}")
-    address, hosts = feed.endpoint.address, [pair for one in services if one.name == name for pair in one.command.hosts]
-    if (str(address).replace(LOOPBACK, "localhost"), "{port}") in hosts:
+    moved = [old for one in services if one.name == name for old, new in one.command.hosts if new == "{port}"]
+    address = feed.endpoint.address
+    if address.host in (LOOPBACK, "localhost") and any(one.endswith(f":{address.port}") for one in moved):
         address = replace(address, host=LOOPBACK, port=0)
     return replace(feed, endpoint=replace(feed.endpoint, service=name, address=address))
 

@@ -106,7 +106,8 @@ def follow(topics: Mapping[str, Places], origins: Sequence[str], work: Mapping[s
             places |= dict.fromkeys(in_kafka, place)
             break
     held = {topic: Counter(topics[topic][place]) for topic, place in places.items()}
-    return Followed({name: list(_pipelines(held, own)) for name, own in work.items()}, places)
+    read = {topic for own in work.values() for topic in own.inputs}
+    return Followed({name: list(_pipelines(held, own, read)) for name, own in work.items()}, places)
 
 
 def follow_into_tables(
@@ -126,11 +127,12 @@ def _place_of(ids: Set[str], places: Places) -> str | None:
     return max(hits, key=hits.__getitem__, default=None)
 
 
-def _pipelines(ids: Mapping[str, Counter[str]], work: Work) -> Iterator[Pipeline]:
+def _pipelines(ids: Mapping[str, Counter[str]], work: Work, read: Set[str]) -> Iterator[Pipeline]:
+    """The outputs that some service has `read` come first, because requests get only one pipeline."""
     inputs = sorted(one for one in work.inputs if one in ids and one not in work.outputs)
     by_sources: dict[tuple[str, ...], list[str]] = {}
-    for output in sorted(one for one in work.outputs if one in ids):
-        possible = [cause] if (cause := work.causes.get(output, "")) in ids else inputs
+    for output in sorted(ids.keys() & work.outputs, key=lambda one: (one not in read, one)):
+        possible = [cause] if (cause := work.causes.get(output, "")) in ids and cause != output else inputs
         if sources := tuple(topic for topic in possible if ids[topic] & ids[output]):
             by_sources.setdefault((REQUESTS,) if REQUESTS in sources else sources, []).append(output)
     for sources, sinks in by_sources.items():

@@ -13,7 +13,7 @@ from fencepost.harness.application.deployment.feeds import Feed
 from fencepost.harness.application.deployment.file_values import inside, read_text
 from fencepost.harness.application.deployment.templates import Template
 from fencepost.harness.application.discovery.following import fields_of
-from fencepost.harness.application.processes.output_tail import without_secrets
+from fencepost.harness.application.processes.output_tail import secrets_of, without_passwords, without_secrets
 from fencepost.harness.wire.codec.batches import ClientRecord
 from fencepost.harness.wire.payloads.json_text import from_json, span_of, unquoted
 from fencepost.harness.wire.payloads.schemas import PayloadError
@@ -54,16 +54,31 @@ def read_input(sample: str | None, url: str | None) -> GivenInput:
 
 
 def feed_like(record: ClientRecord, topic: str) -> Feed | None:
-    """Return a feed of copies of a short record in JSON, with new ids if it has one; or None for another record."""
+    """Return a feed of copies of a short record in JSON, with new ids if it has one.
+
+    Returns None for another record, and for one that may hold a secret, because the feed is printed.
+    """
     with suppress(PayloadError, InputError, UnicodeError):
-        if (data := record.value or b"").startswith(b"{") and len(data) <= _MOST_BYTES and from_json(data):
-            key, value = record.key.decode() if record.key else None, without_secrets(data.decode())
-            headers = [(name.decode(), without_secrets((own or b"").decode())) for name, own in record.headers]
+        if (data := record.value or b"").startswith(b"{") and len(data) <= _MOST_BYTES:
+            key, value = record.key.decode() if record.key else None, data.decode()
+            headers = [(name.decode(), (own or b"").decode()) for name, own in record.headers]
+            named = [("", key or ""), ("", value), *headers, *fields_of(from_json(data)).items()]
+            if any(_may_be_secret(*one) for one in named):
+                return None
             with suppress(InputError):
                 if feed := _with_new_ids(value, key, headers).feed:
                     return replace(feed, topic=topic)
-            return Feed(topic, value=Template(value.replace("${", "$${")))
+            copied = tuple((name, Template(text)) for name, text in headers)
+            return Feed(topic, key=Template(key) if key else None, value=Template(value), headers=copied)
     return None
+
+
+def _may_be_secret(name: str, text: str) -> bool:
+    """The text's form alone does not count, because an id looks like a token."""
+    return (
+        bool(secrets_of(name.replace("-", "_"), ""))
+        or without_secrets(without_passwords(text.encode()).decode()) != text
+    )
 
 
 def _with_new_ids(value: str, key: object, given: Iterable[tuple[str, str | None]]) -> GivenInput:

@@ -83,6 +83,11 @@ def service_lines(deployment: Deployment, seen: Discovery, service: Service) -> 
     topics = {one.name for one in (*deployment.cluster.topics, *seen.topics)}
     if inputs and not deployment.expected.dead_letters and (dead := sorted(filter(USUAL_NAME.search, topics - inputs))):
         yield setting("dead-letters", dead) + "  # a guess from the name"
+    checked = {topic for one in (*known, *seen.pipelines) for topic in one.outputs}
+    if left := [
+        one for one, cause in seen.work[service.name].causes.items() if cause == REQUESTS and one not in checked
+    ]:
+        yield comment(f"It is not checked that each request reaches {', '.join(left)}; verify can do that.")
     for pipeline in seen.unmatched(service.name):
         if not any(pipeline.inputs[0] in one.inputs for one in known):
             yield comment(

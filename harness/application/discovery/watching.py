@@ -228,7 +228,8 @@ class _Watcher:
     def _feeds_in_place_of(self, service: str) -> list[Feed]:
         """A service without any input makes up its records, and a fault cannot choose its moment among those."""
         topics = sorted(self._writes[service])
-        if self._reads[service] or service in self._tables or not self._seen.read.issuperset(topics):
+        is_called = any(one.service == service for one in self._course.deployment.endpoints)
+        if is_called or self._reads[service] or service in self._tables or not self._seen.read.issuperset(topics):
             return []
         feeds = [feed_like(one, topic) for topic in topics for *_, one in read_client_records(self._server, topic)[:1]]
         return [] if None in feeds else list(filter(None, feeds))

@@ -91,7 +91,7 @@ class SocketTrap:
         else:
             return None
         for (old_ip, old_port), (new_ip, new_port), is_own in self._redirections:
-            if port == old_port and (is_own if is_bind else ip == old_ip):
+            if port == old_port and (is_own if is_bind else old_ip == (LOOPBACK if ip == "0.0.0.0" else ip)):
                 return address[:2] + new_port.to_bytes(2) + before_ip + socket.inet_aton(new_ip)
         return None
 
@@ -99,7 +99,7 @@ class SocketTrap:
 def _as_v4(ip: bytes) -> str:
     if ip.startswith(_MAPPED):
         return socket.inet_ntoa(ip.removeprefix(_MAPPED))
-    return LOOPBACK if ip == _V6_LOOPBACK else ""
+    return LOOPBACK if ip in (_V6_LOOPBACK, bytes(16)) else ""
 
 
 @cache

@@ -13,8 +13,10 @@ from command_line import Command, in_process
 from fencepost.harness.application.dependencies.own_server import free_port
 from fencepost.harness.application.discovery import wiring
 from fencepost.harness.application.discovery.following import REQUESTS, Work, follow
+from fencepost.harness.application.discovery.sample import feed_like
 from fencepost.harness.application.processes.fixed_hosts import can_redirect
 from fencepost.harness.application.virtual.launch import close_fork_servers
+from fencepost.harness.wire.codec.batches import ClientRecord
 
 COMPOSE = """
 services:
@@ -364,3 +366,17 @@ def test_keys_in_redis_are_followed_or_asked_for(fencepost: Command, expiry: str
     Path("fencepost.toml").write_text(f'dependency.db = "redis"\ncommand = {json.dumps(WATCHED[-2:])}')
     added = json.loads(fencepost("exec", "--init", "--json", "--skip-waits", *WATCHED[:3])[1])["add"]
     assert ids in tomllib.loads("\n".join(added))["output-ids"]
+
+
+def test_requests_are_followed_to_the_topic_that_is_read() -> None:
+    places = {name: {"key": ["a"]} for name in (REQUESTS, "audit", "in")}
+    work = Work([REQUESTS, "in"], ["audit", "in"], {"audit": REQUESTS, "in": "in"})
+    assert list(map(str, follow(places, [REQUESTS], {"api": work}).pipelines["api"])) == [":in"]
+
+
+def test_a_record_is_copied_whole_unless_it_has_a_secret() -> None:
+    record = ClientRecord(0, 0, b"s1", b'{"temp": 3}', ((b"type", b"reading"),))
+    feed = feed_like(record, "in")
+    assert (feed.key.text, feed.value.text, dict(feed.headers)["type"].text) == ("s1", '{"temp": 3}', "reading")
+    assert feed_like(record._replace(headers=((b"x-api-key", b"s3cr3tvalue99"),)), "in") is None
+    assert feed_like(record._replace(value=b'{"id": 1, "password": "hunter2hunter2"}'), "in") is None

@@ -413,3 +413,9 @@ def test_overlapping_requests_have_no_order(
         accepted_us=accepted_us,
     )
     assert list(result.counts) == ["NoReorderedWrite"] * is_reordered
+
+
+def test_requests_to_the_same_topic_leave_a_pipeline_its_order() -> None:
+    run = pipeline("ab").produce("a", FAIL, None, keys="a").produce("b", keys="b").produce("a", keys="a").produce("c")
+    result = run.commit(2).check(pipelines=[["", "out"], ["in", "out"]], accepted_ids=["c"], accepted_us={"c": 10**9})
+    assert "NoReorderedWrite" in result.counts
