@@ -90,12 +90,15 @@ def _main_gaps(data: Mapping[str, Any]) -> list[str]:
     if why := about.get("not_connected"):
         consequences = (GapKind.NOT_CHECKED, GapKind.FAULT_MISSED)
         return [*(gap["message"] for gap in data["gaps"] if gap["kind"] not in consequences), why]
+    # A command that has failed usually explains the rest, and the screen may lack room for all.
+    failed = {gap["message"] for gap in data.get("gaps", ()) if gap["kind"] == GapKind.COMMAND_FAILED}
+    gaps: list[str] = sorted(data["evidence"]["gaps"], key=lambda gap: gap not in failed)
     if not about["missed_scenarios"]:
-        return list(data["evidence"]["gaps"])
+        return gaps
     # A scenario's own gap says more than those of its single faults.
     single = [claim for claim in guarantees.claims_in(data) if claim.kind == ClaimKind.FAULT and claim.subject]
     repeated = [gap.message for claim in single for gap in claim.gaps]
-    return [gap for gap in data["evidence"]["gaps"] if gap not in repeated]
+    return [gap for gap in gaps if gap not in repeated]
 
 
 def add_result(screen: Screen, data: Mapping[str, Any], in_gaps: Collection[str] = ()) -> None:

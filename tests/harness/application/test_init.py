@@ -380,3 +380,12 @@ def test_a_record_is_copied_whole_unless_it_has_a_secret() -> None:
     assert (feed.key.text, feed.value.text, dict(feed.headers)["type"].text) == ("s1", '{"temp": 3}', "reading")
     assert feed_like(record._replace(headers=((b"x-api-key", b"s3cr3tvalue99"),)), "in") is None
     assert feed_like(record._replace(value=b'{"id": 1, "password": "hunter2hunter2"}'), "in") is None
+
+
+def test_a_failed_start_is_the_first_reason_of_a_first_run(fencepost: Command) -> None:
+    pytest.importorskip("aiokafka")
+    Path("service.py").write_text(SOURCE.replace("await producer.send", "sys.exit(3) #").replace(", os", ", os, sys"))
+    out = fencepost(
+        "exec", "--virtual-time", "--topic=in", "--topic=out", "--pipeline=in:out", *WATCHED[:2], *WATCHED[3:]
+    )[1]
+    assert out.index("exited with code 3") < out.index("so the pipeline was not tested")
