@@ -103,6 +103,28 @@ def at_work(target: Target, request: Request) -> Iterator[SweepCase]:
             # Also kill or stop the service while its writes are being refused.
             yield from target.ends_during(request.subject, blow)
             yield _refused_record(target, request, blow)
+        if request.title == "OffsetCommit" and blow.column == "abortable-once":
+            yield from _commit_at_revoke(target, request, blow)
+
+
+def _commit_at_revoke(target: Target, request: Request, commit: Blow) -> Iterator[SweepCase]:
+    """Yield the case in which the first commit of a classic group's rebalance fails. It has a handler of its own."""
+    own, hosts = target.deployment.numbers_of(target.name), target.hosts()
+    sent = (tally.last for sender, tally in target.watched.course.requests.items() if sender.instance in own)
+    if not (target.deployment.feeds and any(frame.api.title == "Heartbeat" for frame in sent)):
+        return
+    error = {"request": "Heartbeat", "error": "REBALANCE_IN_PROGRESS", "name": "rebalance"}
+    rebalance = commit._replace(fault=commit.fault | error, point=f"{SENDING}:Heartbeat:{request.subject}")
+    refused = commit.aimed(hosts)
+    refused["at_point"]["after"] = "rebalance"
+    yield SweepCase(
+        row=Row(target.name, f"revoke:{request.subject}"),
+        column="commit-fails",
+        what=f"a rebalance begins, and then {commit.what}",
+        area=Area.REBALANCE,
+        run=target.run_at_work([rebalance.aimed(hosts), refused]),
+        can_provoke=False,
+    )
 
 
 def _refused_record(target: Target, request: Request, write: Blow) -> SweepCase:

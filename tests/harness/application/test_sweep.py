@@ -409,6 +409,24 @@ def test_a_commit_of_blocked_output_shows_only_when_the_service_ends(fencepost: 
 
 
 @pytest.mark.soak
+def test_the_commit_for_revoked_partitions_fails_too(fencepost: Command) -> None:
+    listener = """class Listener(aiokafka.ConsumerRebalanceListener):
+            def on_partitions_assigned(self, _): pass
+            async def on_partitions_revoked(self, gone):
+                try:
+                    await consumer.commit({one: await consumer.committed(one) for one in gone})
+                except aiokafka.errors.KafkaError:
+                    await asyncio.sleep(9999 if mistake == "stuck" and gone else 0)
+        consumer.subscribe(["orders"], listener=Listener())
+        while True:"""
+    Path("service.py").write_text(
+        "import aiokafka" + FRAGILE.replace('"orders", ', "").replace("while True:", listener)
+    )
+    options = (*SMALL, "--duration", "11s", "--case", "commit-fails")
+    assert [sweep(fencepost, *options, switch=one)["verdict"] for one in ("stuck", "no")] == ["invalid", "valid"]
+
+
+@pytest.mark.soak
 def test_work_that_waits_for_the_next_record_shows_when_none_comes(fencepost: Command) -> None:
     edits = {
         "**settings": "max_poll_interval_ms=600_000, **settings",
