@@ -285,7 +285,7 @@ def test_a_tactic_reaches_a_fencing_check_that_random_faults_seldom_do(kind, tac
 @pytest.mark.soak
 def test_a_held_commit_arrives_with_an_old_member_epoch(monkeypatch):
     monkeypatch.setattr(planner.Planner, "_kind_and_tactic", lambda _: (HandoverKind.REBALANCE, Tactic.LATE_COMMIT))
-    spec = begin_search_run(RunSpec(4, draws_cluster=True, consumer_properties={"group.protocol": "consumer"})).spec
+    spec = begin_search_run(RunSpec(6, draws_cluster=True, consumer_properties={"group.protocol": "consumer"})).spec
     plans, trunk = planner.Planner(spec, Trunk(spec).trace(), Stream(0, "plans")).plans(16), Trunk(spec)
     assert any(trunk.try_branch(plan).refusals["broker.groups.consumer.groups.is_stale_epoch"] for plan in plans)
 
