@@ -237,7 +237,9 @@ class _Watcher:
     def _note_call(self, instance: int, call: bytes) -> None:
         service, tables = self._course.deployment.instances[instance].name, filled_tables(call)
         self._tables[service] |= tables
-        for table in tables if service in self._stages else ():
+        if service not in self._stages:
+            return
+        for table in tables:
             self._stages[service].tables.setdefault(table, len(self._server.execution.recorder.events) - 1)
 
     def _columns(self) -> Iterator[Columns]:

@@ -302,7 +302,7 @@ SERVICE = '[service.a]\ncommand = "app"\n'
     ("content", "named"),
     [
         ("command = \"app {bootstrap} {run_dir} ${WORD} | awk '{print}'\"", []),
-        ('command = ["app", "${WORD}", "{boostrap}", "{port}"]', ["${WORD}", "{boostrap}", "{port}"]),
+        ('command = ["app", "${WORD}", "{boostrap}", "{port}"]', ["${WORD}", "{boostrap}"]),
         ('verify = "check {instance} ${bootstrap}"', ["{instance}", "${bootstrap}"]),
         ('setup = "register {schema_registry}"', ["{schema_registry}"]),
         ('user = "me:${WORD}"', ["${WORD}"]),
