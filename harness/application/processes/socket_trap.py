@@ -1,7 +1,7 @@
 """Moves the fixed ports of a program that calls the kernel without libc, as Go does.
 
 Linux stops the program at each bind and connect, and tells a thread of ours (seccomp_unotify(2)). That changes the
-address in the program's memory, and lets the call go on. Go fills in that memory anew for each call.
+address in the program's memory, and lets the call go on. Go fills in that memory again for each call.
 """
 
 import contextlib
