@@ -112,7 +112,12 @@ class Checks:
 
     def __bool__(self) -> bool:
         """Whether any check was made or skipped."""
-        return bool(self.compared or self.violated or self.tolerated or self.skipped)
+        return bool(self.compared or self.violated or self.has_waivers)
+
+    @property
+    def has_waivers(self) -> bool:
+        """Whether any check was tolerated or skipped. For most rules none is."""
+        return bool(self.tolerated or self.skipped)
 
     @property
     def skipped_share(self) -> float:
@@ -124,8 +129,14 @@ class Checks:
         """Add the checks of another checker or run."""
         self.compared += other.compared
         self.violated += other.violated
-        self.tolerated.update(other.tolerated)
-        self.skipped.update(other.skipped)
+        if other.has_waivers:
+            self.tolerated.update(other.tolerated)
+            self.skipped.update(other.skipped)
+
+    def __reduce__(self) -> tuple[type[Self], tuple[object, ...]]:
+        """Pickle without empty counters. A campaign's parent receives the checks of every rule from every run."""
+        waivers = (self.tolerated, self.skipped) if self.has_waivers else ()
+        return type(self), (self.compared, self.violated, *waivers)
 
 
 @dataclass(slots=True)
@@ -176,8 +187,9 @@ class Claim:
         """All that was skipped, tolerated or left out, by the name of the reason."""
         waived = Counter(self.waivers)
         for checks in self.rules.values():
-            waived.update(checks.skipped)
-            waived.update(checks.tolerated)
+            if checks.has_waivers:
+                waived.update(checks.skipped)
+                waived.update(checks.tolerated)
         return waived
 
     @property
@@ -247,7 +259,7 @@ class Claim:
         """The inverse of `to_json`, except that gaps have their reported kinds, and that phrases are left out."""
         claim = cls(ClaimKind(data["kind"]), data["subject"])
         for rule, one in data["rules"].items():
-            tolerated, skipped = Counter(one.get("tolerated", {})), Counter(one.get("skipped", {}))
+            tolerated, skipped = Counter(one.get("tolerated")), Counter(one.get("skipped"))
             claim.rules[rule] = Checks(one["compared"], one.get("violated", 0), tolerated, skipped)
         claim.confirmed = data["comparisons"] - claim.comparisons
         claim.refuted = data["violations"] - claim.violations

@@ -57,13 +57,13 @@ class Journal:
                 self.error = error.strerror or str(error)
         self._unwritten.append(line)
 
-    def __iter__(self) -> Iterator[SeedOutcome]:
+    def read(self, with_claims: bool = True) -> Iterator[SeedOutcome]:
         """Yield all results, also after the file was deleted. Do not nest two iterations."""
         if self._file is not None:
             with os.fdopen(self._file.fileno(), "rb", closefd=False) as lines:
                 lines.seek(0)
-                yield from _intact(lines)
-        yield from _intact(iter(self._unwritten))
+                yield from _intact(lines, with_claims)
+        yield from _intact(iter(self._unwritten), with_claims)
 
     def earlier(self) -> list[Path]:
         """Return the journals of interrupted runs of this campaign, the longest first."""
@@ -138,9 +138,10 @@ def read_journal(path: Path) -> Iterator[SeedOutcome]:
         yield from _intact(lines)
 
 
-def _intact(lines: Iterator[bytes]) -> Iterator[SeedOutcome]:
+def _intact(lines: Iterator[bytes], with_claims: bool = True) -> Iterator[SeedOutcome]:
     for line in lines:
         checksum, _, text = line.removesuffix(b"\n").partition(b" ")
         if not line.endswith(b"\n") or checksum != b"%08x" % zlib.crc32(text):
             return
-        yield SeedOutcome.from_data(json.loads(text))
+        data = json.loads(text)
+        yield SeedOutcome.from_data(data if with_claims else data | {"claims": []})

@@ -247,10 +247,15 @@ class Campaign:
         if self._kinds[kind] <= KEPT:
             self.outcomes[outcome.seed] = outcome
 
-    def all_outcomes(self) -> Iterator[SeedOutcome]:
-        """Yield the outcome of every seed, in order. Without a journal, yield those that are kept."""
-        is_kept = self.journal is None or len(self.outcomes) == self.done
-        yield from self.outcomes.values() if is_kept else self.journal or ()
+    def all_outcomes(self, with_claims: bool = True) -> Iterator[SeedOutcome]:
+        """Yield the outcome of every seed, in order. Without a journal, yield those that are kept.
+
+        with_claims: if False, they may lack their claims, which take the longest to read.
+        """
+        if self.journal is None or len(self.outcomes) == self.done:
+            yield from self.outcomes.values()
+        else:
+            yield from self.journal.read(with_claims)
 
     @property
     def unchecked(self) -> list[dict[str, Any]]:

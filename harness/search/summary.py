@@ -33,7 +33,7 @@ def store_campaign(campaign: Campaign) -> Path:
         "digest": campaign.digest,
         "stopped": campaign.stopped,
         "claims": [claim.to_json() for claim in campaign.conclusion().claims],
-        "seeds": StreamedArray(lambda: map(_seed_data, campaign.all_outcomes())),
+        "seeds": StreamedArray(lambda: map(_seed_data, campaign.all_outcomes(with_claims=False))),
     }
 
     def is_earlier(path: Path) -> bool:

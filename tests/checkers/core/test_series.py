@@ -1,8 +1,11 @@
 """Which runs a series sets aside, and how many."""
 
+import pickle
+from collections import Counter
+
 import pytest
 
-from fencepost.checkers.core.claims import Claim, ClaimKind
+from fencepost.checkers.core.claims import Checks, Claim, ClaimKind
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.series import OF_GENERATED_FAULTS, Series
 
@@ -30,3 +33,10 @@ def test_only_chance_sets_a_run_aside(valid: int, unknown: list[list[Gap]], verd
     assert series.conclude().verdict == verdict
     series.add("invalid")
     assert series.conclude().verdict == "invalid"
+
+
+@pytest.mark.parametrize("checks", [Checks(3, 1), Checks(3, tolerated=Counter(a=2)), Checks(skipped=Counter(b=1))])
+def test_the_checks_of_a_worker_arrive_whole(checks: Checks) -> None:
+    total = Checks()
+    total.add(pickle.loads(pickle.dumps(checks)))
+    assert total == checks
