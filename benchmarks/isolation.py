@@ -1,9 +1,9 @@
 """Measures `fencepost check` on register transactions, and optionally compares the weak levels with AWDIT.
 
-    python -m benchmarks.isolation [--awdit EXECUTABLE] [--weak 100000 1000000] [--exact 10000]
+    python -m benchmarks.isolation [--awdit EXECUTABLE] [--weak 100000 1000000] [--exact 10000] [--runs 3]
 
-Each check is a process of its own that reads a file. The figures are its CPU time and its peak memory, the smallest of
-three runs. Transactions have 6 steps on 1,000 keys, in 20 sessions. AWDIT (https://github.com/lassemoldrup/AWDIT) reads
+Each check is a process of its own that reads a file. The figures are its CPU time and its peak memory, of its fastest
+run. Transactions have 6 steps on 1,000 keys, in 20 sessions. AWDIT (https://github.com/lassemoldrup/AWDIT) reads
 Plume's format. Each weak level is measured on a valid history, and on one with one anomaly. Up to 100,000 transactions,
 the Python engine is measured too, once. A ratio is the row's first time divided by the time before the ratio.
 """
@@ -31,7 +31,6 @@ _WEAK = {
     "strong-session-read-atomic": "read-atomic",
     "strong-session-causal": "causal",
 }
-_RUNS = 3
 _MOST_FOR_PYTHON = 100_000
 _FAILED = "failed"
 _VERDICT = re.compile(r"^(VALID|INVALID|UNKNOWN|Consistent|Inconsistent)", re.MULTILINE)
@@ -49,10 +48,10 @@ class Measured(NamedTuple):
         return f"{self.cpu_s:7.2f} s {self.peak_bytes / 1e6:5.0f} MB {self.verdict:<12}"
 
 
-def measure(command: list[str], runs: int | None = None) -> Measured:
+def measure(command: list[str], runs: int) -> Measured:
     """Run the command, and return its fastest run."""
     found = []
-    for _ in range(runs or _RUNS):
+    for _ in range(runs):
         with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True) as process:
             assert process.stdout is not None
             verdict = _VERDICT.search(process.stdout.read())
@@ -135,33 +134,34 @@ def _add_anomaly(files: dict[str, Path], workload: Workload, level: str) -> None
             file.write(text)
 
 
-def _weak_levels(transactions: int, awdit: Path | None, folder: Path) -> None:
+def _weak_levels(transactions: int, awdit: Path | None, folder: Path, runs: int) -> None:
     files = _files(workload := Workload(transactions, snapshots=True), folder)
     sizes = {path: path.stat().st_size for path in files.values()}
     for level in _WEAK:
-        _weak_level(files, transactions, level, awdit)
+        _weak_level(files, transactions, level, awdit, runs)
         _add_anomaly(files, workload, level)
-        _weak_level(files, transactions, level, awdit)
+        _weak_level(files, transactions, level, awdit, runs)
         for path, size in sizes.items():
             os.truncate(path, size)
 
 
-def _weak_level(files: dict[str, Path], transactions: int, level: str, awdit: Path | None) -> None:
-    peer = awdit and measure([str(awdit), "check", "-i", _WEAK[level], str(files["Plume"])])
+def _weak_level(files: dict[str, Path], transactions: int, level: str, awdit: Path | None, runs: int) -> None:
+    peer = awdit and measure([str(awdit), "check", "-i", _WEAK[level], str(files["Plume"])], runs)
     if peer and peer.verdict == _FAILED:
         sys.exit(f"--awdit {awdit}: `check -i {_WEAK[level]}` printed no verdict; give the path of AWDIT 0.2")
     for name, path in files.items():
-        ours = measure(_check(path, level))
+        ours = measure(_check(path, level), runs)
         python = measure([*_check(path, level), "--engine=pure"], 1) if transactions <= _MOST_FOR_PYTHON else None
         others = {"AWDIT": peer, "Python": python}.items()
         beside = "".join(f" {who} {one.words()} {ours.cpu_s / one.cpu_s:5.2f}" for who, one in others if one)
         print(f"{transactions:>9,} {level:<37}{name:<11}{ours.words()}{beside}", flush=True)
 
 
-def _exact_levels(transactions: int, folder: Path) -> None:
+def _exact_levels(transactions: int, folder: Path, runs: int) -> None:
     for level, snapshots in (("serializable", False), ("snapshot-isolation", True)):
         for name, path in _files(Workload(transactions, snapshots=snapshots), folder).items():
-            print(f"{transactions:>9,} {level:<37}{name:<11}{measure(_check(path, level)).words()}", flush=True)
+            ours = measure(_check(path, level), runs)
+            print(f"{transactions:>9,} {level:<37}{name:<11}{ours.words()}", flush=True)
 
 
 def main(arguments: list[str] | None = None) -> None:
@@ -177,13 +177,16 @@ def main(arguments: list[str] | None = None) -> None:
         help="transactions for the weak levels",
     )
     parser.add_argument("--exact", type=int, default=10_000, metavar="N", help="transactions for the exact levels")
+    parser.add_argument("--runs", type=int, default=3, metavar="N", help="the runs of each check")
     options = parser.parse_args(arguments)
+    if options.runs < 1:
+        parser.error("--runs must be above 0")
     with tempfile.TemporaryDirectory() as name:
         folder = Path(name)
         for transactions in filter(None, options.weak):
-            _weak_levels(transactions, options.awdit, folder)
+            _weak_levels(transactions, options.awdit, folder, options.runs)
         if options.exact > 0:
-            _exact_levels(options.exact, folder)
+            _exact_levels(options.exact, folder, options.runs)
 
 
 if __name__ == "__main__":

@@ -52,7 +52,7 @@ def compare_with_program(folder: Path, output: str) -> None:
     program = folder / "awdit"
     program.write_text(f"#!/bin/sh\necho {output}\n")
     program.chmod(0o755)
-    isolation.main(["--awdit", str(program), "--weak", "50", "--exact", "0"])
+    isolation.main(["--awdit", str(program), "--weak", "50", "--exact", "0", "--runs", "1"])
 
 
 def test_a_program_without_a_verdict_gets_no_ratio(tmp_path: Path) -> None:
@@ -61,9 +61,6 @@ def test_a_program_without_a_verdict_gets_no_ratio(tmp_path: Path) -> None:
 
 
 @pytest.mark.soak
-def test_each_weak_level_stands_beside_awdit(
-    tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(isolation, "_RUNS", 1)
+def test_each_weak_level_stands_beside_awdit(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     compare_with_program(tmp_path, "Consistent.")
     assert len(re.findall(r" VALID +AWDIT .* Consistent", capsys.readouterr().out)) == 8
