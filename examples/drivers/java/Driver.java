@@ -72,7 +72,7 @@ public class Driver {
         Properties build = new Properties();
         build.load(KafkaProducer.class.getResourceAsStream("/kafka/kafka-version.properties"));
         say("startup_complete", "library", "kafka-clients", "version", build.get("version"),
-            "oldest_version", "3.0.2");
+            "oldest_version", "3.0.2", "polling", List.of("one-by-one"));
         Thread.setDefaultUncaughtExceptionHandler((thread, error) -> {
             sayIfDefect(error);
             error.printStackTrace();

@@ -5,7 +5,7 @@ responses of an application's sweep. But a library treats every error in its own
 one of each class.
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
@@ -13,7 +13,7 @@ from fencepost.checkers.kafka.client_library.facts import ClientFacts
 from fencepost.checkers.kafka.client_library.rules import Role
 from fencepost.harness.application.client.other_cases import WARM, other_cases
 from fencepost.harness.application.client.target import LONG_US, MOVE, SHORT_US, STALE, STAY_DOWN, RoleTarget
-from fencepost.harness.application.client.variants import AUTO, CLOSING, COOPERATIVE, ON_CLOSE
+from fencepost.harness.application.client.variants import AUTO, CLOSING, COOPERATIVE, ON_CLOSE, Polling
 from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.application.sweep.cases import RETRIABLE_LONG, Area, Likelihood, SweepCase
 from fencepost.harness.application.sweep.request_cases import WORK, Failures, one_of_each_class
@@ -70,11 +70,11 @@ class _Step(NamedTuple):
     columns: tuple[str, ...] = _FEW
 
 
-def cases_of(watched: ApplicationResult) -> list[SweepCase]:
+def cases_of(watched: ApplicationResult, polling: Sequence[Polling]) -> list[SweepCase]:
     """Return the cases for what a driver has sent in its run without faults, row by row."""
     cases, consumed = list[SweepCase](), set[str]()
     for instance, role in enumerate(map(Role, ClientFacts.of(watched.run.header).roles)):
-        target = RoleTarget(role, instance, watched)
+        target = RoleTarget(role, instance, watched, polling)
         # A pipeline's consumer is an ordinary one. But its producer has a coordinator of its own.
         requests = {title: one for title, one in _requests_of(target).items() if title not in consumed}
         cases += [case for step in _steps(target, requests) for case in _cases_of_step(target, step)]

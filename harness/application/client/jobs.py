@@ -17,7 +17,7 @@ from fencepost.checkers.kafka.client_library.facts import (
     TRANSACTION_TIMEOUT_MS,
 )
 from fencepost.checkers.kafka.client_library.rules import ROLE_NEEDS, Feature, Role
-from fencepost.harness.application.client.variants import NO_WAIT, ONE_BY_ONE, RESUMING, Variant
+from fencepost.harness.application.client.variants import Polling, Variant
 from fencepost.model.kernel.randomness import Stream
 
 Job = dict[str, Any]
@@ -57,10 +57,10 @@ _HABITS: dict[str, tuple[object, ...]] = {
     "cancel_ms": (1, 5, 100),
 }
 #: The fields of each step in a case that polls in an unusual way. Small polls must come often to keep up.
-_POLLING: dict[str, dict[str, object]] = {
-    ONE_BY_ONE: {"pause_ms": 20, "iterate": True},
-    NO_WAIT: {"pause_ms": 20, "poll_ms": 0},
-    RESUMING: {"resume": True},
+_POLLING: dict[Polling, dict[str, object]] = {
+    Polling.ONE_BY_ONE: {"pause_ms": 20, "iterate": True},
+    Polling.NO_WAIT: {"pause_ms": 20, "poll_ms": 0},
+    Polling.RESUMING: {"resume": True},
 }
 _CLOSE_AFTER_MS, _DELIVERY_MS = 7000, 5000
 
@@ -107,7 +107,7 @@ def jobs_of_case(seed: int, properties: Mapping[str, str], variant: Variant) -> 
         committing = (3,) if variant.commits_seldom else (0, 2, 3)
         job["steps"] = [step | {"commit": number % 4 in committing} for number, step in enumerate(job["steps"])]
         if variant.polling is not None:
-            job["consumer"] |= {"max.poll.records": 2} if variant.polling == ONE_BY_ONE else {}
+            job["consumer"] |= {"max.poll.records": 2} if variant.polling is Polling.ONE_BY_ONE else {}
             job["steps"] = [step | _POLLING[variant.polling] for step in job["steps"]]
     return jobs
 

@@ -4,15 +4,7 @@ from collections.abc import Iterator
 
 from fencepost.checkers.kafka.client_library.rules import Feature, Role
 from fencepost.harness.application.client.target import LONG_US, MOVE, SHORT_US, STALE, STAY_DOWN, RoleTarget
-from fencepost.harness.application.client.variants import (
-    CLOSING,
-    COOPERATIVE,
-    EAGER,
-    IDLE,
-    NO_WAIT,
-    ONE_BY_ONE,
-    RESUMING,
-)
+from fencepost.harness.application.client.variants import CLOSING, COOPERATIVE, EAGER, IDLE
 from fencepost.harness.application.sweep.cases import Area, Likelihood, SweepCase
 from fencepost.harness.application.sweep.target import KILL, Blow, Fault
 from fencepost.harness.wire.broker.census import has_fetch_sessions
@@ -120,6 +112,6 @@ def _of_instances(target: RoleTarget) -> Iterator[SweepCase]:
         if target.role is not Role.PRODUCER:
             yield _at_work(target, f"{title}/killed", "it is killed and started again", KILL | aim)
     if target.role is Role.CONSUMER:
-        for polling in ONE_BY_ONE, NO_WAIT, RESUMING:  # the pause leaves a backlog
+        for polling in target.polling:  # the pause leaves a backlog
             what = "it is paused beyond its timeouts"
             yield _at_work(target, f"instance:{polling}/paused-long", what, _PAUSE | aim, is_likely=True)

@@ -8,9 +8,11 @@ that the run is UNKNOWN and the library is not blamed.
 import json
 import re
 from collections.abc import Callable, Sequence
+from enum import StrEnum
 from typing import Any, NamedTuple
 
 from fencepost.checkers.kafka.client_library.rules import Feature
+from fencepost.harness.application.client.variants import Polling
 from fencepost.harness.application.processes.output_tail import last_lines
 from fencepost.harness.wire.contents import ContentSpec
 from fencepost.histories import vocabulary as events
@@ -31,6 +33,7 @@ class Library(NamedTuple):
 
     oldest_version: the oldest that the driver supports, if it says.
     documented: the retriable errors that the library documents as fatal.
+    polling: the unusual ways in which the driver can poll.
     """
 
     name: str
@@ -38,6 +41,7 @@ class Library(NamedTuple):
     unsupported: tuple[str, ...]
     oldest_version: str | None = None
     documented: tuple[str, ...] = ()
+    polling: tuple[Polling, ...] = ()
 
     @property
     def is_too_old(self) -> bool:
@@ -105,17 +109,23 @@ class Line:
         return f"{self.text('topic')}-{self.get('partition', int)}"
 
     def library(self) -> Library:
-        unsupported = self.texts("unsupported", [])
-        for name in unsupported:
-            if name not in list(Feature):
-                raise ProtocolError(f"{name!r:.60} is no feature; unsupported may list {', '.join(Feature)}")
+        unsupported = self._choices("unsupported", Feature, "feature")
+        polling = self._choices("polling", Polling, "way to poll")
         return Library(
             name=self.text("library"),
             version=self.text("version"),
             unsupported=tuple(sorted(set(unsupported))),
             oldest_version=self.get("oldest_version", str, None) and self.text("oldest_version"),
             documented=tuple(self.texts("documented_fatal", [])),
+            polling=tuple(one for one in Polling if one in polling),
         )
+
+    def _choices(self, field: str, known: type[StrEnum], noun: str) -> list[str]:
+        names = self.texts(field, [])
+        for name in names:
+            if name not in list(known):
+                raise ProtocolError(f"{name!r:.60} is no {noun}; {field} may list {', '.join(known)}")
+        return names
 
 
 class Translator:

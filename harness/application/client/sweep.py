@@ -11,6 +11,7 @@ from typing import Any
 
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.harness.application.client.cases import cases_of
+from fencepost.harness.application.client.perform import ClientPlan
 from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.application.running.campaign import ApplicationSubject, run_in_worker
 from fencepost.harness.application.running.plan import Plan, Run
@@ -90,7 +91,8 @@ def with_sweep(
     is_demanded: bool,
 ) -> SweepingSubject:
     """Return the subject with the cases that these texts of `--case` name, or with all. Raises InputError."""
-    cases = cases_of(watched)
+    assert isinstance(subject.plan, ClientPlan)
+    cases = cases_of(watched, subject.plan.library.polling)
     require_matches(patterns, cases, "library", "client")
     # A whole name means one case, although its parts may be in others too.
     parts = set(patterns) - {case.name for case in cases}

@@ -13,7 +13,7 @@ from fencepost.checkers.kafka.client_library.facts import (
 )
 from fencepost.checkers.kafka.client_library.rules import Role
 from fencepost.harness.application.client.conductor import UNTIL_HEALED_US
-from fencepost.harness.application.client.variants import PREFIX
+from fencepost.harness.application.client.variants import PREFIX, Polling
 from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.application.running.plan import Run
 from fencepost.harness.application.sweep.cases import Row, SweepCase
@@ -38,11 +38,13 @@ class RoleTarget:
     """A role, and what is known about it.
 
     instance: its number in `watched`, the run without faults.
+    polling: the unusual ways in which the driver can poll.
     """
 
     role: Role
     instance: int
     watched: ApplicationResult
+    polling: Sequence[Polling]
 
     @property
     def facts(self) -> ClientFacts:

@@ -1,5 +1,6 @@
 """How the driver's job differs in a case of the sweep. A run is stored with its name, so the name says it."""
 
+from enum import StrEnum
 from typing import NamedTuple
 
 from fencepost.checkers.kafka.client_library.rules import Role
@@ -12,7 +13,14 @@ PREFIX = "sweep/"
 ON_CLOSE = "LeaveGroup"
 #: The parts of a row's title that change the job.
 AUTO, CLOSING, IDLE, EAGER, COOPERATIVE = "auto", "closing", "idle", "eager", "cooperative"
-ONE_BY_ONE, NO_WAIT, RESUMING = "one-by-one", "no-wait", "resuming"
+
+
+class Polling(StrEnum):
+    """An unusual way to poll. Only the driver can tell whether it polls so, and it lists these as `polling`."""
+
+    ONE_BY_ONE = "one-by-one"
+    NO_WAIT = "no-wait"
+    RESUMING = "resuming"
 
 
 class Variant(NamedTuple):
@@ -22,7 +30,6 @@ class Variant(NamedTuple):
     is_cooperative: None leaves it to the seed.
     closes: a consumer is closed from time to time.
     expires: a producer's records time out during the fault.
-    polling: an unusual way to poll, or None.
     """
 
     role: Role
@@ -32,7 +39,7 @@ class Variant(NamedTuple):
     commits_seldom: bool
     closes: bool
     expires: bool
-    polling: str | None
+    polling: Polling | None
 
 
 def variant_of(run: Run) -> Variant | None:
@@ -46,9 +53,9 @@ def variant_of(run: Run) -> Variant | None:
         role=Role(role),
         members=2 if is_shared else 1,
         is_cooperative=COOPERATIVE in parts if is_shared else None,
-        has_auto_commit=bool(parts & {AUTO, CLOSING, ONE_BY_ONE}),
+        has_auto_commit=bool(parts & {AUTO, CLOSING, Polling.ONE_BY_ONE}),
         commits_seldom=IDLE in parts,
         closes=bool(parts & {ON_CLOSE, CLOSING}),
         expires=column.endswith(("-long", "late")),
-        polling=min(parts & {ONE_BY_ONE, NO_WAIT, RESUMING}, default=None),
+        polling=next((one for one in Polling if one in parts), None),
     )

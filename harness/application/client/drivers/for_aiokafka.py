@@ -16,6 +16,7 @@ from aiokafka.errors import KafkaError
 from .job import (
     ATTEMPTS,
     POLL_MS,
+    POLLING,
     RETRY_S,
     Job,
     calling,
@@ -51,6 +52,7 @@ def main() -> None:
         version=aiokafka.__version__,
         oldest_version="0.8.0",
         unsupported=["group_metadata"],
+        polling=POLLING,
     )
     if job.role != "describe":
         asyncio.run(_work(job))

@@ -15,6 +15,7 @@ from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 from .job import (
     ATTEMPTS,
     POLL_MS,
+    POLLING,
     Job,
     calling,
     committing,
@@ -43,7 +44,7 @@ def main() -> None:
     except KafkaException as error:
         sys.exit(error.args[0].str())
     version = f"{confluent_kafka.__version__} (librdkafka {confluent_kafka.libversion()[0]})"
-    say("startup_complete", library="confluent-kafka", version=version, oldest_version="2.0.2")
+    say("startup_complete", library="confluent-kafka", version=version, oldest_version="2.0.2", polling=POLLING)
     if job.role != "describe":
         stay_alive()
         {"producer": _produce, "consumer": _consume, "pipeline": _pipeline}[job.role](job)

@@ -16,6 +16,7 @@ from kafka.structs import OffsetAndMetadata
 from .job import (
     ATTEMPTS,
     POLL_MS,
+    POLLING,
     RETRY_S,
     Job,
     calling,
@@ -62,6 +63,7 @@ def main() -> None:
         version=kafka.__version__,
         oldest_version="2.0.2",
         unsupported=unsupported,
+        polling=POLLING,
     )
     if job.role != "describe":
         stay_alive()

@@ -20,6 +20,8 @@ from .defects import defect_in
 #: A pipeline gives up after so many errors with the same records.
 ATTEMPTS = 3
 POLL_MS, RETRY_S = 500, 0.5
+#: Each driver in Python applies `max.poll.records`, `poll_ms` and `resume`.
+POLLING = ["one-by-one", "no-wait", "resuming"]
 #: The properties whose arguments in kafka-python and aiokafka are not their names with underscores.
 _ARGUMENTS = {
     "ssl.ca.location": "ssl_cafile",

@@ -1,6 +1,7 @@
 """The sweep of `fencepost client`, with aiokafka in virtual time."""
 
 import json
+import shutil
 import sys
 from functools import partial
 from pathlib import Path
@@ -70,6 +71,18 @@ def test_a_case_that_is_misspelt_or_not_reached_does_not_pass(fencepost: Command
     unsent = "consumer/OffsetForLeaderEpoch/NOT_LEADER_OR_FOLLOWER"
     code, out, _ = fencepost("client", "aiokafka", "--virtual-time", "--role", "consumer", "--case", unsent)
     assert (code, "did not take the step" in out) == (2, True), out
+
+
+def test_a_sweep_polls_only_in_the_ways_that_its_driver_lists(fencepost: Command) -> None:
+    shipped = Path(driver.shipped_driver("aiokafka", None)[1])
+    shutil.copytree(shipped.parent, "drivers")
+    job = Path("drivers/job.py")
+    job.write_text(job.read_text().replace('["one-by-one", "no-wait", "resuming"]', '["resuming"]'))
+    options = ("--virtual-time", "--role", "consumer", "--jobs", 1, "--json", "--case", "instance:*")
+    data = json.loads(fencepost("client", *options, "--", sys.executable, "drivers/run.py", "aiokafka")[1])
+    assert {case["name"]: case["state"] for case in data["cases"]} == {
+        "consumer/instance:resuming/paused-long": "passed"
+    }
 
 
 @pytest.fixture
