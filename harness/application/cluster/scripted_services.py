@@ -180,8 +180,10 @@ class ScriptedServices(RunningServices):
         feeder, script = self._feeder, self._script
         assert isinstance(feeder, _PacedFeeder)
         is_due = step.action is Action.BURST and self._course.unusual is None
-        # A large record may end the run, so the service first shows that it works.
-        if script.unusual is Unusual.LARGE and (is_due := is_due and self._course.disturbed_us is not None):
+        # Large input may end the run or all progress, so the service first shows that it works.
+        if script.unusual in (Unusual.LARGE, Unusual.ABORTED_LARGE):
+            is_due &= self._course.disturbed_us is not None
+        if script.unusual is Unusual.LARGE and is_due:
             self._too_large_from = self._events
         if script.unusual is not None and is_due:
             # Put the script's unusual input, such as a tombstone, into this burst. None has been written yet.

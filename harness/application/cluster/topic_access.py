@@ -104,7 +104,9 @@ class Writer:
             with_retries(self._server, topic, partial(self._produce, topic, index, batch), self._is_over)
             self._sequences[topic, index] += len(batch)
 
-    def _write_transaction(self, topic: str, index: int, records: list[ClientRecord], commits: bool) -> None:
+    def _write_transaction(
+        self, topic: str, index: int, records: list[ClientRecord], commits: bool, batch_bytes: int = _BATCH_BYTES
+    ) -> None:
         """Write records in a transaction, and commit or abort that. A new attempt aborts the one before."""
 
         def write() -> tuple[int, bytes]:
@@ -123,7 +125,7 @@ class Writer:
             header = BatchHeader(
                 attributes=TRANSACTIONAL, producer_id=producer_id, producer_epoch=epoch, base_sequence=0
             )
-            for batch in _batches(records):
+            for batch in _batches(records, batch_bytes):
                 self._send(leader, (topic, index), header, batch, name)
                 header = header._replace(base_sequence=header.base_sequence + len(batch))
             return coordinator, producer
@@ -278,11 +280,11 @@ def _records_of(execution: WireExecution, batch: RecordBatch) -> Iterator[tuple[
             yield offset, one
 
 
-def _batches(records: list[ClientRecord]) -> Iterator[list[ClientRecord]]:
+def _batches(records: list[ClientRecord], batch_bytes: int = _BATCH_BYTES) -> Iterator[list[ClientRecord]]:
     batch, size = list[ClientRecord](), 0
     for record in records:
         own = sum(len(part or b"") for pair in ((record.key, record.value), *record.headers) for part in pair)
-        if batch and (len(batch) == _BATCH_RECORDS or size + own > _BATCH_BYTES):
+        if batch and (len(batch) == _BATCH_RECORDS or size + own > batch_bytes):
             yield batch
             batch, size = [], 0
         batch.append(record._replace(offset_delta=len(batch)))

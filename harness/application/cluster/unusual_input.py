@@ -20,6 +20,8 @@ from fencepost.harness.wire.codec.batches import ClientRecord
 _DEFAULT_BYTES, _MOST_BYTES = 1_048_588, 16 << 20
 #: The batch's header, the key and the headers need the rest. Clients take that much by default too.
 _SHARE_OF_LIMIT = 0.95
+#: A large transaction fills three fetches of the usual max.partition.fetch.bytes, with records far below that size.
+_TRANSACTION_BYTES, _TRANSACTION_RECORD_BYTES = 3 << 20, 64 << 10
 
 
 class UnusualWriter(Writer):
@@ -57,8 +59,8 @@ class UnusualWriter(Writer):
         if kind is Unusual.REPEATED:
             self._course.unusual_keys.append(chosen.key)
             return [*before, chosen, chosen, *after]
-        if kind is Unusual.ABORTED:
-            self._write_transaction(topic, index, [chosen], commits=False)
+        if kind in (Unusual.ABORTED, Unusual.ABORTED_LARGE):
+            self._write_aborted(topic, index, chosen, is_large=kind is Unusual.ABORTED_LARGE)
             # If outputs are matched with inputs by id, the record is written only as aborted, so any output for it is
             # wrong. Otherwise it is written again, so that the committed input is the same as in other runs.
             compares_ids = expected.pipelines and not expected.needs_baseline
@@ -72,6 +74,11 @@ class UnusualWriter(Writer):
         # A service that drops it must then have the output of the baseline.
         self._course.unusual_keys.append(chosen.key)
         return [*before, bad, chosen, *after]
+
+    def _write_aborted(self, topic: str, index: int, record: ClientRecord, is_large: bool) -> None:
+        size_bytes = min(self._large_bytes(topic), _TRANSACTION_RECORD_BYTES)
+        records = [enlarged(record, size_bytes)] * (_TRANSACTION_BYTES // size_bytes) if is_large else [record]
+        self._write_transaction(topic, index, records, commits=False, batch_bytes=size_bytes)
 
     def _large_bytes(self, topic: str) -> int:
         cluster = self._course.deployment.cluster

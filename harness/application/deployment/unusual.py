@@ -30,6 +30,7 @@ class Unusual(StrEnum):
     LARGE = "large"
     REPEATED = "repeated"
     ABORTED = "aborted"
+    ABORTED_LARGE = "aborted-large"
     TRANSACTIONAL = "transactional"
     FLOOD = "flood"
     NEW_PARTITION = "new-partition"
@@ -80,5 +81,6 @@ def read_never(texts: Iterable[str], topics: Iterable[str]) -> set[tuple[Unusual
         if topic and topic not in fed:
             hint = did_you_mean(topic, fed) if fed else "take it out"
             raise InputError(f"--never {text!r:.60}: no feed writes to that topic; {hint}")
-        found |= {(Unusual(kind), one) for one in fed if topic in ("", one)}
+        ruled_out = [Unusual(kind), *([Unusual.ABORTED_LARGE] if kind == Unusual.ABORTED else [])]
+        found |= {(each, one) for each in ruled_out for one in fed if topic in ("", one)}
     return found

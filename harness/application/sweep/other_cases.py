@@ -38,6 +38,7 @@ _RECORDS = {
     Unusual.LARGE: ("a record near the size limit", Area.TOO_LARGE),
     Unusual.REPEATED: ("one record twice", Area.INPUT),
     Unusual.ABORTED: ("a record of an aborted transaction", Area.INPUT),
+    Unusual.ABORTED_LARGE: ("an aborted transaction that fills several fetches", Area.INPUT),
     Unusual.TRANSACTIONAL: ("its records in transactions", Area.INPUT),
 }
 #: Such a record may count in an aggregation, also for other keys than its own.
@@ -146,7 +147,7 @@ def _unusual_record(target: Target, row: Row, kind: Unusual, topic: str) -> Swee
         what=f"{topic} has {what}",
         area=area,
         run=run,
-        likelihood=Likelihood.HIGH,
+        likelihood=Likelihood.MEDIUM if kind is Unusual.ABORTED_LARGE else Likelihood.HIGH,
         proofs=(Proof.UNUSUAL_INPUT,),
         never=f"{kind}:{topic}",
     )

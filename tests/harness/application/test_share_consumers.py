@@ -106,7 +106,7 @@ def test_the_example(findings, program, options, rules):
 
 @pytest.mark.soak
 @pytest.mark.usefixtures("findings")
-@pytest.mark.parametrize("case", ["zombie", "transactional", "aborted"])
+@pytest.mark.parametrize("case", ["zombie", "transactional", "aborted", "aborted-large"])
 def test_the_careful_example_passes_cases_of_a_sweep(case, tmp_path, monkeypatch, capfd):
     monkeypatch.chdir(EXAMPLE)
     monkeypatch.setenv("PATH", str(Path(sys.executable).parent), prepend=os.pathsep)

@@ -24,7 +24,7 @@ from fencepost.harness.application.deployment.course import Course
 from fencepost.harness.application.deployment.description import Service
 from fencepost.harness.application.deployment.scenarios import SCENARIOS
 from fencepost.harness.application.deployment.script import script_from_json
-from fencepost.harness.application.deployment.unusual import Unusual, spoilt
+from fencepost.harness.application.deployment.unusual import Unusual, read_never, spoilt
 from fencepost.harness.application.results.client_bugs import BUG_IDS
 from fencepost.harness.application.running import real_time
 from fencepost.harness.application.running.plan import Plan
@@ -158,7 +158,7 @@ def test_each_script_has_the_same_input_and_can_be_stored(planned: Planned) -> N
     "name",
     [
         "Produce:numbered/final-once",
-        *(f"input:orders/{kind}" for kind in ("unparsable", "no-key", "aborted", "transactional")),
+        *(f"input:orders/{kind}" for kind in ("unparsable", "no-key", "aborted", "aborted-large", "transactional")),
     ],
 )
 def test_a_service_may_exit_and_may_drop_what_is_no_input(planned: Planned, name: str) -> None:
@@ -398,6 +398,29 @@ def test_a_counted_position_shows_after_gaps_and_a_restart(fencepost: Command) -
     options = (*SMALL, "--virtual-time", "--case", "transactional*")
     results = [sweep(fencepost, *options, switch=one, config="own.toml") for one in ("counts", "")]
     assert [[case["state"] for case in one["cases"]] for one in results] == [["passed", "failed"], ["passed"] * 2]
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize("limit", [1_000_000, 20_000])
+def test_a_seek_after_an_empty_poll_never_passes_a_large_aborted_transaction(fencepost: Command, limit: int) -> None:
+    edits = {
+        '"group_id": "g"': '"group_id": "g", "isolation_level": "read_committed"',
+        "batches = await consumer.getmany(timeout_ms=500)": """await asyncio.sleep(0.5)
+            for one in consumer.assignment() if mistake == "rewinds" else ():
+                if await consumer.position(one) > expected.setdefault(one.partition, 0):
+                    consumer.seek(one, expected[one.partition])
+                    await asyncio.sleep(0.5)
+            batches = await consumer.getmany()""",
+    }
+    Path("service.py").write_text(reduce(lambda text, edit: text.replace(*edit), edits.items(), FRAGILE))
+    options = (*SMALL, "--recover-within", "15s", "--case", "aborted*", "--topic-config", f"max.message.bytes={limit}")
+    states = [[case["state"] for case in sweep(fencepost, *options, switch=one)["cases"]] for one in ("rewinds", "no")]
+    assert states == [["passed", "failed"], ["passed"] * 2]
+
+
+def test_a_topic_without_aborted_records_has_no_large_aborted_transaction() -> None:
+    assert read_never(["aborted"], ["orders"]) == {(Unusual.ABORTED, "orders"), (Unusual.ABORTED_LARGE, "orders")}
+    assert read_never(["aborted-large"], ["orders"]) == {(Unusual.ABORTED_LARGE, "orders")}
 
 
 @pytest.mark.soak

@@ -89,6 +89,8 @@ def test_secrets_stay_out_of_the_history() -> None:
 def test_an_unknown_feature_is_refused() -> None:
     with pytest.raises(ProtocolError, match="'txn' is no feature"):
         Line({**LINES[0], "unsupported": ["txn"]}).library()
+    with pytest.raises(ProtocolError, match="'fast' is no way to poll"):
+        Line({**LINES[0], "polling": ["fast"]}).library()
 
 
 def test_the_page_has_every_feature_and_every_field_of_a_job() -> None:
