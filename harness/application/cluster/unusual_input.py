@@ -8,6 +8,7 @@ subclass changes the middle one of them.
 the damaged records, for which the checkers demand no output.
 """
 
+import math
 import threading
 
 from fencepost.harness.application.cluster.topic_access import Writer
@@ -76,8 +77,9 @@ class UnusualWriter(Writer):
         return [*before, bad, chosen, *after]
 
     def _write_aborted(self, topic: str, index: int, record: ClientRecord, is_large: bool) -> None:
-        size_bytes = min(self._large_bytes(topic), _TRANSACTION_RECORD_BYTES)
-        records = [enlarged(record, size_bytes)] * (_TRANSACTION_BYTES // size_bytes) if is_large else [record]
+        size_bytes = max(len(record.value or b""), min(self._large_bytes(topic), _TRANSACTION_RECORD_BYTES))
+        copies = math.ceil(_TRANSACTION_BYTES / size_bytes)
+        records = [enlarged(record, size_bytes)] * copies if is_large else [record]
         self._write_transaction(topic, index, records, commits=False, batch_bytes=size_bytes)
 
     def _large_bytes(self, topic: str) -> int:
