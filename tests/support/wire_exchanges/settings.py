@@ -244,16 +244,18 @@ def retention(peer: Peer) -> None:
 
 
 def compaction_lags(peer: Peer) -> None:
-    for what, settings, first in (
-        ("ratio", {"segment_ms": "1000"}, 3),
-        ("ratio not reached", {"segment_ms": "1000", "min_cleanable_dirty_ratio": "1"}, 0),
-        ("max.compaction.lag.ms", {"max_compaction_lag_ms": "1000", "min_cleanable_dirty_ratio": "1"}, 3),
-        ("min.compaction.lag.ms", {"segment_ms": "1000", "min_compaction_lag_ms": str(_HOUR_MS * 5 // 2)}, 1),
+    """The ratio is set after the writes. A cleaner that runs between them can leave too little for a second pass."""
+    for what, settings, ratio, first in (
+        ("ratio", {"segment_ms": "1000"}, "0.5", 3),
+        ("ratio not reached", {"segment_ms": "1000"}, "1", 0),
+        ("max.compaction.lag.ms", {"max_compaction_lag_ms": "1000"}, "1", 3),
+        ("min.compaction.lag.ms", {"segment_ms": "1000", "min_compaction_lag_ms": str(_HOUR_MS * 5 // 2)}, "0.5", 1),
     ):
-        topic = peer.topic(f"-{len(peer.lines)}", cleanup_policy="compact", **settings)
+        topic = peer.topic(f"-{len(peer.lines)}", cleanup_policy="compact", min_cleanable_dirty_ratio="1", **settings)
         for hours in (4, 3, 2, 1, 0):
             keyed = batch(records=record(0, key=b"one"), time_ms=peer.now_ms() - hours * _HOUR_MS)
             peer.silently("produce", 11, **produced(topic, keyed))
+        _alter(peer, _TOPIC, topic[0], {"min.cleanable.dirty.ratio": ratio})
         for attempt in range(300):
             peer.wait()
             if attempt >= 5 and _first_record(peer, topic) >= first:
