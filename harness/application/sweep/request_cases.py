@@ -18,7 +18,7 @@ from fencepost.harness.application.sweep.requests import Request
 from fencepost.harness.application.sweep.target import BEYOND_US, Blow, Fault, Target
 from fencepost.harness.wire.error_cases import ErrorCase, ErrorClass
 from fencepost.histories.durations import rough_duration
-from fencepost.nemesis.core.events import ANSWERED, APPLICATION, SENDING
+from fencepost.nemesis.core.events import ANSWERED, APPLICATION, FAULT_BEGAN, SENDING
 from fencepost.nemesis.kinds.protocol import Fail
 
 _FETCHES = ("Fetch", "ShareFetch")
@@ -103,24 +103,31 @@ def at_work(target: Target, request: Request) -> Iterator[SweepCase]:
             # Also kill or stop the service while its writes are being refused.
             yield from target.ends_during(request.subject, blow)
             yield _refused_record(target, request, blow)
-        if request.title == "OffsetCommit" and blow.column == "abortable-once":
+        if request.title == "OffsetCommit" and blow.column == "abortable-long":
             yield from _commit_at_revoke(target, request, blow)
 
 
 def _commit_at_revoke(target: Target, request: Request, commit: Blow) -> Iterator[SweepCase]:
-    """Yield the case in which the first commit of a classic group's rebalance fails. It has a handler of its own."""
+    """Yield the case in which commits fail from the start of a classic group's rebalance until the service rejoins.
+
+    The handler for revoked partitions runs in that time. A single error could hit a usual commit before it, or one
+    after the rebalance.
+    """
     own, hosts = target.deployment.numbers_of(target.name), target.hosts()
     sent = (tally.last for sender, tally in target.watched.course.requests.items() if sender.instance in own)
     if not (target.deployment.feeds and any(frame.api.title == "Heartbeat" for frame in sent)):
         return
-    error = {"request": "Heartbeat", "error": "REBALANCE_IN_PROGRESS", "name": "rebalance"}
+    error = {"request": "Heartbeat", "error": "REBALANCE_IN_PROGRESS", "name": "rebalance", "times": 1, "delay_us": 0}
     rebalance = commit._replace(fault=commit.fault | error, point=f"{SENDING}:Heartbeat:{request.subject}")
-    refused = commit.aimed(hosts)
-    refused["at_point"]["after"] = "rebalance"
+    refused = commit.fault | {
+        "duration_us": target.rejoin_us,
+        "at_point": {"point": FAULT_BEGAN, "after": "rebalance"},
+        "until": {"point": f"{SENDING}:JoinGroup:{request.subject}", "peers": hosts},
+    }
     yield SweepCase(
         row=Row(target.name, f"revoke:{request.subject}"),
         column="commit-fails",
-        what=f"a rebalance begins, and then {commit.what}",
+        what=f"a rebalance begins, and {request.name} gets {commit.fault['error']} until it rejoins",
         area=Area.REBALANCE,
         run=target.run_at_work([rebalance.aimed(hosts), refused]),
         can_provoke=False,

@@ -116,6 +116,14 @@ class Target:
                 found_us.append(1000 * timeout_ms if timeout_ms else _SESSION_US)
         return min(_MOST_TIMEOUT_US, max(found_us, default=_SESSION_US)) + BEYOND_US
 
+    @property
+    def rejoin_us(self) -> int:
+        """A time within which it has rejoined its groups after a rebalance has begun, or is no longer waited for."""
+        own = self.deployment.numbers_of(self.name)
+        joins = (event for event in self.watched.events if isinstance(event, AppJoin) and event.instance in own)
+        longest_us = max((1000 * (join.rebalance_timeout_ms or 0) for join in joins), default=0)
+        return max(self.long_us, min(_MOST_TIMEOUT_US, longest_us) + BEYOND_US)
+
     def commit_period_us(self, group: str) -> int | None:
         """Return the time between the commits of a group if a timer seems to make them, as with auto-commit."""
         commits = [one for one in work_in(self.watched) if isinstance(one, AppCommit) and one.key == group]

@@ -95,6 +95,11 @@ def planned(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Planned]:
     close_fork_servers()
 
 
+def test_a_commit_after_the_rebalance_is_not_one_for_revoked_partitions(planned: Planned) -> None:
+    cell = planned.run(planned.cases["revoke:numbering/commit-fails"])
+    assert (cell.state, cell.reason) == (State.NOT_REACHED, "the service did not take that step")
+
+
 def test_the_cases_follow_from_the_requests(planned: Planned) -> None:
     assert {"Produce:numbered/final-long", "OffsetCommit:numbering/abortable-once", "input:orders/aborted"} < {
         *planned.cases
@@ -439,14 +444,14 @@ def test_the_commit_for_revoked_partitions_fails_too(fencepost: Command) -> None
                 try:
                     await consumer.commit({one: await consumer.committed(one) for one in gone})
                 except aiokafka.errors.KafkaError:
-                    await asyncio.sleep(9999 if mistake == "stuck" and gone else 0)
+                    await asyncio.sleep({"stuck": 9999, "slow": 80, "no": 0}[mistake] if gone else 0)
         consumer.subscribe(["orders"], listener=Listener())
         while True:"""
-    Path("service.py").write_text(
-        "import aiokafka" + FRAGILE.replace('"orders", ', "").replace("while True:", listener)
-    )
+    service = FRAGILE.replace('"orders", ', "rebalance_timeout_ms=120_000, ").replace("while True:", listener)
+    Path("service.py").write_text("import aiokafka" + service)
     options = (*SMALL, "--duration", "11s", "--case", "commit-fails")
-    assert [sweep(fencepost, *options, switch=one)["verdict"] for one in ("stuck", "no")] == ["invalid", "valid"]
+    verdicts = [sweep(fencepost, *options, switch=one)["verdict"] for one in ("stuck", "slow", "no")]
+    assert verdicts == ["invalid", "valid", "valid"]
 
 
 @pytest.mark.soak
