@@ -3,10 +3,6 @@
 The simulation is a `WireExecution`, which has no sockets. One thread gives it each new connection and all received
 bytes (`take`), runs the events that are due, sends the responses, and sleeps until the next event or input.
 
-Each application instance has a port for each broker, and Metadata gives it these ports. A port refuses connections
-while its broker does not listen. A broker that cannot be reached accepts them and stays silent, where a real one would
-not answer the SYN. An instance's *entry* is one more port, which leads to any live broker, as a load balancer does.
-
 Virtual time follows the wall clock. If the machine cannot keep up, virtual time does not catch up beyond
 `MAX_CATCH_UP_US`. Otherwise brokers would expire the sessions of clients whose heartbeats wait in our sockets.
 """
@@ -21,6 +17,7 @@ from typing import Any, Protocol, Self
 
 from fencepost.harness.runtime.clock import Clock
 from fencepost.harness.wire.execution import WireExecution
+from fencepost.harness.wire.ports import Port, Ports
 from fencepost.harness.wire.recording import Kind
 from fencepost.harness.wire.security.tls import ABANDONED, CLIENT_NAME, Authority, TlsConnection
 from fencepost.harness.wire.spec import WireSpec
@@ -32,7 +29,6 @@ MAX_CATCH_UP_US = 200_000
 #: Events this close run without a sleep, which would take longer than the few hops of a request.
 _AHEAD_US = 3_000
 _READ_BYTES = 1 << 20
-_BACKLOG = 256
 
 
 @dataclass(slots=True)
@@ -45,16 +41,6 @@ class Lag:
 
     max_us: int = 0
     skipped_us: int = 0
-
-
-@dataclass(slots=True, eq=False)
-class _Port:
-    instance: int
-    #: None for an entry.
-    broker_id: int | None
-    socket: socket.socket
-    number: int
-    is_listening: bool = False
 
 
 @dataclass(slots=True, eq=False)
@@ -111,10 +97,8 @@ class WireServer:
         self.has_unseen_clients = False
         #: What the cluster has to send: (connection, bytes), or (connection, None) to close it.
         self._output = self.execution.gateway.output = list[tuple[int, bytes | None]]()
-        self._host, self._first_port, self._advertised_host = host, port, advertised_host or host
         self._selector = selectors.DefaultSelector()
-        self._ports: dict[tuple[int, int], _Port] = {}
-        self._entries: dict[int, _Port] = {}
+        self._ports = Ports(self.execution, self.clock, self._selector, host, advertised_host or host, port)
         self._clients: dict[int, _Client] = {}
         self._accepted = 0
         self._lock = threading.RLock()
@@ -127,7 +111,7 @@ class WireServer:
         self._selector.register(self._woken, selectors.EVENT_READ)
         self._set_clock()
         try:
-            self._update_ports()
+            self._ports.update()
         except InputError:
             self._close_sockets()
             raise
@@ -158,26 +142,22 @@ class WireServer:
 
     def bootstrap_servers(self, instance: int = 0) -> str:
         """Return the value of bootstrap.servers for an application instance, counted from 0."""
-        host = f"[{self._advertised_host}]" if ":" in self._advertised_host else self._advertised_host
+        name, ports = self._ports.advertised_host, self._ports.of_brokers.values()
+        host = f"[{name}]" if ":" in name else name
         with self._lock:
-            return ",".join(f"{host}:{port.number}" for port in self._ports.values() if port.instance == instance)
+            return ",".join(f"{host}:{port.number}" for port in ports if port.instance == instance)
 
     def entry(self, instance: int) -> tuple[str, int]:
         """Return the one host and port through which an instance reaches a live broker. Raises InputError."""
         with self._lock:
-            if instance not in self._entries:
-                bound = self._bound(0)
-                port = self._entries[instance] = _Port(instance, None, bound, bound.getsockname()[1])
-                self.clock.on_port(port.number)
-                self._switch(port)
-                with contextlib.suppress(OSError):
-                    self._waker.send(b"\0")
-            return self._advertised_host, self._entries[instance].number
+            number = self._ports.entry(instance).number
+            self._wake()  # to select on a new port
+            return self._ports.advertised_host, number
 
     def address(self, instance: int, broker_id: int) -> tuple[str, int]:
         """Return the host and the port on which a broker listens for an instance."""
         with self._lock:
-            return self._host, self._ports[instance, broker_id].number
+            return self._ports.host, self._ports.of_brokers[instance, broker_id].number
 
     def connect(self, instance: int, broker_id: int) -> socket.socket:
         """Return a connection for Fencepost's own requests, which needs no TLS and no login. Raises OSError."""
@@ -185,7 +165,7 @@ class WireServer:
             if self._is_stopping or self.error is not None or execution.refuses(instance, broker_id):
                 raise ConnectionRefusedError(f"broker {broker_id} does not listen")
             ours, theirs = socket.socketpair()
-            execution.trust(self._add_client(theirs, self._ports[instance, broker_id], None, is_own=True))
+            execution.trust(self._add_client(theirs, self._ports.of_brokers[instance, broker_id], None, is_own=True))
         return ours
 
     def sockets_of(self, instance: int) -> list[socket.socket]:
@@ -207,11 +187,10 @@ class WireServer:
                     # A stall during the block counts as lag too.
                     self._catch_up()
                     self._run_due()
-                    self._update_ports()
+                    self._ports.update()
             finally:
                 if self._is_stopping or self._output or self._next_real_us() < self._wakes_us:
-                    with contextlib.suppress(OSError):
-                        self._waker.send(b"\0")
+                    self._wake()
 
     def inject(self, faults: Sequence[dict[str, Any]]) -> None:
         """Add faults, whose times count from now. Those at time 0 have begun on return. Raises InputError."""
@@ -301,6 +280,10 @@ class WireServer:
         while (next_us := scheduler.next_us) <= end_us:
             scheduler.run_until(next_us)
 
+    def _wake(self) -> None:
+        with contextlib.suppress(OSError):
+            self._waker.send(b"\0")
+
     def _serve(self) -> None:
         scheduler, events = self.execution.cluster.simulation.scheduler, self.execution.recorder.events
         ready: list[tuple[selectors.SelectorKey, int]] = []
@@ -322,7 +305,7 @@ class WireServer:
                     ):
                         self._run_due()
                     self._send_output()
-                    self._update_ports()
+                    self._ports.update()
                     sleep_us, self._wakes_us = scheduler.next_us - self._now_us(), self._next_real_us()
                 ready = self.clock.select(self._selector, max(0, sleep_us) / 1_000_000)
         except Exception as error:
@@ -331,64 +314,11 @@ class WireServer:
                 self.execution.context.note_gap(f"the simulated cluster crashed: {type(error).__name__}: {error}")
                 self._close_sockets()
 
-    # --- ports --------------------------------------------------------------------------------------------------------
-
-    def _update_ports(self) -> None:
-        """Give new brokers their ports, and listen on exactly those ports that accept connections now."""
-        execution = self.execution
-        for instance in range(len(execution.hosts)):
-            for broker_id in execution.cluster.brokers:
-                port = self._ports.get((instance, broker_id)) or self._add_port(instance, broker_id)
-                should_listen = not execution.refuses(instance, broker_id)
-                if port.is_listening != should_listen:
-                    self._switch(port)
-        for instance, entry in self._entries.items():
-            if entry.is_listening != any(self._ports[instance, one].is_listening for one in execution.cluster.brokers):
-                self._switch(entry)
-
-    def _add_port(self, instance: int, broker_id: int) -> _Port:
-        bound = self._bound(self._first_port + len(self._ports) if self._first_port else 0)
-        port = self._ports[instance, broker_id] = _Port(instance, broker_id, bound, bound.getsockname()[1])
-        self.clock.on_port(port.number)
-        self.execution.take(Kind.ADDRESS, data=[instance, broker_id, self._advertised_host, port.number])
-        return port
-
-    def _bound(self, number: int) -> socket.socket:
-        """Return a socket that holds the port and refuses connections."""
-        bound = None
-        try:
-            bound = socket.socket(socket.AF_INET6 if ":" in self._host else socket.AF_INET)
-            bound.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-            bound.setblocking(False)
-            bound.bind((self._host, number))
-        except (OSError, OverflowError, TypeError) as error:
-            if bound is not None:
-                bound.close()
-            raise self._cannot_listen(number, error) from None
-        return bound
-
-    def _cannot_listen(self, number: int, error: Exception) -> InputError:
-        reason = getattr(error, "strerror", None) or error
-        return InputError(f"cannot listen on {self._host}:{number}: {reason}; choose another address or port")
-
-    def _switch(self, port: _Port) -> None:
-        if port.is_listening:
-            self._selector.unregister(port.socket)
-            port.socket.close()
-            port.socket = self._bound(port.number)
-        else:
-            try:
-                port.socket.listen(_BACKLOG)
-            except OSError as error:
-                raise self._cannot_listen(port.number, error) from None
-            self._selector.register(port.socket, selectors.EVENT_READ, port)
-        port.is_listening = not port.is_listening
-
     # --- connections --------------------------------------------------------------------------------------------------
 
     def _handle(self, ready: list[tuple[selectors.SelectorKey, int]]) -> None:
         for key, events in ready:
-            if isinstance(key.data, _Port):
+            if isinstance(key.data, Port):
                 self._accept(key.data)
             elif key.data is None:
                 self._woken.recv(_READ_BYTES)
@@ -398,13 +328,13 @@ class WireServer:
                 if events & selectors.EVENT_READ and key.data.number in self._clients:
                     self._read(key.data)
 
-    def _accept(self, port: _Port) -> None:
+    def _accept(self, port: Port) -> None:
         try:
             accepted = port.socket.accept()[0]
         except OSError as error:
             if port.is_listening and not isinstance(error, BlockingIOError | ConnectionError):
                 self.execution.context.note_gap(f"a connection could not be accepted: {error.strerror}")
-                self._switch(port)  # this resets the waiting connections
+                self._ports.switch(port)  # this resets the waiting connections
             return
         with contextlib.suppress(OSError):
             accepted.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
@@ -412,12 +342,10 @@ class WireServer:
         instance = self.identify(accepted, port.instance)
         broker_id = self.execution.live_broker(instance) if port.broker_id is None else port.broker_id
         # If all brokers refuse it, the simulated network closes the connection.
-        own = self._ports[instance, self.execution.cluster.brokers[0] if broker_id is None else broker_id]
+        own = self._ports.of_brokers[instance, self.execution.cluster.brokers[0] if broker_id is None else broker_id]
         self._add_client(accepted, own, None if self.authority is None else TlsConnection(self.authority))
 
-    def _add_client(
-        self, connected: socket.socket, port: _Port, tls: TlsConnection | None, is_own: bool = False
-    ) -> int:
+    def _add_client(self, connected: socket.socket, port: Port, tls: TlsConnection | None, is_own: bool = False) -> int:
         connected.setblocking(False)
         self._accepted += 1
         client = self._clients[self._accepted] = _Client(
@@ -497,10 +425,10 @@ class WireServer:
             self.execution.take(Kind.CLOSE, client.number)
 
     def _close_sockets(self) -> None:
-        holders: list[_Client | _Port] = [*self._clients.values(), *self._ports.values(), *self._entries.values()]
-        for holder in holders:
-            holder.socket.close()
+        for client in self._clients.values():
+            client.socket.close()
         self._clients.clear()
+        self._ports.close()
         self._woken.close()
         self._waker.close()
         self._selector.close()
