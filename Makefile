@@ -140,21 +140,24 @@ $(BIN)/python:
 NATIVE := $(wildcard checkers/linearizability/native/*.[ch] checkers/anomalies/transactions/native/*.[ch] \
   harness/real/hosts/*.c harness/application/skipping/native/*.[ch] harness/application/processes/native/*.c)
 PIP = $(BIN)/python -m pip install --quiet --disable-pip-version-check
+# The lock is complete. Asked to resolve it, pip 23.2 takes the newest release of what is required with an extra,
+# and then refuses that release for having no hash.
+INSTALL_LOCKED = $(PIP) --require-hashes --no-deps -r $<
 # A source distribution lacks the links of src/fencepost.
 LINK = for folder in checkers harness histories model nemesis; do \
   test -d src/fencepost/$$folder || ln -sf ../../$$folder src/fencepost/$$folder; done
 INSTALL = $(LINK) && $(PIP) --no-build-isolation --no-deps -e .
 
 $(VENV)/.installed: requirements/campaign.txt pyproject.toml setup.py $(NATIVE) | $(BIN)/python
-	$(PIP) --require-hashes -r $<
+	$(INSTALL_LOCKED)
 	$(INSTALL)
 	@touch $@
 
 $(VENV)/.installed-dev: requirements/development.txt pyproject.toml setup.py $(NATIVE) | $(BIN)/python
-	$(PIP) --require-hashes -r $<
+	$(INSTALL_LOCKED)
 	$(INSTALL)
 	@touch $@ $(VENV)/.installed
 
 $(VENV)/.installed-site: requirements/site.txt | $(BIN)/python
-	$(PIP) --require-hashes -r $<
+	$(INSTALL_LOCKED)
 	@touch $@
