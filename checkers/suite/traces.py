@@ -137,7 +137,9 @@ _OF_PROGRAMS = (
     Trace(ev.OffsetCommitAccepted, (ev.AppAssignment,), lambda commit: commit.member and commit.generation > 0),
     Trace(ev.DriverRecord, (ev.DriverStart, ev.AppFetch)),
     Trace(ev.AppFetch, (ev.StableRead,), lambda fetch: fetch.aborted),
-    Trace(ev.AppAssignment, (ev.AppJoin,)),
+    # Only a consumer's join is recorded. The member of another kind of group, such as a worker of Kafka Connect, gets
+    # an assignment without partitions.
+    Trace(ev.AppAssignment, (ev.AppJoin,), lambda assignment: assignment.partitions),
     Trace(ev.AppAssignment, (ev.GroupResponse,), unless=lambda events: bool(all_of(events, ev.ShareGroupChanged))),
     Trace(ev.AppFetch, (ev.ShareAcquired,), lambda fetch: fetch.share_group),
     Trace(ev.AppAcknowledge, (ev.ShareAcknowledging,)),

@@ -1,6 +1,7 @@
 """Events that cannot happen without others. `test_omissions.py` drops each kind from whole runs."""
 
 import pytest
+from application_history import Run
 
 from fencepost.checkers.suite.accounts import by_kind
 from fencepost.checkers.suite.traces import missing_traces
@@ -15,3 +16,11 @@ def test_a_classic_leader_needs_a_rebalance_or_a_downgrade(why: str, is_missing:
     recorder.observe(2, "group-response", 1, "billing", {"request": 1, "subscriptions": {"m": ["orders"]}}, None, None)
     missing = missing_traces(Header.of({"mode": "kraft"}), by_kind(recorder.events))
     assert any("no group-generation" in words for words in missing) == is_missing
+
+
+@pytest.mark.parametrize(("partitions", "is_missing"), [(["orders-0"], True), ([], False)])
+def test_only_a_consumers_assignment_needs_a_join(partitions: list[str], is_missing: bool) -> None:
+    """A worker of Kafka Connect is assigned tasks, and its join is not recorded."""
+    run = Run().ask("app-assignment", "workers", partitions=partitions)
+    missing = missing_traces(Header.of({"mode": "kraft", "application": {}}), by_kind(run.recorder.events))
+    assert any("no app-join" in words for words in missing) == is_missing
