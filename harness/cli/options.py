@@ -299,7 +299,8 @@ def typed_parameters(names: Collection[str]) -> list[click.Parameter]:
 def refuse(names: Collection[str], why: str) -> None:
     """Raise InputError if the user has given one of the named options."""
     if option := next(iter(typed_parameters(names)), None):
-        raise InputError(f"{option.opts[0]}: {why}")
+        is_off = option.secondary_opts and not click.get_current_context().params[str(option.name)]
+        raise InputError(f"{(option.secondary_opts if is_off else option.opts)[0]}: {why}")
 
 
 def typed_options(names: Collection[str]) -> str:

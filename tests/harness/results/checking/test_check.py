@@ -376,6 +376,7 @@ def test_a_budget_says_which_limit_it_was() -> None:
             "--strict (--no-excuses): cannot be used with --model; it is for runs of Fencepost",
         ),
         (GOOD, ["--per-key"], "--per-key: use it with --model"),
+        (GOOD, ["--whole"], "--whole: use it with --model"),
         (GOOD, ["--time-limit", "3s"], "--time-limit: use it with --model"),
         (
             GOOD,
