@@ -26,12 +26,20 @@ def example_requests(text: str) -> Iterator[tuple[str, str, object]]:
     if not re.search(r"""(?:openapi|swagger)["']?\s*:""", text):
         return
     with suppress(yaml.YAMLError, *_MALFORMED):
-        document = json.loads(text) if text.lstrip().startswith("{") else yaml.safe_load(text)
+        document = _parsed(text)
         base = document.get("basePath") or urlsplit((document.get("servers") or [{}])[0].get("url", "")).path
         for path, operations in document["paths"].items():
             for method in WRITING_METHODS:
                 with suppress(*_MALFORMED):
                     yield method, base.rstrip("/") + path, _Example(document).of_operation(operations[method.lower()])
+
+
+def _parsed(text: str) -> Any:
+    """YAML's reader also takes JSON that was written by hand, such as with a comma after the last item."""
+    try:
+        return json.loads(text)
+    except ValueError:
+        return yaml.safe_load(text)
 
 
 class _Example:

@@ -403,6 +403,13 @@ paths:
     ]
 
 
+def test_an_openapi_file_with_a_trailing_comma_gives_its_requests(tmp_path: Path) -> None:
+    (tmp_path / "api.json").write_text("""{"openapi": "3.0.0", "paths": {
+        "/pay": {"post": {"requestBody": {"content": {"application/json": {"example": {"cents": 5,}}}}}},
+    }}""")
+    assert candidates_in(tmp_path) == [("POST", "/pay", '{"cents": 5}')]
+
+
 def test_a_record_is_copied_whole_unless_it_has_a_secret() -> None:
     record = ClientRecord(0, 0, b"s1", b'{"temp": 3}', ((b"type", b"reading"),))
     feed = feed_like(record, "in")
