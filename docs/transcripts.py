@@ -4,11 +4,14 @@ It goes through the fenced blocks of a page, in a new folder that has a copy of 
 
 - In a `console` block, each line with `$` is run, and must print what is below it. `...` stands for an omission, and
   white space does not matter. The exit code must fit the verdict that is shown.
+- A command with fixed input, such as a history or a named schedule, must print the same numbers too, because the page
+  explains them. Generated faults and real time give other numbers with each version or run. There the page teaches
+  that something happened, so a count may change, but must not drop to zero.
 - If the text before a block ends with a file's name and a colon, the block is that file. A `diff` block changes it.
 - Other blocks are not run.
 
 The tests call `follow`. The command also rewrites the page: it fills in an empty output, and renews one in which only
-numbers have changed. Other differences are printed.
+numbers have changed. Other differences are printed, and so is a count that has dropped to zero.
 """
 
 import os
@@ -25,8 +28,14 @@ ROOT = Path(__file__).parents[1]
 _BLOCK = re.compile(r"(?:`([\w./-]+\.\w+)`:\n\n)?^```(\w*)\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 _STEP = re.compile(r"^\$ ((?:.*\\\n)*.*)\n((?:(?!\$ ).*\n)*)", re.MULTILINE)
 _NUMBER = r"\d+(?:[.,:]\d+)*"
-#: The numbers of these commands depend on real time, or on which seed a search finds.
-_VARIES = re.compile(r"\b(?:exec|client|real|until-failure|shrink|hunt|pytest|sh)\b")
+#: A number, with the next word if that may be a noun whose plural depends on it.
+_QUANTITY = re.compile(rf"({_NUMBER})(?: ([a-z]{{3,}}))?")
+#: The numbers of these commands depend on real time, or on what a seed generates.
+_VARIES = re.compile(r"\b(?:exec|client|real|campaign|shrink|hunt|pytest|sh)\b|--seed\b")
+#: A number after this is the name of something, so 0 is as good as any other.
+_BEFORE_NAME = re.compile(r"(?:\b(?:instance|broker|offset|epoch|seed)\s+|-)\Z")
+#: The command itself decides how many runs there are, and the page is about how many scenarios pass.
+_TOTAL = re.compile(r"^VALID: \d+ run|\d+ of \d+ scenario")
 _EXIT_CODES = {"VALID": 0, "INVALID": 1, "UNKNOWN": 2}
 
 #: Runs a command line in a folder, and returns its exit code and output.
@@ -47,7 +56,9 @@ class Step(NamedTuple):
         verdict = self.shown.partition("\n")[0].partition(" ")[0].removesuffix(":")
         fits = self.code == _EXIT_CODES[verdict] if verdict in _EXIT_CODES else self.code in _EXIT_CODES.values()
         renewed = with_numbers_of(self.output, self.shown)
-        return fits and renewed is not None and (renewed == self.shown or bool(_VARIES.search(self.command)))
+        if not fits or renewed is None:
+            return False
+        return _teaches_the_same(self.shown, renewed) if _VARIES.search(self.command) else renewed == self.shown
 
     def report(self) -> str:
         return (
@@ -58,13 +69,28 @@ class Step(NamedTuple):
 def with_numbers_of(output: str, shown: str) -> str | None:
     """Return the shown text with the numbers of the output, or None if its words are not those of the output."""
     pattern = ""
-    for token in re.findall(rf"\.\.\.|{_NUMBER}|\S", shown):
-        pattern += r"\s*" + (".*?" if token == "..." else f"({_NUMBER})" if token[0].isdigit() else re.escape(token))
+    for token in re.finditer(rf"\.\.\.|{_QUANTITY.pattern}|\S", shown):
+        number, word = token.groups()
+        if word:
+            pattern += rf"\s*({_NUMBER}\s+{word.removesuffix('s')}s?)"
+        elif number:
+            pattern += rf"\s*({_NUMBER})"
+        else:
+            pattern += r"\s*" + (".*?" if token[0] == "..." else re.escape(token[0]))
     found = re.fullmatch(rf"{pattern}\s*", output, re.DOTALL)
     if found is None:
         return None
-    numbers = iter(found.groups())
-    return re.sub(_NUMBER, lambda _: next(numbers), shown)
+    quantities = iter(found.groups())
+    return _QUANTITY.sub(lambda _: " ".join(next(quantities).split()), shown)
+
+
+def _teaches_the_same(shown: str, renewed: str) -> bool:
+    """Return whether a text with other numbers has the same totals, and still has some of all that the page counts."""
+    for before, after in zip(_QUANTITY.finditer(shown), _QUANTITY.finditer(renewed), strict=True):
+        is_count = before[2] and not _BEFORE_NAME.search(shown[: before.start()])
+        if is_count and before[1] != "0" and after[1] == "0":
+            return False
+    return _TOTAL.findall(shown) == _TOTAL.findall(renewed)
 
 
 def in_shell(command: str, folder: Path) -> tuple[int, str]:
@@ -121,10 +147,11 @@ def renew(page: Path) -> bool:
         steps = list(follow(page, Path(folder)))
     for step in reversed(steps):
         new = (with_numbers_of(step.output, step.shown) if step.shown else step.output) or step.shown
-        if not step._replace(shown=new).is_as_shown:
+        if step._replace(shown=new).is_as_shown and (not step.shown or _teaches_the_same(step.shown, new)):
+            text = text[: step.span[0]] + new + text[step.span[1] :]
+        else:
             print(f"{page}: {step.report()}")
             is_renewed = False
-        text = text[: step.span[0]] + new + text[step.span[1] :]
     page.write_text(text, encoding="utf-8")
     return is_renewed
 

@@ -56,6 +56,29 @@ def test_what_counts_as_the_shown_output(command: str, shown: str, code: int, is
     assert Step(command, shown, (0, 0), code, "INVALID  Rule at 1.5 s,\n3 records\n").is_as_shown == is_as_shown
 
 
+@pytest.mark.parametrize(
+    ("output", "is_as_shown"),
+    [
+        ("VALID: 2 runs, 1,200 elections; instance 1 stopped", True),
+        ("VALID: 2 runs, 1 election; instance 0 stopped", True),
+        ("VALID: 2 runs, 0 elections; instance 1 stopped", False),
+        ("VALID: 1 run, 9 elections; instance 1 stopped", False),
+        ("VALID: 2 runs, not tried; instance 1 stopped", False),
+    ],
+)
+def test_generated_runs_may_have_other_counts_but_must_show_the_same(output: str, is_as_shown: bool) -> None:
+    shown = "VALID: 2 runs, 9 elections; instance 1 stopped\n"
+    assert Step("fencepost campaign --runs 2", shown, (0, 0), 0, output).is_as_shown == is_as_shown
+
+
+def test_an_example_that_no_longer_shows_anything_is_not_renewed(tmp_path: Path) -> None:
+    page = tmp_path / "page.md"
+    text = "```console\n$ echo 0 elections\n9 elections\n```\n"
+    page.write_text(text)
+    assert not renew(page)
+    assert page.read_text() == text
+
+
 def test_a_page_writes_and_changes_files_and_gets_its_output(tmp_path: Path) -> None:
     page = tmp_path / "page.md"
     files = "Save `a.txt`:\n\n```text\none\n2\n```\n\nIn `a.txt`:\n\n```diff\n one\n-2\n+3\n```\n\n"
