@@ -67,7 +67,7 @@ class Fail(ProtocolKind):
     With `delay_us`, each error comes that late. A `sticky` error stands for a record that the topic never takes, so the
     application must go on while it lasts.
 
-    Stands for: a passing condition in a broker, such as a shrunken ISR or a coordinator that loads.
+    Stands for: a transient condition in a broker, such as a shrunken ISR or a coordinator that loads.
     """
 
     name = "fail"

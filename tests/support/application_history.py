@@ -17,7 +17,7 @@ HOST, SECOND_US = 1001, 1_000_000
 
 
 class Run:
-    """Each request takes a millisecond. With the timeouts of `join`, the time limit for progress is 30 s."""
+    """Each request takes a millisecond. With the timeouts of `join`, the recovery timeout is 30 s."""
 
     def __init__(self) -> None:
         self.recorder = Recorder()

@@ -6,7 +6,7 @@ same id. A consumer group's `Standing` lists when it moved on (`advances`).
 *OutputEnds.* Example: a service reads its own dead-letter topic, fails again, and writes each record back to it. The
 rule counts the copies of one input that are written after the last input was passed and the last fault has ended. It
 looks at the topics that the application reads itself, and at the outputs of `--expect each`. The run is INVALID if the
-copies still go on after the time limit for progress, after 30 s with 100 copies, or with 2,000 copies. The 30 s do
+copies still go on after the recovery timeout, after 30 s with 100 copies, or with 2,000 copies. The 30 s do
 not apply with `--recover-within`, so give that to a service that retries for long. A heartbeat is no copy.
 """
 
@@ -55,7 +55,7 @@ class Loop:
     def is_endless(self, limit_us: int, is_users_limit: bool) -> bool:
         """Return whether it has gone on for too long.
 
-        limit_us: the time limit for progress.
+        limit_us: the recovery timeout.
         """
         if self.length_us >= limit_us or self.copies >= _MOST_COPIES:
             return True

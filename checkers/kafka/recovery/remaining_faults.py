@@ -1,6 +1,6 @@
 """Explains why clients still cannot use a service after the faults have ended.
 
-Some faults remain for good, such as a broker that never returns. The `survivors` are the nodes that still run. A
+Some faults are permanent, such as a broker that never returns. The `survivors` are the nodes that still run. A
 service, such as joining a group or deleting a topic, may then fail without any bug: it waits for the failed node, or
 for a transaction that cannot end without that node.
 

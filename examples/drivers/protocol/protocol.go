@@ -1,5 +1,5 @@
 // Package protocol is what the Go drivers share: their job, and the lines that they print.
-// See docs/libraries/test-a-library.md.
+// See docs/reference/client.md.
 package protocol
 
 import (

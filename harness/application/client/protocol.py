@@ -1,4 +1,4 @@
-"""Turns the lines of a driver into events. docs/libraries/test-a-library.md defines the lines.
+"""Turns the lines of a driver into events. docs/reference/client.md defines the lines.
 
 A driver prints one JSON object on a line for each call, result, record and error; the field `name` says which. Each
 becomes an event of the history, with hashes in place of keys and values. A line that is wrong becomes an event too, so

@@ -41,7 +41,7 @@ class Readiness:
     """Follows the start of an application.
 
     topics: those that it is to read.
-    limit_us: the user's time limit for progress, or None. It shortens the wait for a reader.
+    limit_us: the user's recovery timeout, or None. It shortens the wait for a reader.
     """
 
     def __init__(self, execution: WireExecution, topics: Collection[str], limit_us: int | None) -> None:

@@ -89,7 +89,7 @@ class Tracer:
         self._seen: tuple[object, object] = (None, None)
 
     def is_settled(self, fed: FeedRecord, limit_us: int) -> bool:
-        """Return whether more waiting would show no further effect. `limit_us` is the time limit for progress."""
+        """Return whether more waiting would show no further effect. `limit_us` is the recovery timeout."""
         now_us = self._server.execution.cluster.now_us
         if now_us < self._next_look_us:
             return False

@@ -5,7 +5,7 @@ keep waiting, from which `waiting.awaited` decides:
 
 1. `_known_work` yields what is certainly left, such as uncommitted records. No quiet time ends that.
 2. Only if there is none, `_possible_work` yields what may be left. The less can be seen, the longer the application
-   must be quiet: 1 s if offsets show its progress, 7 s if outputs do, and else the whole time limit for progress.
+   must be quiet: 1 s if offsets show its progress, 7 s if outputs do, and else the whole recovery timeout.
 
 Stopping too early would blame a slow service for a loss. Stopping late only costs time.
 """
@@ -50,13 +50,13 @@ class Status(NamedTuple):
 
     state, words: what it is mainly waited for.
     reasons: the states of all reasons to wait, also of those that have expired.
-    is_stalled: the time limit for progress has passed, so the verdict will be INVALID.
+    is_stalled: the recovery timeout has passed, so the verdict will be INVALID.
     has_recovered: the faults have ended, and it has caught up or is working again.
     is_back: the faults have ended, and each group has all its members and has moved on since.
     is_starting: a fault has hit the start of a consumer, which still has time to fetch all its partitions.
     behind: the instances of the groups that have records left; all if there is no such group.
     time_us: when it was taken.
-    limit_us: the time limit for progress.
+    limit_us: the recovery timeout.
     """
 
     state: State = State.STARTING

@@ -153,7 +153,7 @@ class Course:
     feeds: Sequence[Feed] = ()
     #: By instance, the port on which it takes the requests of a feed.
     ports: dict[int, int] = field(default_factory=dict)
-    #: The time limit for progress.
+    #: The recovery timeout.
     limit_us: int = 0
     #: The routes of the input in a run without faults, if this one has needed such a control.
     control: Mapping[str, Sequence[str]] | None = None

@@ -11,7 +11,7 @@ from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.application.running.plan import Run, run_directory
 from fencepost.harness.runtime.progress_listener import ProgressListener
 
-#: The input after the time limit for progress.
+#: The input after the recovery timeout.
 _LAST_US = 10_000_000
 #: Until then a feed writes at most so many records, because that limit can be minutes.
 _MOST_RECORDS = 300

@@ -136,7 +136,7 @@ INPUTS = (
     InputCase(
         Unusual("unparsable", partial(_changed, value=_GARBAGE)),
         what="has a value that cannot be parsed",
-        written="A record whose value is not even UTF-8",
+        written="A poison pill: its value is not even UTF-8",
         right=_ANY_OUTPUT,
         area=Area.BAD_RECORD,
     ),
@@ -220,7 +220,7 @@ INPUTS = (
     InputCase(
         Unusual("transactional", in_transactions=True),
         what="has its records in transactions, and the service is restarted",
-        written="The same, with a restart that shows a position which was counted and not taken from the offsets",
+        written="The same, with a restart. That catches code that computes its next offset by counting records",
         right="The usual output",
         area=Area.RESTART,
         likelihood=Likelihood.MEDIUM,

@@ -105,7 +105,7 @@ def commit_at_revoke(target: Target, request: Request, commit: Blow) -> Iterator
 
 @in_manual(
     "output:TOPIC",
-    "`too-large`: each batch with one certain record gets MESSAGE_TOO_LARGE, for good. For the records of such "
+    "`too-large`: each batch with one certain record always gets MESSAGE_TOO_LARGE. For the records of such "
     "a batch any output is right, or none. An exit with an error ends the run, which passes with a note. "
     "Retrying for ever fails.",
 )

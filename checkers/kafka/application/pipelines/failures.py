@@ -2,7 +2,7 @@
 
 *NoRepeatedInput.* A failure explains a duplicate if it came between the first fetch of the input and its last output.
 Failures are a write or a commit without success, an exit with an error, and each fault except a new partition and a
-SIGTERM that the instance has obeyed. A fault of the cluster also counts for the time limit for progress after its end,
+SIGTERM that the instance has obeyed. A fault of the cluster also counts for the recovery timeout after its end,
 because clients can fail without a request. `--allow duplicates-after-failure` accepts only such duplicates.
 """
 

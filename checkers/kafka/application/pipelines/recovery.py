@@ -6,7 +6,7 @@ has got the same input.
 *SameOutcome.* Example: after one failed write, a service sends each record to the dead letters, or answers each
 request with 503. The rule compares the routes of the last fed inputs with those before the faults. If they differ,
 `exec` makes a control: a run without faults and with the same input. If that ends alike, the cause is the service's
-own routing or state. Otherwise the feed goes on beyond the time limit for progress, in a repeated run if necessary.
+own routing or state. Otherwise the feed goes on beyond the recovery timeout, in a repeated run if necessary.
 The service is blamed if its last inputs then take a route that the control's do not, no longer take one, or take one
 far more often. Without a control, as in a fixture, the run is UNKNOWN.
 """

@@ -1,4 +1,4 @@
-"""What the drivers share: their job, and the lines that they print. See docs/libraries/test-a-library.md.
+"""What the drivers share: their job, and the lines that they print. See docs/reference/client.md.
 
 The job comes in the variable FENCEPOST_JOB.
 """

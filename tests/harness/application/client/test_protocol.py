@@ -12,7 +12,7 @@ from fencepost.harness.application.client.protocol import Line, ProtocolError, T
 from fencepost.harness.wire.contents import ContentSpec
 from fencepost.histories.vocabulary import OBSERVATIONS
 
-PAGE = (ROOT / "docs" / "libraries" / "test-a-library.md").read_text()
+PAGE = (ROOT / "docs" / "reference" / "client.md").read_text()
 PLACE = {"topic": "fed", "partition": 1, "offset": 4}
 LINES = [
     {"name": "startup_complete", "library": "a", "version": "1"},
