@@ -228,6 +228,18 @@ class AlterConfig(SettingChange, f="alter-config", key="topic"):
     as_client: bool = False
 
 
+#: The key of `alter-broker-config` for the dynamic default of the cluster.
+ALL_BROKERS = "default"
+
+
+class AlterBrokerConfig(KeyedOperation, f="alter-broker-config", key="broker id or default"):
+    """Changes a dynamic setting of one broker, or the default of all. A value of null deletes it."""
+
+    name: str
+    value_: str | None
+    unanswered: int = 0
+
+
 class AlterClient(SettingChange, f="alter-client", key="user:name or client:name"):
     """A key without a name is the default. name is a quota or SCRAM mechanism; value is the quota, a salt or null."""
 

@@ -83,10 +83,14 @@ class TopicSettings:
             flush_us=self._duration_us(topic, "flush.ms", flush_us),
         )
 
+    def own_value(self, topic: str, name: str) -> str | None:
+        """Return the value that the topic has set itself, which outlasts every change of the defaults (KAFKA-9254)."""
+        return self._image.config("topic", topic, name)
+
     def _dynamic(self, topic: str, name: str) -> str | None:
         image = self._image
         values = (
-            image.config("topic", topic, name),
+            self.own_value(topic, name),
             _OF_INTERNAL_TOPICS.get(name) if topic in (OFFSETS_TOPIC, TRANSACTIONS_TOPIC) else None,
             image.config("broker", self._broker, MODELLED_OF_TOPICS[name]),
             image.config("broker", "", MODELLED_OF_TOPICS[name]),

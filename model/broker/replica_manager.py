@@ -65,7 +65,7 @@ class ReplicaManager(HostedPartitions):
         self._hosted: dict[tuple[str, int], str] = {}
         self._fetchers: dict[int, ReplicaFetcher] = {}
         self._checkpoint = HighWatermarkCheckpoint(node)
-        self.log_settings = TopicSettings(node.node_id, config, image)
+        self.log_settings = composer(TopicSettings)(node.node_id, config, image)
         self._cleaner = composer(LogCleaner)(node, config, composer, self.log_settings, self.partitions)
         self._retention = composer(LogRetention)(node, config, self.log_settings, self.partitions)
         self.follower_fetches = FollowerFetches(node, self)

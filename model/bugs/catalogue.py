@@ -16,6 +16,7 @@ AREAS = (
     "kraft_broker",
     "zk_controller",
     "replication",
+    "log_cleanup",
     "groups",
     "zookeeper",
     "zk_broker",

@@ -1,9 +1,13 @@
 """Known bugs of the group coordinator: real ones, and checks that are removed on purpose."""
 
-from fencepost.model.broker.groups.classic_state import Group
+from fencepost.histories.group_partitions import OFFSETS_TOPIC
+from fencepost.model.broker.groups.classic.membership import GroupMembership
+from fencepost.model.broker.groups.classic_state import Group, Member
 from fencepost.model.broker.groups.coordinator import GroupCoordinator
-from fencepost.model.broker.groups.partition import GroupPartition
+from fencepost.model.broker.groups.partition import AnyGroup, GroupPartition
+from fencepost.model.broker.groups.records import GroupValue, OffsetValue
 from fencepost.model.bugs.registry import KnownBug
+from fencepost.model.configuration.modelled import BYTES_PER_RECORD
 
 
 class NoCommitFencing(GroupCoordinator):
@@ -73,6 +77,31 @@ class CompleteByOffsetOnly(GroupCoordinator):
 _STALE = "CommittedOffsetNeverOverwrittenByStaleGeneration"
 _SOURCE = "GroupCoordinator.validateOffsetCommit; KIP-345 commits 0f995ba6be1, 9fa331b811d"
 
+
+class ExpiresOffsetsInUse(GroupCoordinator):
+    """An offset's retention counts from its commit, even while the group's members read the partition."""
+
+    def unused_since_us(self, group: AnyGroup, topic: str, commit: OffsetValue) -> int | None:
+        return commit.commit_us
+
+
+class NeverGrowsLoadBuffer(GroupCoordinator):
+    """A load makes no progress at a batch that is larger than offsets.load.buffer.size."""
+
+    def _load(self, shard: GroupPartition) -> None:
+        _, first_batch, _ = self._log.read_log(OFFSETS_TOPIC, shard.index, shard.end_offset, 1)
+        if len(first_batch) * BYTES_PER_RECORD <= self._config.offsets_load_buffer_size:
+            super()._load(shard)
+
+
+class StoresOldStaticMember(GroupMembership):
+    """The new member id of a returning static member is only in memory."""
+
+    @staticmethod
+    def _with_replacement(group: Group, old: Member, new: Member) -> GroupValue:
+        return GroupMembership._with_replacement(group, old, old)
+
+
 BUGS: tuple[KnownBug, ...] = (
     KnownBug(
         "OFFSET-COMMIT-FENCING",
@@ -136,5 +165,32 @@ BUGS: tuple[KnownBug, ...] = (
         ("CommittedOffsetReadable", "NoAckedRecordLost"),
         (CompleteByOffsetOnly,),
         kafka_config=(("offsets.commit.timeout.ms", "5000"),),
+    ),
+    KnownBug(
+        "KAFKA-4682",
+        "any",
+        "The committed offsets of an active group expire. A consumer of a quiet partition loses its position at the "
+        "next rebalance.",
+        "KIP-211; commit 418a91b5d4e",
+        ("OffsetInUseNeverExpires",),
+        (ExpiresOffsetsInUse,),
+    ),
+    KnownBug(
+        "KAFKA-7286",
+        "any",
+        "A coordinator never finishes loading a batch that exceeds its buffer. Its groups get "
+        "COORDINATOR_LOAD_IN_PROGRESS for ever.",
+        "commit 4a5cba87bcd",
+        ("CoordinatorBoundedTime", "NamedStateExists"),
+        (NeverGrowsLoadBuffer,),
+    ),
+    KnownBug(
+        "KAFKA-10284",
+        "any",
+        "The new id of a restarted static member is not stored. The next coordinator loads the old id, and fences the "
+        "running member.",
+        "commit 7ca299b8c0f",
+        ("GroupStateMatchesLog",),
+        (StoresOldStaticMember,),
     ),
 )

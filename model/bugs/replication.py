@@ -6,6 +6,7 @@ from fencepost.model.broker.partition import Partition
 from fencepost.model.broker.partition_core import FollowerState
 from fencepost.model.bugs.registry import KnownBug
 from fencepost.model.protocol import errors
+from fencepost.model.protocol.data import FetchRequest, FetchResponse
 
 
 class NoFetchEpochFencing(Partition):
@@ -126,6 +127,16 @@ class TruncatesForNewLeaderOnly(LegacyFetcher):
 
 
 _LEGACY_FETCHER = (("fencepost.replica.truncation.on.fetch", "false"),)
+
+
+class RaisesHighWatermarkBeforeTruncating(ReplicaFetcher):
+    """A follower adopts the high watermark of a response that says that its log has diverged."""
+
+    def _take(self, partition: Partition, request: FetchRequest, answer: FetchResponse) -> None:
+        if answer.error is None and answer.diverging is not None:
+            partition.set_follower_high_watermark(answer.high_watermark)
+        super()._take(partition, request, answer)
+
 
 BUGS: tuple[KnownBug, ...] = (
     KnownBug(
@@ -265,5 +276,14 @@ BUGS: tuple[KnownBug, ...] = (
         "the source",
         ("LeaderCandidateCompleteness", "StrongIsr", "WeakIsr"),
         (ForgetsLeavingReplicas,),
+    ),
+    KnownBug(
+        "KAFKA-14704",
+        "any",
+        "A follower raises its high watermark before it truncates. For a moment, records that the leader never had "
+        "count as committed.",
+        "commit bd32d98bd7c",
+        ("LogMatching",),
+        (RaisesHighWatermarkBeforeTruncating,),
     ),
 )

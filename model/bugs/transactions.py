@@ -167,6 +167,14 @@ _STATE, _INDEX = "TxnStateMatchesLog", "IndexMatchesSource"
 _VERSION_1 = ((TRANSACTION_VERSION, "1"),)
 _FEW_EPOCHS = (("fencepost.producer.epoch.max", "4"),)
 
+
+class AwaitsDeletedPartition(TransactionCoordinator):
+    """A marker for a deleted topic waits until its partition has a leader."""
+
+    def is_deleted(self, topic: str) -> bool:
+        return False
+
+
 BUGS: tuple[KnownBug, ...] = (
     _bug(
         "KAFKA-17754",
@@ -349,5 +357,14 @@ BUGS: tuple[KnownBug, ...] = (
         "CoordinatorRuntime in 4.1.0; no JIRA found",
         (_ONCE,),
         (UnconfirmedOffsetFetch,),
+    ),
+    KnownBug(
+        "KAFKA-5202",
+        "any",
+        "A transaction never completes if one of its topics is deleted. The coordinator keeps looking for the "
+        "partition's leader, and the transactional id is blocked.",
+        "commit 80223b14ee0",
+        ("TxnEventuallyEnds",),
+        (AwaitsDeletedPartition,),
     ),
 )

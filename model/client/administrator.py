@@ -13,6 +13,7 @@ from typing import Any
 
 from fencepost.histories.event import FAIL, OK
 from fencepost.histories.partition_names import split_partition
+from fencepost.histories.vocabulary.operations import ALL_BROKERS
 from fencepost.histories.workload import Op
 from fencepost.model.client.classification import ADMINISTRATION, BY_STATE
 from fencepost.model.client.client_process import ClientProcess
@@ -25,6 +26,8 @@ from fencepost.model.protocol.data import DescribeRequest, DescribeResponse, Met
 _VOTER_CHANGES = ("add-controller", "remove-controller")
 #: The writes that succeed again if they are repeated, so that an earlier attempt may follow the one that succeeded.
 _REPEATABLE = ("alter-config", "alter-client", "delete-acl")
+#: The changes of a setting -> the type of their resource.
+_SCOPES = {"alter-config": "topic", "alter-group-config": "group", "alter-broker-config": "broker"}
 #: The reads of a resource whose key is type:name -> what they ask for.
 _DESCRIBED = {"describe-acls": "acls", "describe-client": "config"}
 #: Fields of an operation that only the workload uses; they are not sent in the request.
@@ -37,8 +40,7 @@ class Administrator:
     OPERATIONS = (
         "create-topic",
         "delete-topic",
-        "alter-config",
-        "alter-group-config",
+        *_SCOPES,
         "describe-config",
         "create-acl",
         "delete-acl",
@@ -94,7 +96,7 @@ class Administrator:
 
     def _send(self, operation: Operation, broker: int) -> None:
         if operation.is_open:
-            name = "alter-config" if operation.f == "alter-group-config" else operation.f
+            name = "alter-config" if operation.f in _SCOPES else operation.f
             principal = self._client.principal if operation.data.as_client else self._client.administrator
             request = AdminRequest(name, _arguments(operation.data), principal)
             if operation.f == "add-controller":  # the tool reads the new controller's properties file
@@ -158,9 +160,9 @@ def _arguments(data: Op) -> dict[str, Any]:
         return {"name": key}
     if name == "create-partitions":
         return {"name": key, "count": data.count}
-    if name in ("alter-config", "alter-group-config"):
-        scope = "topic" if name == "alter-config" else "group"
-        return {"resource_type": scope, "resource_name": key, "key": data.name, "value": data.value}
+    if name in _SCOPES:
+        owner = "" if name == "alter-broker-config" and key == ALL_BROKERS else key
+        return {"resource_type": _SCOPES[name], "resource_name": owner, "key": data.name, "value": data.value}
     resource_type, _, resource_name = key.partition(":")
     if name == "alter-client":
         return {

@@ -12,7 +12,8 @@ next leader may write another record there.
 returns 7. The coordinator dies, and the next one returns 5.
 
 *HighWatermarkWithinLog.* Example: a follower whose log ends at 9 copies the leader's high watermark of 12. If it is
-elected, it treats the next three records as committed as soon as it writes them.
+elected, it treats the next three records as committed as soon as it writes them. Or a follower discards its log, starts
+over at offset 4, and keeps the high watermark 0. As a leader it has no record at that offset.
 """
 
 from types import MappingProxyType
@@ -42,9 +43,7 @@ FETCHED = Rule(
     "KIP-447",
     assumes=(),
 )
-WITHIN = Rule(
-    "HighWatermarkWithinLog", "A replica's high watermark is never beyond the end of its log.", "TLA+", assumes=()
-)
+WITHIN = Rule("HighWatermarkWithinLog", "A replica's high watermark is never outside its log.", "TLA+", assumes=())
 
 
 class Commitment(BaseChecker):
@@ -61,6 +60,8 @@ class Commitment(BaseChecker):
         #: (broker, topic-partition, topic id) -> its log end offset; and -> its high watermark
         self._ends: dict[tuple[int | None, str, str], int] = {}
         self._high_watermarks: dict[tuple[int | None, str, str], int] = {}
+        #: The same -> how it has started over, unless its log was truncated or opened since
+        self._resets: dict[tuple[int | None, str, str], ev.LogReset] = {}
         #: topic-partition -> the highest high watermark that any replica has had; and -> the event that showed it
         self._highest: dict[str, int] = {}
         self._highest_in: dict[str, Event] = {}
@@ -74,6 +75,19 @@ class Commitment(BaseChecker):
     @handles()
     def _started_over(self, event: ev.LogReset) -> None:
         self._ends[event.node, event.key, event.topic_id] = event.log_start_offset
+        self._resets[event.node, event.key, event.topic_id] = event
+
+    @handles()
+    def _check_start(self, event: ev.LeaderStart | ev.FollowerStart) -> None:
+        reset = self._resets.get((event.node, event.key, event.topic_id))
+        if reset is not None and event.high_watermark < reset.log_start_offset:
+            self.report(
+                WITHIN,
+                f"Broker {event.node} had the high watermark {event.high_watermark} for {event.key} at "
+                f"{seconds(event.time_us)} ({event.f}), but its log began at offset {reset.log_start_offset}",
+                event,
+                against=reset,
+            )
 
     @handles()
     def _position_changed(self, event: ev.LogOpened | ev.LogTruncate | ev.LeaderStart | ev.HighWatermark) -> None:
@@ -81,6 +95,8 @@ class Commitment(BaseChecker):
         replica = (event.node, key, event.topic_id)
         if not isinstance(event, ev.HighWatermark):
             self._ends[replica] = event.end_offset
+        if isinstance(event, ev.LogOpened | ev.LogTruncate):
+            self._resets.pop(replica, None)
         if event.f == "log-truncate":
             return
         high_watermark = self._high_watermarks[replica] = event.high_watermark

@@ -22,6 +22,7 @@ from fencepost.histories.group_partitions import INTERNAL_TOPICS
 from fencepost.histories.vocabulary import ACCEPT, REJECT, RELEASE, RENEW
 from fencepost.model.client.log_reader import TIMESTAMPS
 from fencepost.model.client.operation import READ_COMMITTED
+from fencepost.model.configuration.known import MODELLED_OF_TOPICS
 from fencepost.model.controller.client_control import QUOTAS
 from fencepost.model.metadata.records import CLIENT_ENTITIES, SCRAM_MECHANISMS
 from fencepost.model.protocol.consumer_group import CLASSIC, CONSUMER
@@ -377,6 +378,15 @@ KINDS: dict[str, OperationKind] = {
     "alter-group-config": OperationKind(
         "Change a group's own setting, in KRaft mode.",
         (_GROUP._replace(name="key"), OperationField("name", text("the name of a setting"), "The setting."), _VALUE),
+        _RETRY,
+    ),
+    "alter-broker-config": OperationKind(
+        "Change a dynamic default of topics' settings, on one broker or on all (KIP-226).",
+        (
+            OperationField("key", values.BROKER_OR_ALL, "The broker."),
+            OperationField("name", one_of(*MODELLED_OF_TOPICS.values()), "The setting."),
+            _VALUE,
+        ),
         _RETRY,
     ),
     "describe-config": OperationKind("Read a topic's settings.", (_ANY_TOPIC_KEY,)),

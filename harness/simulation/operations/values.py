@@ -5,6 +5,7 @@ from typing import Any, NamedTuple
 
 from fencepost.histories.errors import InputError
 from fencepost.histories.partition_names import split_partition
+from fencepost.histories.vocabulary import ALL_BROKERS
 from fencepost.model.configuration.known import known_names
 from fencepost.nemesis.core.spellings import stored_times
 from fencepost.nemesis.core.targets import is_partition, is_topic
@@ -162,6 +163,9 @@ OFFSET_LIST = list_of(
     ValueType("", lambda value: _row(value, (TOPIC, INDEX, _OFFSET))), "a list of [topic, partition, offset]"
 )
 NODE_ID = ValueType("a node's id", _node_id)
+BROKER_OR_ALL = ValueType(
+    f"a broker's id, or {ALL_BROKERS} for all", lambda value: value if value == ALL_BROKERS else _node_id(value)
+)
 SETTING = ValueType("a text, a number, true or false", _setting)
 CONFIGS = ValueType('an object of topic properties, such as {"min.insync.replicas": 2}', _configs)
 

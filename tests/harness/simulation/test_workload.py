@@ -40,6 +40,7 @@ def test_operations_are_known_ones_in_the_order_of_their_times() -> None:
     # Only faults unregister brokers and change the voters. Life cycles add the others.
     assert {o.f for o in generated()} == set(OPERATIONS) - {
         *("alter-group-config", "share-poll", "share-acknowledge", "share-close", "alter-share-offsets"),
+        "alter-broker-config",
         "delete-records",
         "list-groups",
         "unregister-broker",
