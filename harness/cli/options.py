@@ -88,15 +88,18 @@ BROKER_SETTINGS = (
     Option(
         "--cluster-file",
         PATH,
-        "A file or folder that describes your cluster: server.properties, a container's environment, Docker Compose, "
-        "StatefulSets, Strimzi, Confluent for Kubernetes, Bitnami's or Confluent's Helm values, Terraform for Amazon "
-        "MSK, or the output of kafka-topics or kafka-configs --describe. Repeat the option to combine files. "
-        "- is standard input.",
+        "Read the cluster from this file or folder, such as server.properties or files of Compose, Kubernetes, Helm "
+        "or Terraform. Repeat the option to combine files, or give - to read standard input.",
         multiple=True,
     ),
     Option("--server-properties", PATH, "A server.properties file, or a folder of them; repeatable.", multiple=True),
     Option("--env-file", PATH, "A Kafka container's environment: lines such as KAFKA_NODE_ID=1.", multiple=True),
-    Option("--broker-property", Text("NAME=VALUE"), "Set a property of all brokers, over any file's.", multiple=True),
+    Option(
+        "--broker-property",
+        Text("NAME=VALUE"),
+        "Set a property of all brokers. It overrides your files.",
+        multiple=True,
+    ),
     Option(
         "--topic-config",
         Name("name=value", completion.topic_properties, "min.insync.replicas=2"),
@@ -144,9 +147,19 @@ WORKLOAD = Option(
 )
 CLIENT_SETTINGS = (
     Option("--producer-properties", PATH, "Producer properties (Java or librdkafka), or Spring's application file."),
-    Option("--producer-property", Text("NAME=VALUE"), "Set one, such as transactional.id=app.", multiple=True),
+    Option(
+        "--producer-property",
+        Text("NAME=VALUE"),
+        "Set a property of the producers, such as transactional.id=app.",
+        multiple=True,
+    ),
     Option("--consumer-properties", PATH, "Consumer properties, in the same formats."),
-    Option("--consumer-property", Text("NAME=VALUE"), "Set one, such as group.protocol=consumer.", multiple=True),
+    Option(
+        "--consumer-property",
+        Text("NAME=VALUE"),
+        "Set a property of the consumers, such as group.protocol=consumer.",
+        multiple=True,
+    ),
     Option(
         "--client-library",
         Choice(["java", "librdkafka"]),
@@ -185,18 +198,18 @@ def _or_all_cpus(_context: click.Context, _option: click.Parameter, jobs: int | 
 
 JOBS = Option("--jobs", IntRange(1, 4), "Number of processes.", "one for each CPU", callback=_or_all_cpus)
 DASK = Option("--dask", Text("ADDRESS|local"), "Run on this Dask scheduler. `local` starts --jobs workers on loopback.")
-RUNS = Option("--runs --seeds runs", IntRange(1, 60), "Number of runs, each with its own seed.")
+RUNS = Option("--runs --seeds runs", IntRange(1, 60), "Run N times, each time with another seed.")
 FIRST_SEED = Option("--seed --first first", IntRange(0, 7), "The seed of the first run.", default=0)
 UNTIL_FAILURE = Option("--until-failure", FLAG, "Stop at the first failing seed.")
-TIME_LIMIT = Option("--time-limit", TIME, "Start no seed after this wall-clock time. Shrinking comes on top.")
+TIME_LIMIT = Option("--time-limit", TIME, "Start no seed after this wall-clock time. Shrinking may take further time.")
 GUIDE = Option("--guide", Choice(["coverage"]), "An earlier way to switch --branches on.", hidden=True)
 BRANCHES = Option(
-    "--branches", IntRange(0, 16), "Copies of each run that get further faults at a handover, such as a failover."
+    "--branches", IntRange(0, 16), "Make N copies of each run, and inject further faults into their failovers."
 )
 KEEP = Option("--keep", Choice(["failures", "all"]), "Which runs to store.", default="failures")
 SHRINK = Option("--shrink/--no-shrink shrinks", FLAG, "Shrink the first failure of each rule.", default=True)
 BUDGET = Option("--budget", TIME, "Wall-clock limit for shrinking one failure.", default="1m")
-RESUME = Option("--resume", FLAG, "Continue the interrupted campaign with these options in the store.")
+RESUME = Option("--resume", FLAG, "Continue an interrupted test. Give the same options and store as before.")
 
 
 def branches_asked(branches: int | None, guide: str | None, default: int) -> int:
@@ -255,7 +268,7 @@ USER_RULES = Option(
     multiple=True,
     callback=_user_rules,
 )
-STRICT = Option("--strict --no-excuses no_excuses", FLAG, "Report expected losses as violations too.")
+STRICT = Option("--strict --no-excuses no_excuses", FLAG, "Fail also for losses that Kafka accepts by design.")
 STORE = Option("--store", PATH, "Directory for stored runs.", default=DEFAULT_STORE)
 #: The command must call `remove_junit` once it has accepted all arguments.
 JUNIT = Option("--junit", PATH, "Also write the verdicts as JUnit XML.", metavar="FILE", callback=_checked_junit)
@@ -357,7 +370,7 @@ def typed_command() -> str:
 
 #: What `run`, `campaign` and `advise` have in common.
 SIMULATED_CLUSTER = (
-    MODE.here("`migration` goes from the second to the first.", "the schedule's, or kraft"),
+    MODE.here("`migration` moves it from ZooKeeper to KRaft during the run.", "the schedule's, or kraft"),
     KAFKA_VERSION.here(unset="your files'; else 4.0 or 4.1, and on ZooKeeper 3.9"),
     *QUORUM,
     BROKERS.here(unset="3 to 6, chosen by the seed; 3 with a schedule or any option that describes the cluster"),

@@ -109,7 +109,7 @@ def deployment_of(
         failing = sorted((fact for fact in own if not fact.holds), key=lambda fact: fact.holds is None)
         if name in vouched:
             despite = f", although {failing[0].words}" if failing else ""
-            facts.append(Fact(name, FactSource.USER, f"you vouch for it{despite}", "--assume", is_assumed=True))
+            facts.append(Fact(name, FactSource.USER, f"you assert it{despite}", "--assume", is_assumed=True))
         else:
             facts += failing or own
     return DeploymentFacts(tuple(facts), () if FactName.MACHINES in vouched else tuple(shared_machines(sites)))

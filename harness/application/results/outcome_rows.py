@@ -8,6 +8,8 @@ from fencepost.checkers.core.outcomes import Outcome, OutcomeCount
 from fencepost.harness.results.terminal.layout import Rank
 from fencepost.harness.results.terminal.screen import Screen
 
+_OUTCOME_WORDS = {Outcome.DIVERTED: "dead-lettered", Outcome.DROPPED: "dropped as allowed"}
+
 
 def add_outcomes(screen: Screen, runs: Iterable[Mapping[str, Any]]) -> None:
     """Add a row for each pipeline, such as "orders: 190 processed to invoices, 10 skipped".
@@ -30,7 +32,7 @@ def _words(counts: Sequence[OutcomeCount]) -> str:
         without_failure[one.outcome, one.output] += one.without_failure
     phrases = []
     for (outcome, output), number in records.items():
-        phrase = f"{number:,} {outcome}" + (" as allowed" if outcome == Outcome.DROPPED else "")
+        phrase = f"{number:,} {_OUTCOME_WORDS.get(outcome, outcome)}"
         if output:
             phrase += f" {'in' if outcome == Outcome.REPEATED else 'to'} {output}"
         if apart := without_failure[outcome, output]:

@@ -84,11 +84,27 @@ class AdviseOptions(SimulationOptions):
     short_help="Answer whether your cluster can lose data, and what to change.",
     epilog=_LISTS,
 )
-@Option("--must-survive", _ROWS, "For CI: exit with 1 only if one of these rows loses data.", multiple=True)
-@Option("--must-stay-writable", _ROWS, "For CI: likewise if writes do not resume without a repair.", multiple=True)
-@Option("--assume", _FACTS, "Vouch for facts that the files do not show, or that differ in production.", multiple=True)
+@Option(
+    "--must-survive",
+    _ROWS,
+    "For CI: exit with 1 only if one of these failures loses data. Name them as in the answer's table, such as "
+    "broker,disk.",
+    multiple=True,
+)
+@Option(
+    "--must-stay-writable",
+    _ROWS,
+    "For CI: exit with 1 if one of these failures blocks writes until it is repaired.",
+    multiple=True,
+)
+@Option("--assume", _FACTS, "Assert facts that the files do not show, or that differ in production.", multiple=True)
 @Option("--permanent", Text("topic,..."), "Topics whose records must never expire. * matches any text.", multiple=True)
-@Option("--not-a-store", Text("topic,..."), "Topics that are only named like another program's store.", multiple=True)
+@Option(
+    "--not-a-store",
+    Text("topic,..."),
+    "Treat these topics as ordinary ones, although their names suggest the state of a program such as Connect.",
+    multiple=True,
+)
 @Option("--volume-size", Text("size"), "Each broker's space for logs, such as 500Gi.", "as your files or brokers say")
 @Option("--chart-version", Text("X.Y.Z"), "The version of Bitnami's chart.", "as Chart.yaml or the image's tag says")
 @Option("--patch", FLAG, "Print the needed changes as a diff for `git apply`. No file is changed.")
@@ -97,7 +113,7 @@ class AdviseOptions(SimulationOptions):
 @Option("--migration", FLAG, "Assess a migration to KRaft instead: each step's time, worst crash and rollback.")
 @Option("--partitions", IntRange(1, 1000), "With --migration: number of partitions.", "1000")
 @Option("--topics", IntRange(1, 100), "With --migration: number of topics.", "a tenth of the partitions")
-@shared.RUNS.here("They have random faults, and follow the enumerated failures.", default=12)
+@shared.RUNS.here("These runs add random faults to the fixed list of failures.", default=12)
 @declared(shared.FIRST_SEED, shared.DURATION.here(default="15s"), shared.FAULTS.here(default="core"))
 @shared.BUDGET.here("0 skips it.", f"{_SHRINK_SECONDS}s, and at most {_SHRINK_RUNS} runs", default=None)
 @Option("--format form", Choice(["text", "markdown", "json"]), "Markdown is for a ticket.", default="text")

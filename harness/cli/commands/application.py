@@ -52,7 +52,8 @@ if TYPE_CHECKING:
 CLUSTER = (
     Option("--topic topics", Text("NAME[:PARTITIONS[:REPLICAS]]"), "Create this topic first.", multiple=True),
     shared.SCHEDULE.here(
-        "Or a scenario, such as zombie, or `all`. SCENARIO:NAME hits only that service or group.",
+        help="Inject a scenario, such as zombie, or `all` of them. zombie:billing hits only that service or group. You "
+        "can also give a schedule file, an example or a stored run.",
         type=Name("name", lambda context: [*SCENARIOS, "all", *completion.schedules(context)], "lost-ack"),
         multiple=True,
         metavar="SCENARIO|FILE|EXAMPLE|RUN_DIR",
@@ -67,19 +68,36 @@ CLUSTER = (
     Option(
         "--key",
         Text("[TOPIC=]PLACE"),
-        "With --pipeline: where records have that id: key, value, header:NAME, json:FIELD, avro:FIELD or "
-        "protobuf:FIELD.",
+        "With --pipeline: the field whose id links an input to its output. It is key, value, header:NAME, "
+        "json:FIELD, avro:FIELD or protobuf:FIELD.",
         "key",
         multiple=True,
     ),
-    Option("--schema-registry", Text("URL"), "The one for FENCEPOST_SCHEMA_REGISTRY_URL.", "a built-in one"),
+    Option(
+        "--schema-registry",
+        Text("URL"),
+        "Use this schema registry. Your program finds it in FENCEPOST_SCHEMA_REGISTRY_URL.",
+        "a built-in one",
+    ),
     Option("--schema-registry-port", IntRange(0, 8081), "The port of the built-in registry.", "a free one"),
-    Option("--dead-letters", Text("TOPIC"), "Where a pipeline puts the input that it cannot process.", multiple=True),
+    Option(
+        "--dead-letters",
+        Text("TOPIC"),
+        "The pipeline's dead-letter topic. An input that ends there does not count as lost.",
+        multiple=True,
+    ),
     Option("--allow", Text("WHAT[:TOPIC]"), f"Do not fail for these: {', '.join(ALLOWANCES)}.", multiple=True),
-    Option("--recover-within", TIME, "The time for progress after the faults.", "from the clients' timeouts"),
+    Option(
+        "--recover-within",
+        TIME,
+        "The recovery timeout: how long clients may take to work again after the faults have ended.",
+        "from the clients' timeouts",
+    ),
     Option("--instances", IntRange(1, 2), "Number of application instances. Some scenarios get 2.", default=1),
     shared.SEED.here(
-        "It chooses which occurrence a scenario hits; 1 takes the first. Further runs count up.", default=1
+        "With seed 1, a scenario hits the first commit or write, and with others a later one. Further runs use the "
+        "following seeds.",
+        default=1,
     ),
     shared.STEADY_MODE,
     shared.KAFKA_VERSION.here(
@@ -101,22 +119,33 @@ CLUSTER = (
     Option(
         "--port",
         IntRange(0, 9092),
-        "The first of the brokers' ports. Each instance has its own.",
+        "The port of the first broker. The other brokers, and further instances of your program, use the following "
+        "ports.",
         "free ones",
         default=0,
     ),
     Option("--records/--no-records", FLAG, "Store what the clients sent, for `replay` and `debug`.", default=True),
     *shared.VERDICT,
 )
-ACCEPT = Option("--accept", Text("ID"), "Set aside the runs that only this known bug of a client fails.", multiple=True)
+ACCEPT = Option(
+    "--accept",
+    Text("ID"),
+    "Do not count the runs that fail only because of this known bug of a client library.",
+    multiple=True,
+)
 CAMPAIGN = (
     Option(
         "--skip-waits/--no-skip-waits",
         FLAG,
-        "Let the clock jump whenever the programs and the cluster sleep. For Linux.",
+        "Skip the waiting for timeouts: the clock jumps whenever all programs sleep. It needs Linux.",
     ),
-    Option("--virtual-time", FLAG, "Run a Python program that uses asyncio inside the simulation: fast, and exact."),
-    shared.RUNS.here("They get random faults, and follow one run without any."),
+    Option(
+        "--virtual-time",
+        FLAG,
+        "Run a Python program that uses asyncio inside the simulation, so that it never waits and its failures "
+        "repeat exactly.",
+    ),
+    shared.RUNS.here(help="Run N times with random faults, after one run without faults."),
     Option("--first", IntRange(0, 7), "An earlier spelling of --seed for --runs.", hidden=True),
     shared.FAULTS.here("`all` has those that Kafka survives without loss."),
     shared.JOBS.here(
@@ -131,7 +160,12 @@ CAMPAIGN = (
 campaign_options = declared(*CAMPAIGN)
 REAL_KAFKA = (
     Option("--real-kafka", FLAG, "Use real brokers, which each run starts on this machine. They need Linux and Java."),
-    Option("--kafka-home", PATH, "Their unpacked distribution or built source tree.", "KAFKA_HOME"),
+    Option(
+        "--kafka-home",
+        PATH,
+        "Start the real brokers from this unpacked distribution or built source tree.",
+        "KAFKA_HOME",
+    ),
 )
 #: The options that `describe` takes as they are.
 _AS_GIVEN = (
@@ -166,12 +200,16 @@ SCENARIO_LIST = "\b\nScenarios:\n" + "\n".join(
 @Option(
     "--init",
     FLAG,
-    "Write fencepost.toml, from your Compose file or by watching the command. If the file exists, watch its "
-    "services, and print the lines to add.",
+    "Describe your service in fencepost.toml, by watching the command or reading your Compose file.",
 )
 @Option("--compose-file", PATH, "With --init: read this file; a later one overrides it.", multiple=True, metavar="FILE")
 @Option("--service", Text("NAME"), "With --init: test this service of Compose, with all that it needs.", multiple=True)
-@Option("--update", FLAG, "With --init: add those lines to the file, if --init wrote it.")
+@Option(
+    "--update",
+    FLAG,
+    "With --init: add what is missing to a file that --init wrote earlier. Without this option, those lines are "
+    "only printed.",
+)
 @Option("--sample", Text("JSON|FILE"), "With --init: a record or a request that the service accepts.")
 @Option("--url", Text("PATH|URL"), "With --init: post the sample there, such as /orders on the service's {port}.")
 @declared(*CLUSTER)
@@ -179,42 +217,55 @@ SCENARIO_LIST = "\b\nScenarios:\n" + "\n".join(
 @Option(
     "--expect",
     Choice(["each", "baseline", "final"]),
-    "With --pipeline: one output for each input; the same outputs as without faults; or the same last value for each "
-    "key as without faults.",
+    "With --pipeline: `each` demands one output for each input. `baseline` demands the same outputs as a run "
+    "without faults, and `final` the same last value for each key.",
     default="each",
 )
 @Option(
     "--effects",
     Text("PLACE=HOW"),
-    "Say what a place that the input reaches is, such as table:audit: required, optional, ignored or dead-letters.",
+    "Say how to check a table, topic or file that the service writes, as in table:audit=optional. HOW is "
+    "required, optional, ignored or dead-letters.",
     multiple=True,
 )
-@Option("--output-ids", Text("COMMAND"), "With --pipeline INPUT: this prints the ids that were processed, one a line.")
-@Option("--input-ids", Text("COMMAND"), "With --pipeline :OUTPUT this prints the ids that must be sent, one a line.")
+@Option(
+    "--output-ids",
+    Text("COMMAND"),
+    "For output outside Kafka (--pipeline INPUT:): a command that prints the ids which were processed, one a line.",
+)
+@Option(
+    "--input-ids",
+    Text("COMMAND"),
+    "For input outside Kafka (--pipeline :OUTPUT): a command that prints the ids which must be sent, one a line.",
+)
 @Option("--verify", Text("COMMAND"), "Run this after recovery, with the cluster up. If it fails, the run is INVALID.")
 @Option("--until-caught-up", FLAG, "For services: send SIGTERM when the faults have ended and the work is done.")
 @shared.DURATION.here("The command then gets SIGTERM.", "until the command ends")
 @Option("--timeout", TIME, "A command fails if it runs for longer, unless --duration stops it.", default="10m")
-@Option("--restarts", IntRange(0, 3), "Start an instance that fails again so often, as a supervisor would.", default=0)
+@Option("--restarts", IntRange(0, 3), "Restart a failed instance up to N times, as a supervisor would.", default=0)
 @Option("--grace-period", TIME, "The time between SIGTERM and SIGKILL.", default="30s")
 @Option(
     "--feed feeds",
     Text("TOPIC:N/s"),
-    "Write input at this rate once the command reads it: for --duration, or for 20s and until after the recovery. "
-    "The command is then stopped when it has caught up.",
+    "Write input records at this rate, and stop the service when it has caught up. The feed lasts for "
+    "--duration, or else until the service has recovered from the faults.",
     multiple=True,
 )
 @Option(
-    "--quick", FLAG, "For each push: the likeliest cases of --sweep and of the scenarios. It skips waits if it can."
+    "--quick",
+    FLAG,
+    "Try the likeliest errors, crashes and poison pills, and skip the waiting for timeouts. Use it on each push.",
 )
-@Option("--sweep", FLAG, "Fail each request of each service in each way, and try unusual input: one run for each.")
+@Option(
+    "--sweep", FLAG, "Try all error paths: fail each request in each way, with one run for each case. Use it at night."
+)
 @Option(
     "--case cases", Text("NAME"), "Sweep only these cases: a name, a part of it, or a pattern with *.", multiple=True
 )
 @Option(
     "--never",
     Text("INPUT[:TOPIC]"),
-    "A sweep leaves out this input, such as tombstone, no-key, aborted or new-partition.",
+    "Do not test a kind of input that your topic never has, such as tombstone, no-key, aborted or new-partition.",
     multiple=True,
 )
 @ACCEPT

@@ -131,7 +131,7 @@ class HuntOptions(VerdictOptions):
 @shared.MODE.here("Only the bugs of this mode, and those of every mode, are searched for.", "each bug's, or kraft")
 @shared.KAFKA_VERSION.here("Bugs of modes or features that it lacks are left out.", "4.0 or 4.1; on ZooKeeper 3.9")
 @Option("--time-limit --budget budget", TIME, "Wall-clock limit for each search, including shrinking.", default="5m")
-@shared.RUNS.here("A search gives up after them.", "no limit")
+@shared.RUNS.here("If none finds the bug, give up.", "no limit")
 @shared.FIRST_SEED.here("Repeat the option to search several times and report the median.", multiple=True, default=[0])
 @shared.BRANCHES.here(unset="0")
 @declared(shared.WORKLOAD, shared.SHRINK, shared.GUIDE, shared.JOBS, shared.DASK, shared.STORE, shared.JSON)

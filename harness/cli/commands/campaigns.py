@@ -55,7 +55,12 @@ class CampaignOptions(SearchOptions, SimulationOptions):
 @declared(shared.RESUME, *shared.SIMULATED_RUN)
 @reads(CampaignOptions)
 def campaign(options: CampaignOptions) -> int:
-    """Run many seeds in parallel, and group the failures by the rule that they broke."""
+    """Run many seeds in parallel, and group the failures by the rule that they broke.
+
+    \b
+    fencepost campaign --runs 15
+    fencepost campaign --bug KAFKA-1211 --until-failure
+    """
     from fencepost.harness.cli.commands import campaign_output, shrink_output
     from fencepost.harness.cli.run_spec import build_spec
     from fencepost.harness.real.system.signals import interruptible
@@ -195,10 +200,19 @@ class SoakOptions(VerdictOptions):
 )
 @declared(shared.MODE.here(default="kraft"), shared.KAFKA_VERSION, shared.WORKLOAD, shared.RUNS.here(default=2000))
 @declared(shared.DURATION.here(default="30s"), shared.JOBS, shared.DASK, shared.STORE, shared.JSON)
-@Option("--log --ledger ledger", PATH, "It records the seeds, and the next soak continues.", default="store/soak.jsonl")
+@Option(
+    "--log --ledger ledger",
+    PATH,
+    "The file that records finished seeds. The next soak starts after them.",
+    default="store/soak.jsonl",
+)
 @reads(SoakOptions)
 def soak(options: SoakOptions) -> int:
-    """Run seeds that were never run before, and record the results in a log."""
+    """Run seeds that were never run before, and record the results in a log.
+
+    \b
+    fencepost soak --mode zk --runs 500
+    """
     from fencepost.harness.cli.commands import campaign_output
     from fencepost.harness.results.terminal import output
     from fencepost.harness.results.terminal.progress import Progress

@@ -53,10 +53,19 @@ class CheckOptions(VerdictOptions):
 )
 @click.argument("history", metavar="[RUN_DIR|HISTORY|-]", type=FileOrName(completion.run_directories), required=False)
 @shared.STORE_OF_RUN
-@Option("--model", Name("name", completion.contracts, "register"), "Check against this model (see --models).")
+@Option(
+    "--model",
+    Name("name", completion.contracts, "register"),
+    "What the system should behave like, such as cas-register or list-append (see --models).",
+)
 @Option("--models", FLAG, "List the models.")
 @Option("--level", _LEVEL, "The isolation level of transactions; by default strict-serializable.", multiple=True)
-@Option("--per-key/--whole per_key", FLAG, "Read values as [key value] and check each key, or not.", default=None)
+@Option(
+    "--per-key/--whole per_key",
+    FLAG,
+    "Read each value as [key value] and check the keys separately, or check the history as one object.",
+    default=None,
+)
 @Option("--initial", Text("JSON"), "The object's initial value, such as 0 or '{\"x\": 0}'.")
 @Option("--only", Text("F,F"), "Keep only these functions.")
 @declared(*shared.HISTORY_FORMAT)

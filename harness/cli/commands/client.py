@@ -46,7 +46,7 @@ _MOST_JOBS, _JOBS_PER_CPU = 12, 3
 _FIXED = ("topics", "pipelines", "key", "schema_registry", "allow", "instances")
 #: Those whose defaults differ here.
 _OWN = (
-    shared.RUNS.here("They follow one run without faults.", "as many as fit"),
+    shared.RUNS.here("One run without faults comes first.", "as many as fit"),
     shared.TIME_LIMIT.here(unset="5m, unless --runs or --schedule is given"),
     shared.JOBS.here(
         "Runs in real time mostly wait.", "three for each CPU, at most 12; in virtual time, one", callback=None

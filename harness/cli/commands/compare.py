@@ -55,7 +55,7 @@ class CompareOptions(Options):
 @click.command(short_help="Compare the failover times of ZooKeeper and KRaft.")
 @Option("--partitions", Text("N,..."), "The cluster sizes.", default="10,100,1000,10000", callback=_partitions)
 @Option("--what", _NAMES, "The measurements to make.", default=",".join(WHAT), callback=_what)
-@shared.KAFKA_VERSION.here("It is that of KRaft. ZooKeeper has 3.9.", "4.0")
+@shared.KAFKA_VERSION.here("The cluster on ZooKeeper is always 3.9.", "4.0")
 @declared(shared.SEED.here(default=0), shared.JOBS, shared.JSON)
 @Option("--plot", PATH, "Plot the results to a .png or .svg file.")
 @reads(CompareOptions)

@@ -20,7 +20,7 @@ class ConformOptions(VerdictOptions):
 @click.command(short_help="Compare a run on real Kafka with the model.")
 @shared.RUN_DIR
 @shared.STORE_OF_RUN
-@shared.RUNS.here("Their latencies differ.", default=20)
+@shared.RUNS.here("The seeds vary the model's latencies.", default=20)
 @shared.JOBS
 @shared.JSON
 @reads(ConformOptions)

@@ -49,7 +49,7 @@ REAL_RUN = (
 )
 #: The options of a campaign. The first three ask for one.
 REAL_CAMPAIGN = (
-    shared.RUNS.here("They count up from --seed."),
+    shared.RUNS.here("The seeds count up from --seed."),
     shared.TIME_LIMIT,
     shared.UNTIL_FAILURE,
     Option("--resume --resume-campaign resume", FLAG, "Continue the interrupted campaign with these options."),

@@ -43,7 +43,12 @@ _RUN_APPLICATION = Option(
 @declared(shared.SEED, *shared.SIMULATED_RUN)
 @reads(SimulationOptions)
 def run(options: SimulationOptions) -> int:
-    """Simulate one cluster under one schedule of faults, and check the history. The same seed gives the same run."""
+    """Simulate one cluster under one schedule of faults, and check the history. The same seed gives the same run.
+
+    \b
+    fencepost run --seed 7
+    fencepost run --schedule zombie-controller --bug ZOMBIE-CTRL
+    """
     from fencepost.harness.cli.run_spec import build_spec
 
     asked = build_spec(1 if options.seed is None else options.seed, options, has_seed=options.seed is not None)

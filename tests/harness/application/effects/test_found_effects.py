@@ -159,7 +159,7 @@ def test_a_wrapped_dead_letter_needs_no_key(fencepost: Command) -> None:
     keys = 'pipeline = "orders:out"\nkey = "json:id"\ndead-letters = "dlq"\n'
     Path("fencepost.toml").write_text(SMALL + keys + FEED + command("late", work))
     code, out, _ = fencepost("exec", "--virtual-time")
-    assert (code, "4 diverted to dlq" in out) == (0, True)
+    assert (code, "4 dead-lettered to dlq" in out) == (0, True)
 
 
 @pytest.mark.soak
