@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 from command_line import Command, in_process
-from documents import examples
+from documents import examples, words
 from locations import ROOT
 
 
@@ -50,8 +50,15 @@ def test_the_python_of_the_how_to_about_histories(tmp_path: Path, monkeypatch: p
     assert (result.attempted, result.failed) == (9, 0)
 
 
-def test_the_readmes_histories(tmp_path: Path, command: Command) -> None:
-    (tmp_path / "history.edn").write_text(
-        "{:process 0, :type :invoke, :f :cas, :value [0 1]}\n{:process 0, :type :ok, :f :cas, :value [0 1]}\n"
-    )
-    assert [command(*one)[0] for one in examples(ROOT / "README.md") if one[0] == "check"] == [0]
+def test_the_history_of_the_readme_has_a_stale_read(tmp_path: Path, command: Command) -> None:
+    (tmp_path / "examples").symlink_to(ROOT / "examples")
+    (arguments,) = [line for line in examples(ROOT / "README.md") if line[0] == "check"]
+    code, output, _ = command(*arguments)
+    assert (code, "read 0 but the register holds 1" in words(output)) == (1, True)
+
+
+def test_the_example_of_a_valid_run_tries_all_four_invariants(command: Command) -> None:
+    arguments = examples(ROOT / "docs" / "results" / "verdicts.md")[0]
+    before, last, after = command(*arguments)[1].partition("metadata consistency")
+    assert last
+    assert "not tried" not in words(before + after.partition("\n")[0])

@@ -23,12 +23,6 @@ pytestmark = pytest.mark.soak
 
 README = ROOT / "README.md"
 UV = shutil.which("uv", path=os.pathsep.join([str(Path(sys.executable).parent), os.environ.get("PATH", "")]))
-#: The files that the README's commands read.
-FILES = {
-    "server.properties": "default.replication.factor=1\nmin.insync.replicas=1\n",
-    "history.edn": "{:process 0 :type :invoke :f :write :value 3}\n{:process 0 :type :ok :f :write :value 3}\n"
-    "{:process 1 :type :invoke :f :read :value nil}\n{:process 1 :type :ok :f :read :value 3}\n",
-}
 #: For each extra that users install, something that needs it and no other.
 NEEDS = {
     "": "fencepost run --duration 1s && fencepost cluster --json",
@@ -100,13 +94,12 @@ def test_an_extra_works_alone(installed: Installation, extra: str) -> None:
 
 def test_the_examples_of_the_readme(installed: Installation) -> None:
     installed.install(",".join(filter(None, NEEDS)), "aiokafka", "confluent-kafka")
-    for name, text in FILES.items():
-        (installed.folder / name).write_text(text)
+    (installed.folder / "examples").symlink_to(ROOT / "examples")
     commands = re.findall(r"^(?: {4})?(?:\$ )?(fencepost (?:run|check|advise) .*)", README.read_text(), re.MULTILINE)
     assert len(commands) >= 2
     for command in commands:
-        output = installed.run(command, (0,) if " check " in command else (1,))
-        assert " advise " in command or output.startswith("VALID" if " check " in command else "INVALID"), output
+        output = installed.run(command, (1,))
+        assert output.startswith("Change needed" if " advise " in command else "INVALID"), output
 
     shutil.copytree(ROOT / "examples" / "pipeline", installed.folder, dirs_exist_ok=True)
     options = "--topic orders:2 --setup 'python orders.py' --pipeline orders:invoices --schedule crash-after-commit"
