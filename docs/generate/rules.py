@@ -50,7 +50,7 @@ def render() -> str:
         "## Expected losses",
         "A finding is a violation unless these steps, in order, decide otherwise:",
         "\n".join(f"{number}. {step.__doc__}" for number, step in enumerate(STEPS, 1)),
-        "Each reason covers [only what it concerns](../results/verdicts.md#expected-losses), "
+        "Each reason covers [only what it concerns](results.md#what-follows-from-a-loss-or-a-missing-node), "
         "and a check that it prevents is counted as not checked. "
         "The known reasons are these. Kafka accepts those with \\* by design.",
         "\n".join(f"- `{reason.name}`{'*' if reason.is_by_design else ''}: {reason.description}" for reason in REASONS),
