@@ -96,6 +96,7 @@ class Gateway:
     requests: (client id, API, version) -> the number of requests, without those that came before their login.
     refused: why a connection was closed -> how often.
     own_connections: those on which Fencepost has written for a test.
+    left_open: those that were open when the run ended.
     """
 
     def __init__(self, context: SharedContext, operations: Operations, faults: ProtocolFaults) -> None:
@@ -103,6 +104,7 @@ class Gateway:
         self.requests: Counter[tuple[str, str, int]] = Counter()
         self.refused = context.refused
         self.own_connections: set[int] = set()
+        self.left_open: set[int] = set()
         self._context = context
         self._frames = request_frames(context.mode)
         self.denials = Denials()
@@ -259,6 +261,7 @@ class Gateway:
 
     def close_all(self) -> None:
         """Close the connections of all clients."""
+        self.left_open.update(self._connections)
         for connection in list(self._connections.values()):
             self._close(connection)
 

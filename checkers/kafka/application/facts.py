@@ -91,6 +91,7 @@ class Facts:
     batch_keys: by batch, the keys of its records, if a write to its partition has failed and no pipeline names that.
     held_ids: the inputs that an outbox still had at the end.
     reading: the partitions that it reads in a run without faults.
+    closed_us: by group, when its consumers closed their last connection, if Fencepost has not started them.
     dead_letter: the service that sets the unusual input aside if no fault comes, and the topic in which it does so.
     """
 
@@ -142,6 +143,7 @@ class Facts:
     held_ids: Sequence[str] = ()
     reading: Sequence[str] = ()
     dead_letter: Sequence[str] = ()
+    closed_us: Mapping[str, int] | None = None
 
     @classmethod
     def of(cls, header: Header) -> Self:

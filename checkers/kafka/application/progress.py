@@ -7,6 +7,7 @@ A send's `owner` is the application's instance, and its `life` counts the earlie
 *ConsumerProgress.* Example: a consumer leaves its loop at the first failed delivery, and its process stays alive. Its
 group has committed 9 of 100 records. If that lasts for the time limit, the run is INVALID. If the run ends earlier, it
 is UNKNOWN. A test that reads a few records after the fault and then ends is VALID, with a note.
+So is one that starts and closes its own consumers, however long the cluster runs afterwards.
 
 *ConsumerProgress.* A group owes progress on the inputs of `--pipeline` and `--feed`, and on the topics that it commits.
 Its other topics, such as a changelog that it has paused, get a note. If it has committed nothing, all its topics count.
@@ -242,7 +243,10 @@ class Progress:
         may_be_done = self._may_be_done_without_commits(standing)
         since_us = self._stalled_since_us(standing)
         is_late = self.now_us - since_us >= self.limit_us
-        if facts.was_stopped or facts.must_catch_up or facts.is_service:
+        if self._has_closed_on_purpose(standing):
+            is_unseen = False
+            has_ended_on_purpose = True
+        elif facts.was_stopped or facts.must_catch_up or facts.is_service:
             # A service must keep its consumers, and read all records.
             is_unseen = may_be_done and not has_quit
             has_ended_on_purpose = False
@@ -267,6 +271,18 @@ class Progress:
             limit = rough_duration(self.limit_us)
             wait = f"; use {flags.UNTIL_CAUGHT_UP}, which waits for progress for {limit} ({flags.RECOVER_WITHIN})"
             self.gaps.append(f"{left} when the run ended{idle}{'' if facts.has_failed else wait}")
+
+    def _has_closed_on_purpose(self, standing: Standing) -> bool:
+        """Whether a test closed its consumers while they worked. With `assign` or a static id they send no leave."""
+        facts = self.reader.facts
+        closed_us = (facts.closed_us or {}).get(standing.group.name)
+        if closed_us is None or facts.must_catch_up or facts.is_service or standing.is_looping:
+            return False
+        # The faults that began after the close say nothing about it.
+        faults = [fault for fault in self.reader.faults.values() if fault.event.time_us <= closed_us]
+        began_us = max((fault.event.time_us for fault in faults), default=0)
+        has_gone_on = not faults or any(step.time_us > began_us for step in standing.advances)
+        return has_gone_on and closed_us - self._stalled_since_us(standing) < self.limit_us
 
     def _may_be_done_without_commits(self, standing: Standing) -> bool:
         """Whether a group that never commits has fetched all records, and nothing shows unfinished work."""

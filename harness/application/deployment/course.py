@@ -35,7 +35,7 @@ from fencepost.histories.event import INVOKE, OK
 from fencepost.histories.group_partitions import INTERNAL_TOPICS
 from fencepost.histories.header import Header
 from fencepost.histories.partition_names import topic_of
-from fencepost.histories.vocabulary import OWN_CLIENT_ID, AppProduce
+from fencepost.histories.vocabulary import OWN_CLIENT_ID, AppCommit, AppJoin, AppLeave, AppProduce
 
 #: topic -> the (key, value) of its committed records, partition after partition
 Outputs = dict[str, list[tuple[bytes | None, bytes | None]]]
@@ -288,11 +288,26 @@ def _final_facts(execution: WireExecution, course: Course, gaps: Iterable[Gap]) 
         ],
         disturbed_us=script.disturbed_us if script.unusual or script.has_spare else None,
         control=course.control,
+        closed_us=None if course.processes.supervisors else _closed_groups(execution) or None,
         halted_by=script.halted_by,
         unusual_keys=contents.hashes(unusual.added_keys),
         batch_keys=_keys_beside_failures(execution, contents) or None,
         dead_letter=list(script.dead_letter) if script.unusual else [],
     )
+
+
+def _closed_groups(execution: WireExecution) -> dict[str, int]:
+    """Return when each group's clients closed their last connection to its coordinator, unless one may still work."""
+    closed_us = {taken.connection: taken.time_us for taken in execution.inputs if taken.kind == Kind.CLOSE}
+    connections: dict[str, list[int]] = {}
+    for event in execution.recorder.events:
+        if isinstance(event, AppJoin | AppLeave | AppCommit):
+            connections.setdefault(event.key, []).append(event.connection)
+    return {
+        group: max(closed_us.get(number, 0) for number in numbers)
+        for group, numbers in connections.items()
+        if numbers[-1] in closed_us and execution.gateway.left_open.isdisjoint(numbers)
+    }
 
 
 def _keys_beside_failures(execution: WireExecution, contents: ContentSpec) -> dict[str, list[str | None]]:

@@ -13,6 +13,7 @@ from fencepost.histories.event import FAIL, INFO
 from fencepost.histories.header import Header
 
 SERVICE, CATCHING_UP = {"was_stopped": True}, {"must_catch_up": True}
+CLOSED = {"closed_us": {"g": 29_000_000}}
 
 
 def looping() -> Run:
@@ -78,6 +79,12 @@ def slow() -> Run:
         (consumer().fault().wait(99), SERVICE, "unknown", "committed no offset"),
         (consumer().commit(2).fetch(2).fetch(2).wait(31), SERVICE, "invalid", "fetches that record again and again"),
         (consumer().commit(6), SERVICE, "valid", ""),
+        (consumer().commit(2).wait(99), CLOSED, "valid", "had 4 records left"),
+        (consumer().commit(2).wait(99), SERVICE | CLOSED, "valid", "had 4 records left"),
+        (consumer().commit(2).wait(40).fault().wait(99), CLOSED, "valid", "had 4 records left"),
+        (consumer().commit(2).fault().wait(99), CLOSED, "invalid", "made no progress"),
+        (consumer().commit(2).wait(99), CATCHING_UP | CLOSED, "invalid", "made no progress"),
+        (consumer().commit(2).wait(99), {"closed_us": {"g": 31_000_000}}, "invalid", "made no progress"),
         (consumer().commit(7), SERVICE, "invalid", "committed offset 7 of in-0, which ends at 6"),
         (consumer().fault().produce("x").commit(99), SERVICE, "unknown", "beyond the end of in-0"),
         (
