@@ -77,9 +77,10 @@ class ShareInitializing(ShareEvent, f="share-initializing"):
 
 
 class ShareSessionEnded(ShareEvent, f="share-session-ended"):
-    """A member closed its share session at this broker, or its connection."""
+    """A member closed its share session at this broker, or its connection. It had these partitions, by topic id."""
 
     member: str
+    partitions: Sequence[str] | None = None
 
 
 class ShareLeaderEvent(ShareEvent, key="partition"):

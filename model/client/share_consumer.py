@@ -136,8 +136,10 @@ class ShareConsumer:
         for place, broker in leaders.items():
             response = responses.get(broker, ShareFetchResponse(errors.LEADER_NOT_AVAILABLE))
             delivery = response.deliveries.get(place, messages.Delivery(response.error))
-            is_served &= place in response.deliveries and delivery.error is None
-            if delivery.error is not None:
+            # With `by_duration`, this error only says that no record is new enough to start at.
+            has_failed = delivery.error not in (None, errors.OFFSET_NOT_AVAILABLE)
+            is_served &= place in response.deliveries and not has_failed
+            if has_failed:
                 client.metadata.forget_leader(client.metadata.topic_name(place[0]) or "", place[1])
             values = {one.offset: one.value for batch in delivery.batches if not batch.marker for one in batch.records}
             for offset, deliveries in offsets_in(delivery.acquired):

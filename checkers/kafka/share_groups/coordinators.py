@@ -7,15 +7,22 @@ writer of that record had. Example: a leader's epoch was kept only in memory, so
 400. The coordinator goes on keeping its log from 12.
 
 *ShareGroupServed.* The workload's final poll must get an assignment, and an error-free response for each partition.
+OFFSET_NOT_AVAILABLE counts as such a response, because `by_duration` gives it until a record is new enough.
+
+*ShareOnlySubscribed.* Example: a member changes its subscription from orders to returns, and then gets a record of
+orders. If its assignment no longer has the partition, a fetch may have been under way. The record then counts only 30 s
+after the change and after the member's next acknowledgement there, and if no fault came since 30 s before the change.
 """
 
+from collections.abc import Sequence
+from dataclasses import dataclass, field
 from types import MappingProxyType
 from typing import NamedTuple
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.kafka.checker import BaseChecker
-from fencepost.checkers.kafka.share_groups.rules import loss_of_state, share_rule
+from fencepost.checkers.kafka.share_groups.rules import leader_words, loss_of_state, partition_by_id, share_rule
 from fencepost.checkers.policy.causes import DELETED_TOPIC, NO_CAUSE, NODE_MISSING, NOT_OBSERVED, Cause
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.survivors import Survivors, first_expected
@@ -24,6 +31,7 @@ from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAIL, OK, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, SHARE_TOPIC
 from fencepost.histories.header import Header
+from fencepost.histories.partition_names import topic_of
 
 REPLAY = share_rule("ShareStateMatchesLog", "A replay of `__share_group_state` gives the states that its writer had.")
 PRUNED = share_rule(
@@ -33,6 +41,19 @@ ASSIGNED = share_rule(
     "SharePartitionsAssigned", "Each partition of a share group goes to subscribers, and each of them gets one."
 )
 SERVED = share_rule("ShareGroupServed", "After the faults, a member of each share group can fetch from its partitions.")
+SUBSCRIBED = share_rule("ShareOnlySubscribed", "A member gets no record of a topic from which it has unsubscribed.")
+#: The default of request.timeout.ms, within which a heartbeat or a fetch has ended.
+_UNDER_WAY_US = 30_000_000
+
+
+@dataclass(slots=True)
+class _Subscription:
+    """A member's topics since `changed`. acknowledged_us: its first acknowledgement since then, by partition."""
+
+    topics: Sequence[str]
+    changed: Event
+    assignment: Sequence[str] = ()
+    acknowledged_us: dict[str, int] = field(default_factory=dict)
 
 
 class _Table(NamedTuple):
@@ -47,13 +68,14 @@ class ShareCoordinators(BaseChecker):
 
     name = "share-coordinators"
     claim = ClaimKind.SHARE_GROUPS
-    rules = (REPLAY, PRUNED, ASSIGNED, SERVED)
+    rules = (REPLAY, PRUNED, ASSIGNED, SERVED, SUBSCRIBED)
     due = MappingProxyType(
         {
             REPLAY: ev.ShareStatesLoaded,
             PRUNED: ev.ShareStatesPruning,
             ASSIGNED: ev.ShareGroupChanged,
             SERVED: ev.SharePoll,
+            SUBSCRIBED: ev.ShareAcquired,
         }
     )
 
@@ -63,6 +85,8 @@ class ShareCoordinators(BaseChecker):
         self._at_record: dict[tuple[str, int, int], _Table] = {}
         #: By coordinator and partition. A coordinator whose replay has differed has none.
         self._current: dict[tuple[int, str], _Table] = {}
+        #: By group and member.
+        self._subscriptions: dict[tuple[str, str], _Subscription] = {}
 
     def is_due(self, event: Event) -> bool:
         if isinstance(event, ev.ShareGroupChanged):
@@ -116,6 +140,7 @@ class ShareCoordinators(BaseChecker):
 
     @handles()
     def _on_assignment(self, event: ev.ShareGroupChanged) -> None:
+        self._note_subscription(event)
         topics = event.topics.get(event.member or "", ())
         unwanted = [one for one in event.assignment if one.partition("@")[0] not in topics]
         wrong = [f"{one} to {event.member}, which has unsubscribed from its topic" for one in unwanted]
@@ -125,6 +150,39 @@ class ShareCoordinators(BaseChecker):
         if wrong:
             words = f"At {seconds(event.time_us)} coordinator {event.node} of share group {event.key} assigned"
             self.report(ASSIGNED, f"{words} {wrong[0]}", event)
+
+    def _note_subscription(self, event: ev.ShareGroupChanged) -> None:
+        member = event.member or ""
+        known = self._subscriptions.pop((event.key, member), None)
+        if (topics := event.topics.get(member)) is not None:
+            subscription = known if known and known.topics == topics else _Subscription(topics, event)
+            subscription.assignment = event.assignment
+            self._subscriptions[event.key, member] = subscription
+
+    @handles()
+    def _on_acknowledging(self, event: ev.ShareAcknowledging) -> None:
+        """A fetch that carries the last acknowledgements of a partition also reads it."""
+        if subscription := self._subscriptions.get((event.group, event.member)):
+            subscription.acknowledged_us.setdefault(event.key, event.time_us)
+
+    @handles()
+    def _on_acquired(self, event: ev.ShareAcquired) -> None:
+        self.compared(SUBSCRIBED)
+        subscription = self._subscriptions.get((event.group, event.member))
+        if subscription is None or topic_of(event.key) in subscription.topics:
+            return
+        changed = subscription.changed
+        healthy_us = self.state.faults.healthy_since([*self.header.brokers, *self.header.clients])
+        was_told = healthy_us <= max(0, changed.time_us - _UNDER_WAY_US)
+        is_late = event.time_us > subscription.acknowledged_us.get(event.key, changed.time_us) + _UNDER_WAY_US
+        is_assigned = partition_by_id(event) in subscription.assignment
+        if (is_assigned or (was_told and is_late)) and self.is_new(SUBSCRIBED, changed.index):
+            why = "The partition was still assigned to it" if is_assigned else "Its client went on fetching"
+            message = (
+                f"{leader_words(event)} gave offset {event.ranges[0][0]} to {event.member}, which had not subscribed "
+                f"to that topic since {seconds(changed.time_us)}. {why}"
+            )
+            self.report(SUBSCRIBED, message, event, (changed.index,))
 
     @handles(OK, FAIL)
     def _on_final_poll(self, event: ev.SharePoll) -> None:

@@ -6,7 +6,8 @@ being written. Each delivery must also have the next count.
 *ShareHolderAcknowledges.* An acknowledgement below the start offset succeeds without an effect, so it is not checked.
 
 *ShareLockEnds.* Example: member A closes its session, and the leader releases offsets 3 and 4, but not 9. A lock is
-late only after the leader has been healthy for a whole lock duration and a second.
+late only after the leader has been healthy for a whole lock duration and a second. A session does not release the
+locks of a partition that it has forgotten.
 """
 
 from dataclasses import dataclass, field
@@ -16,7 +17,13 @@ from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker
-from fencepost.checkers.kafka.share_groups.rules import DELIVERED, WITHIN_LIMIT, leader_words, share_rule
+from fencepost.checkers.kafka.share_groups.rules import (
+    DELIVERED,
+    WITHIN_LIMIT,
+    leader_words,
+    partition_by_id,
+    share_rule,
+)
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
@@ -156,7 +163,8 @@ class ShareLocks(BaseChecker):
         self.compared(LOCK_ENDS)
         for loading in self._loadings.get(event.node, {}).values():
             for offset, lock in loading.locks.items():
-                if (lock.group, lock.member) == (event.key, event.member):
+                is_in_session = event.partitions is None or partition_by_id(lock) in event.partitions
+                if (lock.group, lock.member) == (event.key, event.member) and is_in_session:
                     self._report_kept(loading, offset, "after that member's session had ended", event)
 
     @handles()

@@ -5,7 +5,7 @@ from fencepost.checkers.policy.causes import NO_CAUSE, Cause
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
 from fencepost.histories.group_partitions import SHARE_TOPIC
-from fencepost.histories.partition_names import topic_of
+from fencepost.histories.partition_names import index_of, topic_of
 from fencepost.histories.vocabulary import ShareLeaderEvent
 
 
@@ -37,6 +37,11 @@ UNSTORED_START = (
 def leader_words(event: ShareLeaderEvent) -> str:
     """Return the beginning of a sentence about what a leader did."""
     return f"At {seconds(event.time_us)}, for share group {event.group}, leader {event.node} of {event.key}"
+
+
+def partition_by_id(event: ShareLeaderEvent) -> str:
+    """Return the event's partition as assignments and sessions name it."""
+    return f"{event.topic_id}-{index_of(event.key)}"
 
 
 def loss_of_state(state: SharedState, beginning: str) -> Cause:

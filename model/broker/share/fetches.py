@@ -62,10 +62,10 @@ class ShareFetches:
         self._is_waking = False
 
     def on_become_leader(self, topic: str, partition: int, leader_epoch: int) -> None:
-        self.sessions.on_new_epoch(topic, partition)
+        """A new epoch of the same leader keeps the locks, and writes go on in the epoch of the loading."""
 
     def on_resign(self, topic: str, partition: int, leader_epoch: int | None) -> None:
-        self.sessions.on_new_epoch(topic, partition)
+        self.sessions.on_resign(topic, partition)
 
     def on_high_watermark(self, topic: str, partition: int, leader_epoch: int, high_watermark: int) -> None:
         if self._waiting and any(one.replica.topic == topic for one in self.sessions.partitions.values()):
@@ -85,8 +85,11 @@ class ShareFetches:
         for place, acknowledgements in request.acknowledgements.items():
             key, then = ShareKey(request.group, *place), partial(self._on_acknowledged, exchange, place)
             partition = self.sessions.partitions.get(key)
-            if (error := self._partition_error(request, key)) or partition is None or partition.failure:
-                then(error or errors.UNKNOWN_TOPIC_OR_PARTITION)
+            error = self._partition_error(request, key)
+            if error not in (None, errors.NOT_LEADER_OR_FOLLOWER):
+                then(error)
+            elif partition is None or partition.failure:  # also at a former leader
+                then(errors.UNKNOWN_TOPIC_OR_PARTITION)
             else:
                 partition.acknowledge(request.member_id, acknowledgements, then)
         if isinstance(request, ShareFetchRequest) and request.session_epoch != FINAL_EPOCH and request.max_records > 0:
@@ -141,7 +144,7 @@ class ShareFetches:
             exchange.response.deliveries[partition.key[1:]] = delivery
             records -= sum(one.last - one.first + 1 for one in delivery.acquired)
             size_bytes -= sum(batch.size_bytes for batch in delivery.batches)
-            is_done |= bool(delivery.error or delivery.acquired)
+            is_done |= bool(delivery.acquired) or delivery.error not in (None, errors.OFFSET_NOT_AVAILABLE)
         if is_done:
             self._end_fetch(exchange)
 

@@ -11,6 +11,7 @@ from fencepost.histories.offset_ranges import ranges_of
 from fencepost.histories.vocabulary import READ_COMMITTED
 from fencepost.model.broker.share.locks import InFlight, RecordLocks
 from fencepost.model.configuration.resource_settings import reset_duration_us
+from fencepost.model.protocol import errors
 from fencepost.model.protocol.data import (
     EARLIEST,
     LATEST,
@@ -70,7 +71,7 @@ class SharePartition(RecordLocks):
         if reset in ("earliest", "latest"):
             return list_offsets(request(EARLIEST if reset == "earliest" else LATEST))
         found = list_offsets(request(max(0, self._node.wall_us - reset_duration_us(reset))))
-        return found if found.offset >= 0 else list_offsets(request(LATEST))
+        return found if found.error or found.offset >= 0 else ListOffsetsResponse(errors.OFFSET_NOT_AVAILABLE)
 
     # --- acquiring ----------------------------------------------------------------------------------------------------
 

@@ -1,8 +1,8 @@
 """A broker's share sessions, and the share-partitions that it has loaded for them (SharePartitionManager).
 
-A member has one session at each leader. When it ends, or its connection closes, the member's records are released. When
-the last such connection of a group closes, the broker forgets the group's share-partitions. A leader does not know the
-members of a group, so it also serves one that has been removed.
+A member has one session at each leader. When it ends, or its connection closes, the member's records are released in
+the partitions that the session still has. When the last such connection of a group closes, the broker forgets the
+group's share-partitions. A leader does not know the members of a group, so it also serves a removed one.
 """
 
 from collections.abc import Callable
@@ -18,6 +18,7 @@ from fencepost.model.kernel.connection import Connection, Reply
 from fencepost.model.kernel.node import Node
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.consumer_group import TopicIdPartition
+from fencepost.model.protocol.group import partition_name
 from fencepost.model.protocol.share_group import (
     FINAL_EPOCH,
     FIRST_EPOCH,
@@ -70,7 +71,7 @@ class ShareSessions:
         if request.session_epoch not in (session.epoch, FINAL_EPOCH):
             return errors.INVALID_SHARE_SESSION_EPOCH
         session.epoch += 1
-        if isinstance(request, ShareFetchRequest):
+        if isinstance(request, ShareFetchRequest) and request.session_epoch != FINAL_EPOCH:
             named = (*session.partitions, *request.added)
             session.partitions = {one: None for one in named if one not in request.forgotten}
         return None
@@ -89,12 +90,14 @@ class ShareSessions:
         return None
 
     def end(self, group: str, member: str) -> None:
-        """End the member's session, and release its records."""
-        self.sessions.pop((group, member), None)
+        """End the member's session. Its locks in a partition that it has forgotten stay until they expire."""
+        session = self.sessions.pop((group, member), None)
+        places = session.partitions if session else {}
         for key, partition in self.partitions.items():
-            if key.group == group:
+            if key.group == group and key[1:] in places:
                 partition.release_all(member)
-        self._node.observe("share-session-ended", group, {"member": member})
+        value = {"member": member, "partitions": list(map(partition_name, places))}
+        self._node.observe("share-session-ended", group, value)
 
     def _on_closed(self, connection: Connection) -> None:
         for group, member in self._connections.pop(connection, ()):
@@ -119,8 +122,8 @@ class ShareSessions:
             partition.load(partial(self._replicas.consumer_requests.offset_for, replica))
         return self.partitions[key]
 
-    def on_new_epoch(self, topic: str, index: int) -> None:
-        """Drop what was loaded in an earlier leader epoch."""
+    def on_resign(self, topic: str, index: int) -> None:
+        """Drop the share-partitions of a partition that this broker no longer leads."""
         keys = [key for key, one in self.partitions.items() if (one.replica.topic, key.partition) == (topic, index)]
         self._drop(keys, errors.NOT_LEADER_OR_FOLLOWER)
 

@@ -1,9 +1,13 @@
 """Share groups over the wire: the responses of real Kafka, a closed connection, and a group's own settings."""
 
 import pytest
+from checked_history import broken_rules
+from share_history import OF_SIMULATION
 from wire_cluster import assert_valid
 from wire_exchanges import share_groups, stored_lines
 from wire_peer import SimulatedPeer
+
+from fencepost.model.broker.share.membership import ShareMembership
 
 
 @pytest.mark.parametrize("exchange", share_groups.EXCHANGES, ids=lambda exchange: exchange.__name__)
@@ -40,6 +44,23 @@ def test_an_unsubscribed_topic_is_taken_away_before_the_next_target():
     assert answer["member_epoch"] == group.member_epoch
     assert not answer["assignment"]["topic_partitions"]
     assert_valid(peer.cluster.execution)
+
+
+@pytest.mark.parametrize(
+    ("stays_assigned", "wait_us", "is_broken"), [(True, 0, True), (False, 29_000_000, False), (False, 31_000_000, True)]
+)
+def test_a_record_of_an_unsubscribed_topic(stays_assigned, wait_us, is_broken, monkeypatch):
+    if stays_assigned:
+        monkeypatch.setattr(ShareMembership, "subscribed_partitions", lambda _, member: member.assignment)
+    peer = SimulatedPeer("g", more=share_groups.PROPERTIES)
+    group = share_groups.Group(peer)
+    alter(peer, {"share.assignment.interval.ms": "15000"})
+    peer.silently("share_group_heartbeat", 1, **group.beat("a", group.member_epoch, ["other"]))
+    peer.cluster.run_for(wait_us)
+    group.write(1)
+    group.fetch("a")
+    run = peer.cluster.execution
+    assert ("ShareOnlySubscribed" in broken_rules(run.header, run.recorder.events, *OF_SIMULATION)) == is_broken
 
 
 def test_a_session_too_many_is_refused_after_the_wait():

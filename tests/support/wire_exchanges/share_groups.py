@@ -131,6 +131,23 @@ def share_members(peer: Peer) -> None:
     peer.ask("share_group_heartbeat", 1, only=_error, **join | {"group_id": "of-consumers"})
 
 
+def share_forgotten(peer: Peer) -> None:
+    """The end of a session leaves the locks of a partition that it has forgotten."""
+    group = Group(peer)
+    group.write(1)
+    group.fetch("a")
+    session = {"group_id": group.name, "member_id": "a", "share_session_epoch": group.epochs["a"]}
+    forgotten = [{"topic_id": group.topic[1], "partitions": [0]}]
+    peer.ask("share_fetch", 2, only=_error, topics=[], forgotten_topics_data=forgotten, **session)
+    group.close("a")
+    group.fetch("b")
+
+
+def share_by_duration(peer: Peer) -> None:
+    """The only record is years old, so the group has no offset to start at."""
+    Group(peer, auto_offset_reset="by_duration:PT1S")
+
+
 def share_sessions(peer: Peer) -> None:
     group = Group(peer, renew_acknowledge_enable="false")
     group.write(4)
@@ -248,6 +265,8 @@ def generated(seed: int) -> Callable[[Peer], None]:
 EXCHANGES = (
     share_members,
     share_sessions,
+    share_forgotten,
+    share_by_duration,
     share_poison,
     share_window,
     share_transactions,

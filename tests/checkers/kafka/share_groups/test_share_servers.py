@@ -111,3 +111,26 @@ def test_a_deposed_leader_stores_nothing(is_fenced, monkeypatch):
     )
     assert [records[0] for records in deliveries(run)[:2]] == [(0, 1), (0, 1)]
     assert broken(run) == (set() if is_fenced else {"ShareLeaderFenced"})
+
+
+def test_by_duration_waits_for_a_record_that_is_new_enough():
+    reset = at(700, "alter-group-config", name="share.auto.offset.reset", value="by_duration:PT1S")
+    polls = at(4000, "share-poll", final=True), at(6200, "share-poll")
+    run = simulated(reset, at(900, "produce"), polls[0], at(6000, "produce"), polls[1])
+    assert "OFFSET_NOT_AVAILABLE" in [event.error for event in run.recorder.events if event.f == "share-unloaded"]
+    assert deliveries(run) == [[(1, 1)]]
+    assert not broken(run)
+
+
+@pytest.mark.parametrize(("kept", "error"), [("leader", None), ("follower", "UNKNOWN_TOPIC_OR_PARTITION")])
+def test_locks_outlive_a_new_epoch_only_at_the_same_leader(kept, error):
+    long_lock = at(800, "alter-group-config", name="share.record.lock.duration.ms", value="30000")
+    start = EARLIEST, long_lock, at(900, "produce"), at(4000, "share-poll")
+    [leader] = [event.node for event in simulated(*start, brokers=2).recorder.events if event.f == "share-acquired"]
+    replicas = [leader if kept == "leader" else 3 - leader]
+    move = {"at": "5s", "client": 1, "f": "reassign", "key": "orders-0", "replicas": replicas}
+    run = simulated(*start, move, at(8000, "share-acknowledge", answers=["accept"]), brokers=2)
+    events = run.recorder.events
+    assert max(event.leader_epoch for event in events if event.f == "leader-start" and event.key == "orders-0") > 0
+    assert [event.error for event in events if event.f == "share-acknowledge"][-1] == error
+    assert not broken(run)
