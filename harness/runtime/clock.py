@@ -65,6 +65,10 @@ class Clock:
         """Return these further environment variables with those that put a program on this clock."""
         return variables
 
+    def for_database(self) -> Mapping[str, str]:
+        """Return the environment that gives a server this clock's time of day. Call it before the cluster starts."""
+        return {}
+
     def on_port(self, number: int) -> None:
         """Note that a server on this clock has that port."""
 

@@ -10,6 +10,7 @@ import signal
 import subprocess
 import sys
 import tempfile
+from fencepost.harness.application.dependencies.prepared import fill
 from pathlib import Path
 
 _ACCOUNTS = """DELETE FROM mysql.user WHERE host <> 'localhost' OR user = '';
@@ -35,11 +36,12 @@ def serve(server: str, folder: str, port: str, user: str, database: str) -> int:
             f"--datadir={own}/data",
             f"--tmpdir={own}",
             "--skip-name-resolve",
+            "--loose-innodb-log-file-size=16M",
             "--innodb-flush-log-at-trx-commit=0",
         ]
         if os.getuid() == 0:
             settings.append("--user=root")
-        subprocess.run([*_installer(server), *settings], check=True)
+        fill(Path(own, "data"), lambda: subprocess.run([*_installer(server), *settings], check=True), [server])
         Path(own, "accounts.sql").write_text(_ACCOUNTS.format(user=user, database=database))
         settings += ["--bind-address=127.0.0.1", f"--port={port}", f"--socket={folder}/socket", "--loose-mysqlx=OFF"]
         settings += [f"--init-file={own}/accounts.sql", f"--pid-file={own}/pid", "--character-set-server=utf8mb4"]

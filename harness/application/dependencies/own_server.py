@@ -39,8 +39,8 @@ def is_listening(address: Address) -> bool:
 @contextlib.contextmanager
 def own_server(
     dependency: Dependency, variables: Mapping[str, str], values: Mapping[str, str], limit_s: float
-) -> Iterator[None]:
-    """Run the server during the block. Raises InputError if it is not ready within the limit.
+) -> Iterator[int]:
+    """Run the server during the block, and yield its process. Raises InputError if it is not ready within the limit.
 
     variables, values: the environment and the placeholders of its commands.
     """
@@ -69,7 +69,7 @@ def own_server(
             while (code := process.poll()) is None and time.monotonic() < deadline_s:
                 if is_ready():
                     _run_scripts(dependency, values, limit_s)
-                    yield
+                    yield process.pid
                     return
                 time.sleep(_POLL_S)
     what = f"was not ready after {limit_s:g} s" if code is None else f"exited with code {code}"

@@ -11,31 +11,62 @@ import signal
 import subprocess
 import sys
 import tempfile
+from fencepost.harness.application.dependencies.prepared import fill
 from pathlib import Path
 from typing import Any
 
 
+#: The variables that name the files of the run's clock.
+_OF_CLOCK = ("LD_PRELOAD", "FENCEPOST_WALL_CLOCK")
+
+
+def _as_nobody() -> dict[str, Any]:
+    """Return the options of `Popen` for that user, who can reach the files of the run's clock only as descriptors."""
+    nobody = pwd.getpwnam("nobody")
+    names = _OF_CLOCK if os.environ.keys() >= {*_OF_CLOCK} else ()
+    files = {name: os.open(os.environ[name].rpartition(":")[2], os.O_RDONLY) for name in names}
+    return {
+        "user": nobody.pw_uid,
+        "group": nobody.pw_gid,
+        "extra_groups": [],
+        "pass_fds": list(files.values()),
+        "env": os.environ | {name: f"/proc/self/fd/{file}" for name, file in files.items()},
+    }
+
+
+def _hand_over(folder: str, options: dict[str, Any]) -> None:
+    """Give a folder of root to the server's user. The top comes last, so that this user changes nothing meanwhile."""
+    if "user" not in options or os.stat(folder).st_uid != 0:
+        return
+    for parent, _, names in os.walk(folder, topdown=False):
+        for name in (*names, ""):
+            os.lchown(os.path.join(parent, name), options["user"], options["group"])
+
+
+def _create(programs: str, data: str, user: str, database: str, options: dict[str, Any]) -> None:
+    _hand_over(os.path.dirname(data), options)
+    settings = ["--no-sync", "--no-locale", "--encoding=UTF8", "--username=fencepost_superuser", "--wal-segsize=1"]
+    subprocess.run([Path(programs, "initdb"), *settings, "-D", data], check=True, **options)
+    statements = [
+        "CREATE ROLE fencepost_clients",
+        f'CREATE USER "{user}" SUPERUSER CREATEDB',
+        f'ALTER DATABASE postgres OWNER TO "{user}"',
+    ]
+    statements += [] if database == "postgres" else [f'CREATE DATABASE "{database}" OWNER "{user}"']
+    script = "".join(f"{statement}\n" for statement in statements).encode()
+    postgres = Path(programs, "postgres")
+    subprocess.run([postgres, "--single", "-F", "-D", data, "postgres"], input=script, check=True, **options)
+    Path(data, "pg_hba.conf").write_text("local all all trust\nhost all +fencepost_clients 127.0.0.1/32 trust\n")
+
+
 def serve(programs: str, folder: str, port: str, user: str, database: str) -> int:
     """Return the server's exit code."""
-    initdb, postgres = Path(programs, "initdb"), Path(programs, "postgres")
+    postgres = Path(programs, "postgres")
     with tempfile.TemporaryDirectory(dir=folder) as data:
-        options: dict[str, Any] = {"cwd": data}
-        if os.getuid() == 0:  # PostgreSQL refuses to run as root
-            nobody = pwd.getpwnam("nobody")
-            os.chown(folder, nobody.pw_uid, nobody.pw_gid)
-            os.chown(data, nobody.pw_uid, nobody.pw_gid)
-            options |= {"user": nobody.pw_uid, "group": nobody.pw_gid, "extra_groups": []}
-        settings = ["--no-sync", "--no-locale", "--encoding=UTF8", "--username=fencepost_superuser"]
-        subprocess.run([initdb, *settings, "-D", data], check=True, **options)
-        statements = [
-            "CREATE ROLE fencepost_clients",
-            f'CREATE USER "{user}" SUPERUSER CREATEDB',
-            f'ALTER DATABASE postgres OWNER TO "{user}"',
-        ]
-        statements += [] if database == "postgres" else [f'CREATE DATABASE "{database}" OWNER "{user}"']
-        script = "".join(f"{one}\n" for one in statements).encode()
-        subprocess.run([postgres, "--single", "-F", "-D", data, "postgres"], input=script, check=True, **options)
-        Path(data, "pg_hba.conf").write_text("local all all trust\nhost all +fencepost_clients 127.0.0.1/32 trust\n")
+        # PostgreSQL refuses to run as root.
+        options: dict[str, Any] = {"cwd": data, **(_as_nobody() if os.getuid() == 0 else {})}
+        fill(Path(data), lambda: _create(programs, data, user, database, options), [programs, user, database])
+        _hand_over(folder, options)
         with subprocess.Popen(
             [postgres, "-F", "-D", data, "-h", "127.0.0.1", "-p", port, "-k", folder], **options
         ) as server:

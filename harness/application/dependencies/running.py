@@ -10,6 +10,7 @@ server that could not be reached.
 import contextlib
 import os
 import tempfile
+from fencepost.harness.wire.server import WireServer
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
@@ -34,6 +35,7 @@ class RunningDependencies:
 
     variables: those for the commands of the servers.
     direct_variables: lead the setup and the checking commands past the proxies.
+    databases: the process of each server that Fencepost knows and has started.
     Raises InputError.
     """
 
@@ -44,6 +46,7 @@ class RunningDependencies:
         self._proxied: dict[tuple[str, int], Address] = {}
         self._proxies: DependencyProxies | None = None
         self.calls = CallLog()
+        self.databases: list[int] = []
         self._variables = variables
         self._limit_s = deployment.timeout_us / 1_000_000
         #: By dependency, the placeholders of its own commands.
@@ -57,7 +60,10 @@ class RunningDependencies:
                 if dependency.command is not None:
                     folder = tempfile.TemporaryDirectory(prefix="fencepost-server-", ignore_cleanup_errors=True)
                     values["server_dir"] = opened.enter_context(folder)
-                    opened.enter_context(own_server(dependency, known, values, self._limit_s))
+                    if dependency.is_known and isinstance(server, WireServer):
+                        known |= server.clock.for_database()
+                    pid = opened.enter_context(own_server(dependency, known, values, self._limit_s))
+                    self.databases += [pid] if dependency.is_known else []
             if self._dependencies:
                 self._proxies = opened.enter_context(contextlib.closing(DependencyProxies(server, self.calls)))
                 for name, dependency in self._dependencies.items():
@@ -79,6 +85,11 @@ class RunningDependencies:
     def owes_answer(self) -> bool:
         """Whether an instance waits for a dependency, whose time is real. Any thread may ask, without a lock."""
         return self._proxies is not None and self._proxies.owes_answer
+
+    @property
+    def database_ports(self) -> list[int]:
+        """The ports of the proxies of `databases`."""
+        return [address.port for (name, _), address in self._proxied.items() if self._dependencies[name].is_known]
 
     def dump(self, name: str, most_bytes: int) -> Finished | None:
         """Run the command that prints what a dependency has stored. Return None if it has none."""

@@ -37,6 +37,7 @@ class Dependency:
     proxy_port: that of the first instance's proxy, which the others follow; 0 takes free ones.
     psql: the command line of its client, if it is a PostgreSQL that Fencepost starts.
     dump: prints what it has stored.
+    is_known: it is one of `SERVERS`, so the processes of `command` do all its work.
     """
 
     name: str
@@ -48,6 +49,7 @@ class Dependency:
     proxy_port: int = 0
     psql: str | None = None
     dump: ShellCommand | None = None
+    is_known: bool = False
 
     def variables(self, address: Address) -> dict[str, str]:
         """Return the environment that leads a command to this address."""
@@ -128,7 +130,7 @@ def _with_known_server(name: str, keys: Mapping[str, Any], directory: str | None
     dependency = _dependency(name, server._asdict() | own, directory)
     if server.opening is not None:
         scripts.append(ShellCommand("server", server.opening))
-    return replace(dependency, scripts=tuple(scripts), psql=server.psql)
+    return replace(dependency, scripts=tuple(scripts), psql=server.psql, is_known=True)
 
 
 def _dependency(name: str, keys: Mapping[str, Any], directory: str | None) -> Dependency:

@@ -11,6 +11,7 @@ import os
 import socket
 import stat
 import sys
+from collections.abc import Iterable
 from collections.abc import Iterator, Sequence
 from enum import Enum, auto
 from itertools import chain, islice
@@ -204,6 +205,18 @@ def members(group: int) -> list[int]:
             if os.getpgid(pid) == group:
                 members.append(pid)
     return members
+
+
+def with_descendants(pids: Iterable[int]) -> list[int]:
+    """Return these processes and all below them."""
+    children: dict[int, list[int]] = {}
+    for pid in _processes():
+        with contextlib.suppress(OSError):
+            children.setdefault(_status(PROC / str(pid)).parent, []).append(pid)
+    found = list(pids)
+    for pid in found:
+        found += children.pop(pid, ())
+    return found
 
 
 def _status(task: Path) -> _Status:

@@ -9,6 +9,7 @@ import os
 import tempfile
 import time
 import weakref
+from fencepost.harness.application.processes.socket_holders import with_descendants
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from urllib.parse import urlsplit
@@ -40,7 +41,8 @@ class _SkippingCluster(DeployedCluster):
         self._clock, self._began_ns = clock, clock.monotonic_ns()
         super().__init__(deployment, run.seed, run.baseline, run.directory)
         self.variables |= clock.mark
-        clock.on_dependencies(lambda: self.dependencies.owes_answer)
+        servers = self.dependencies
+        clock.on_dependencies(lambda: servers.owes_answer, with_descendants(servers.databases), servers.database_ports)
         self._closing.callback(clock.stop_jumping)  # what is closed after that waits in real time
 
     def _new_server(self, spec: WireSpec, host: str, port: int, advertised_host: str | None) -> WireServer:
@@ -51,7 +53,7 @@ class _SkippingCluster(DeployedCluster):
         real_rate_ns, clock_ns = self._clock.real_rate_ns, self._clock.monotonic_ns() - self._began_ns
         # Fencepost's own servers answer at once, and in one piece.
         own = [self.control_url, *([] if self.course.deployment.schema_registry else [self.schema_registry_url])]
-        has_called = bool(self._clock.called_ports - {urlsplit(url).port for url in own})
+        has_called = bool(self.dependencies.databases or self._clock.called_ports - {urlsplit(url).port for url in own})
         self.course.durations = self.course.durations or Durations(
             clock_us=clock_ns // 1000,
             real_us=(time.monotonic_ns() - self._began_ns) // 1000,

@@ -3,6 +3,7 @@
 The simulated cluster's thread moves the clock while it waits in `select`, so its own work takes no time:
 
 - If a wait is not understood, or a server outside the run owes an answer, the clock runs at the real rate.
+- A database that the run has started takes its time of day from the clock, which does not jump while that works.
 - Otherwise, while a thread can run, it follows the CPU time of the threads. So waiting for a CPU takes no time.
 - When all sleep, it jumps to the next deadline. Bytes on loopback wake their reader as they are sent.
 """
@@ -14,6 +15,8 @@ import selectors
 import socket
 import threading
 import time
+from collections.abc import Collection, Iterable
+from fencepost.harness.application.skipping.page import WALL_VARIABLE
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping
 
@@ -65,10 +68,26 @@ class SkippingClock(Clock):
         threads = RunThreads(self._page, f"{VARIABLE}={self.mark[VARIABLE]}".encode())
         self._mover: _Mover | None = _Mover(self._page, threads, self._alarms, self.real_rate_ns)
 
-    def on_dependencies(self, owes_answer: Callable[[], bool]) -> None:
-        """Note that the processes so far are other servers, which count only while one of them owes an answer."""
+    def for_database(self) -> Mapping[str, str]:
+        assert self._page is not None
+        self._page.lead_ns = 0  # nobody moves the clock while the database starts
+        return {"LD_PRELOAD": self.with_clock({})["LD_PRELOAD"], WALL_VARIABLE: self.mark[VARIABLE]}
+
+    def on_dependencies(
+        self, owes_answer: Callable[[], bool], databases: Collection[int] = (), ports: Iterable[int] = ()
+    ) -> None:
+        """Note that the processes so far are other servers, which count only while one of them owes an answer.
+
+        databases: the processes of those that do all their work themselves. Once they sleep, an answer is complete.
+        ports: those of their proxies.
+        """
         assert self._mover is not None
-        self._mover.threads.leave_out_running()
+        assert self._page is not None
+        self._page.floor_ns = self.monotonic_ns()
+        self._page.lead_ns = NEVER
+        for port in ports:
+            self._page.ports[port] = Port.OF_SERVER
+        self._mover.threads.leave_out_running(databases)
         self._mover.owes_answer = owes_answer
 
     def stop_jumping(self) -> None:
@@ -176,6 +195,8 @@ class _Mover:
         #: In real time: the last `_account`, the last examination of the waits, and the last work or idle moment.
         self._looked_ns = self._reviewed_ns = self._moved_ns = time.monotonic_ns()
         self._cpu_ns = self._own_cpu_ns = 0
+        #: `_own_cpu_ns` when the databases were last seen asleep.
+        self._served_cpu_ns = 0
         #: The machine's newest thread when the list of ours was last known to be complete.
         self._newest_id = b""
         #: The thread that was woken while all others slept, and the time by which those need another look.
@@ -298,6 +319,9 @@ class _Mover:
         # Some thread has started on the machine. `find` returns whether the run's threads have changed.
         if newest_id != self._newest_id and threads.find():
             return False
+        # A database that has just fallen asleep may have woken its proxy.
+        if self._has_called() and (self._is_database_busy() or threads.is_busy()):
+            return False
         reason = self._why_real_time() or self._why_leader_waits()
         # The threads were not seen at one moment. One may have woken another before it fell asleep.
         if (threads.programs_cpu_ns(), threads.own_cpu_ns()) != (self._cpu_ns, self._own_cpu_ns):
@@ -309,6 +333,16 @@ class _Mover:
         for process in threads.programs.values():
             process.understood_cpu_ns = process.cpu_ns
         return True
+
+    def _has_called(self) -> bool:
+        """Whether a database may have got work since it last slept. Each call passes a thread of ours."""
+        return self.threads.has_databases and self._own_cpu_ns != self._served_cpu_ns
+
+    def _is_database_busy(self) -> bool:
+        if self.threads.is_database_busy():
+            return True
+        self._served_cpu_ns = self._own_cpu_ns
+        return False
 
     def _review(self) -> None:
         """Decide again whether the clock must run at the real rate, without waiting until all threads sleep."""
@@ -324,6 +358,8 @@ class _Mover:
             return "Fencepost stopped the servers of the run"
         if self.owes_answer():
             return "a dependency owed an answer"
+        if self._has_called() and self.threads.is_database_busy():
+            return "a database was working"
         for process in self.threads.programs.values():
             if (reason := why_real_time(process, now_ns)) is not None:
                 return reason

@@ -18,6 +18,8 @@ WAKE_SIGNAL = 57
 _MOST_TASKS = 1 << 22
 #: The environment variable with the page's path, and the page's name in the memory map of a process.
 VARIABLE, NAME = "FENCEPOST_CLOCK", "fencepost-clock"
+#: In place of `VARIABLE`, it gives a database only the time of day.
+WALL_VARIABLE = "FENCEPOST_WALL_CLOCK"
 _MFD_CLOEXEC = 1
 
 
@@ -26,7 +28,8 @@ class Port(IntEnum):
 
     OUTSIDE: the default. A server on this port runs in real time.
     OF_CLUSTER: Fencepost listens on it for the simulated Kafka cluster.
-    OF_SERVER: a program on the clock listens on it, such as the application's own HTTP server.
+    OF_SERVER: a program on the clock listens on it, such as the application's own HTTP server; or the proxy of a
+        database whose threads are watched.
     OF_CLIENT: from this port, a program on the clock has connected to one of those two.
     CALLED: like OUTSIDE, and a program has connected to it. Port 0 stands for Unix sockets.
     """

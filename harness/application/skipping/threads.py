@@ -9,6 +9,7 @@ import ctypes
 import os
 import threading
 import time
+from collections.abc import Collection
 from dataclasses import dataclass, field
 
 from fencepost.harness.application.skipping.page import WAKE_SIGNAL, Page, ThreadEntry
@@ -118,6 +119,9 @@ class RunThreads:
         self._other_threads = _ids_in("/proc/self/task") - {self._leader}
         self._other_processes = _ids_in("/proc")
         self._of_programs: list[Thread] = []
+        self._databases: dict[int, WatchedProcess] = {}
+        #: The thread of a database that was busy at the last look, if any was.
+        self._serving: Thread | None = None
         #: The thread that was last seen busy, or was woken, comes first.
         self._all: list[Thread] = []
         self._load = os.open("/proc/loadavg", os.O_RDONLY)
@@ -129,9 +133,17 @@ class RunThreads:
         """The thread that has begun the run, unless that one moves the clock."""
         return self._own.threads.get(self._leader)
 
-    def leave_out_running(self) -> None:
-        """Do not count the processes that were started so far, or their descendants. Call it before `find`."""
+    @property
+    def has_databases(self) -> bool:
+        return bool(self._databases)
+
+    def leave_out_running(self, databases: Collection[int]) -> None:
+        """Do not count the processes that were started so far, or their descendants. Call it before `find`.
+
+        databases: those among them that `is_database_busy` looks at, with their later descendants.
+        """
         self._other_processes = _ids_in("/proc")
+        self._databases = {pid: WatchedProcess(pid, ThreadEntry()) for pid in databases}
 
     def newest_id(self) -> bytes:
         """Return the id that the machine gave to a thread last. While it stays, there is nothing new to find."""
@@ -141,12 +153,14 @@ class RunThreads:
         """Bring the lists up to date, without the calling thread. Return whether they have changed. Raises OSError."""
         pids, before = _ids_in("/proc"), set(self._all)
         self._other_processes &= pids
-        for pid in sorted(pids - self._other_processes - self.programs.keys()):
+        for pid in sorted(pids - self._other_processes - self.programs.keys() - self._databases.keys()):
             self._sort_in(pid)
-        for process in list(self.programs.values()):
-            self._set_threads(process, _ids_in(f"/proc/{process.pid}/task"))
-            if not process.threads:
-                del self.programs[process.pid]
+        self._serving = None
+        for processes in (self.programs, self._databases):
+            for process in list(processes.values()):
+                self._set_threads(process, _ids_in(f"/proc/{process.pid}/task"))
+                if not process.threads:
+                    del processes[process.pid]
         self._set_threads(self._own, _ids_in("/proc/self/task") - self._other_threads - {threading.get_native_id()})
         self._of_programs = [thread for process in self.programs.values() for thread in process.threads.values()]
         if before == {*self._of_programs, *self._own.threads.values()}:
@@ -162,9 +176,15 @@ class RunThreads:
                 return True
         return False
 
+    def is_database_busy(self) -> bool:
+        """Like `is_busy`, for the databases. The newest processes come first, because they serve the connections."""
+        threads = (thread for process in reversed(self._databases.values()) for thread in process.threads.values())
+        self._serving = next((thread for thread in threads if thread.state() in _BUSY), None)
+        return self._serving is not None
+
     def is_suspect_busy(self) -> bool:
         """Return whether the thread that was last seen busy, or was woken, still is."""
-        return bool(self._all) and self._all[0].state() in _BUSY
+        return bool(self._all) and (self._serving or self._all[0]).state() in _BUSY
 
     def programs_cpu_ns(self) -> int:
         """Return the CPU time that the programs have used."""
@@ -194,7 +214,7 @@ class RunThreads:
 
     def close(self) -> None:
         """Close all files."""
-        for process in (self._own, *self.programs.values()):
+        for process in (self._own, *self.programs.values(), *self._databases.values()):
             self._set_threads(process, set())
         os.close(self._load)
 
@@ -209,7 +229,9 @@ class RunThreads:
             return
         parent, group, session = map(int, fields[1:4])
         is_related = parent == self._own.pid or not self.programs.keys().isdisjoint((parent, group, session))
-        if is_related or self._mark in (variables := read_proc(f"{pid}/environ")).split(b"\0"):
+        if parent in self._databases:
+            self._databases[pid] = WatchedProcess(pid, ThreadEntry())
+        elif is_related or self._mark in (variables := read_proc(f"{pid}/environ")).split(b"\0"):
             self.programs[pid] = WatchedProcess(pid, self._page.tasks[pid])
         elif variables or fields[0] not in _BUSY:  # in the middle of exec it has none
             self._other_processes.add(pid)

@@ -350,6 +350,7 @@ def _require_programs(deployment: "Deployment") -> None:
 
 def run_plan(plan: "Plan", options: ApplicationOptions, extras: "Extras | None" = None) -> int:
     """Run each schedule once, or a campaign. Print the verdict, write --junit, and return the exit code."""
+    from fencepost.harness.application.dependencies.prepared import preparing_once
     from fencepost.harness.application.running.series import NO_FAULTS
     from fencepost.harness.cli.commands import application_campaign, application_scenarios
     from fencepost.harness.cli.commands.application_clock import on_its_clock, suggesting_skips
@@ -370,7 +371,7 @@ def run_plan(plan: "Plan", options: ApplicationOptions, extras: "Extras | None" 
     # `replay` and `shrink` parse a stored command line only to get its plan. They pass a function that takes it.
     if (instead := click.get_current_context().obj) is not None:
         return int(instead(plan))
-    with interruptible(), suggesting_skips(plan, options):
+    with interruptible(), suggesting_skips(plan, options), preparing_once():
         if is_sweep(options):
             from fencepost.harness.cli.commands import application_sweep
 

@@ -14,7 +14,7 @@
 #define READING_NS 1000
 #define MOST_READINGS_NS 1000000
 
-struct page *page;
+struct page *page, *followed;
 
 void *find_original(const char *name) {
 #ifdef __x86_64__
@@ -50,15 +50,22 @@ static void begin_process(void) {
     reset_marks();
 }
 
-static void join(void) {
-    const char *path = getenv("FENCEPOST_CLOCK");
+static struct page *page_in(const char *variable) {
+    const char *path = getenv(variable);
     int file = path && dl_iterate_phdr(find_go, NULL) != 1 ? open(path, O_RDWR | O_CLOEXEC) : -1;
-    if (file < 0) return;
+    if (file < 0) return NULL;
     bool is_page = lseek(file, 0, SEEK_END) == sizeof *page;
     void *mapped = is_page ? mmap(NULL, sizeof *page, PROT_READ | PROT_WRITE, MAP_SHARED, file, 0) : MAP_FAILED;
     close(file);
-    if (mapped == MAP_FAILED) return;
+    if (mapped == MAP_FAILED) return NULL;
     madvise(mapped, sizeof *page, MADV_DONTDUMP);
+    return mapped;
+}
+
+static void join(void) {
+    followed = page_in("FENCEPOST_WALL_CLOCK");
+    struct page *mapped = followed ? NULL : page_in("FENCEPOST_CLOCK");
+    if (!mapped) return;
     sigaction(WAKE_SIGNAL, &(struct sigaction){.sa_handler = on_wake_signal, .sa_flags = SA_RESTART}, NULL);
     page = mapped;
     begin_process();
@@ -133,7 +140,7 @@ int64_t real_ns(void) {
     return plus(0, &time);
 }
 
-int64_t now_ns(void) {
+static int64_t read_ns(struct page *page) {
     int64_t latest_ns = page->latest_ns, next_ns;
     do {
         int64_t floor_ns = page->floor_ns, lead_ns = page->lead_ns;
@@ -146,9 +153,19 @@ int64_t now_ns(void) {
     return next_ns;
 }
 
+int64_t now_ns(void) { return read_ns(page); }
+
+Time for_kernel(Time time, struct timespec *copy) {
+    bool is_time_of_day = followed && is_valid(time) && time->tv_sec > followed->epoch_ns / SECOND_NS;
+    if (!is_time_of_day) return time;
+    *copy = from_ns(plus(real_ns() - read_ns(followed), time));
+    return copy;
+}
+
 int clock_gettime(clockid_t clock, struct timespec *time) {
-    if (!is_shared(clock)) return REAL(clock_gettime)(clock, time);
-    *time = from_ns(now_ns() + (is_wall(clock) ? page->epoch_ns : 0));
+    struct page *source = is_shared(clock) ? page : is_wall(clock) ? followed : NULL;
+    if (!source) return REAL(clock_gettime)(clock, time);
+    *time = from_ns(read_ns(source) + (is_wall(clock) ? source->epoch_ns : 0));
     return 0;
 }
 

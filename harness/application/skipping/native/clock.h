@@ -36,6 +36,8 @@ typedef const struct timespec *Time;
 #pragma GCC visibility push(hidden)
 
 extern struct page *page;
+/* Set in place of `page` in a database: it takes only the time of day from the shared clock, and waits in real time. */
+extern struct page *followed;
 
 /* Whether this process is on the shared clock. Other libraries may call us before our constructor has run. */
 bool is_joined(void);
@@ -49,6 +51,8 @@ int64_t at(clockid_t clock, Time time);
 /* A condition variable or a timer does not tell its clock. But the two clocks are decades apart. */
 clockid_t clock_near(Time time);
 struct timespec left_until(int64_t due_ns);
+/* The timeout that the kernel must get for one that a database has computed. It may be stored in `copy`. */
+Time for_kernel(Time time, struct timespec *copy);
 bool is_valid(Time time);
 void raise_to(_Atomic int64_t *value, int64_t least);
 

@@ -150,7 +150,8 @@ int select(int count, fd_set *in, fd_set *out, fd_set *failed, struct timeval *t
 }
 
 int clock_nanosleep(clockid_t clock, int flags, Time time, struct timespec *left) {
-    if (!is_shared(clock) || !is_valid(time)) return REAL(clock_nanosleep)(clock, flags, time, left);
+    if (!is_shared(clock) || !is_valid(time))
+        return REAL(clock_nanosleep)(clock, flags, for_kernel(time, &(struct timespec){0}), left);
     int64_t due_ns = flags & TIMER_ABSTIME ? at(clock, time) : after(time);
     int before = errno, error = poll_until(due_ns, NULL, 0, NULL) ? errno : 0;
     if (error && left && !(flags & TIMER_ABSTIME)) *left = left_until(due_ns);
@@ -182,7 +183,7 @@ unsigned sleep(unsigned seconds) {
  * address again, and by then the handler has made it zero. The self-test checks that. */
 #define WAIT(time, due_ns, call) ({ \
     bool is_booked = is_joined() && is_valid(time); \
-    Time limit = is_booked ? &own.limit : time; \
+    Time limit = is_booked ? &own.limit : for_kernel(time, &(struct timespec){0}); \
     int64_t outer_ns = is_booked ? book(due_ns) : 0; \
     if (is_booked) mask_wake_signal(SIG_UNBLOCK, NULL); \
     long result = REPEAT(call); \
@@ -292,7 +293,7 @@ __attribute__((no_sanitize("address"))) long syscall(long number, ...) {
     for (int i = 0; i < 6; i++) a[i] = va_arg(given, long);
     va_end(given);
     end_alone();
-    switch (page ? number : -1) {
+    switch (page || followed ? number : -1) {
     case SYS_futex:
         return futex(a);
 #ifdef SYS_futex_waitv

@@ -1,0 +1,1 @@
+CREATE TABLE orders (order_id text PRIMARY KEY, cents integer NOT NULL);
