@@ -50,6 +50,7 @@ _RESPONSES: dict[type, Callable[[str], Any]] = {
     transaction.EndTxnRequest: transaction.EndTxnResponse,
 }
 _BEFORE_REPLICATION = (errors.REQUEST_TIMED_OUT, errors.NOT_LEADER_OR_FOLLOWER)
+_SUCCESSOR_TIMEOUT_US = 1_000_000
 _MAX_THROTTLE_MS = (1 << 31) - 1
 _METADATA_CHECK_US, _METADATA_WAIT_US = 1_000, 1_000_000
 
@@ -306,11 +307,18 @@ class Call:
         is_realistic = self._failure is not None and self._failure.cause.fault.realistic
         if error == errors.UNKNOWN_MEMBER_ID and is_realistic and self.request.get("member_id"):
             # As an administrator would. A member that stayed would keep its partitions from its own successor.
-            removal = group.LeaveGroupRequest(self.request.group_id, self.request.member_id, principal=self.principal)
-            unheard = _InnerReply(_Gathering(self, {}, _with_only_response, ()), 0, None)
-            self.broker.handler_of(type(removal))(removal, unheard)
+            self._tell(group.LeaveGroupRequest(self.request.group_id, self.request.member_id, principal=self.principal))
             return True
+        if error == errors.PRODUCER_FENCED and is_realistic and error in self.frame.api.errors.final:
+            # A successor takes the id, which aborts the open transaction. Until that is written, the model asks for a
+            # retry, so the error is given here.
+            self._tell(data.InitProducerIdRequest(self.principal, request.transactional_id, _SUCCESSOR_TIMEOUT_US))
         return False
+
+    def _tell(self, request: Any) -> None:
+        """Pass the broker a request of somebody else, and drop the response."""
+        unheard = _InnerReply(_Gathering(self, {}, _with_only_response, ()), 0, None)
+        self.broker.handler_of(type(request))(request, unheard)
 
     def admin_request(self, operation: str, /, **arguments: Any) -> AdminRequest:
         """Return the model's request for an admin operation of this client."""

@@ -79,3 +79,16 @@ def test_no_batch_of_a_transaction_overtakes_one_that_lacked_replicas() -> None:
     errors = [event.error for event in peer.cluster.events("app-produce")[1::2]]
     assert errors == ["NOT_ENOUGH_REPLICAS", "OUT_OF_ORDER_SEQUENCE_NUMBER", None, None]
     assert_valid(peer.cluster.execution)
+
+
+def test_a_fenced_producer_cannot_commit_by_trying_again() -> None:
+    peer = SimulatedPeer("conditions")
+    topic = peer.topic()
+    producer = Producer(peer, "t")
+    producer.add(topic)
+    producer.write(topic, 0)
+    fail_once(peer, "EndTxn", "PRODUCER_FENCED")
+    for _ in range(2):
+        assert producer.ask("end_txn", 4, committed=True)["error_code"] == "PRODUCER_FENCED"
+        peer.wait()
+    assert_valid(peer.cluster.execution)
