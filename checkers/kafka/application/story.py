@@ -3,7 +3,7 @@
 A proxy cannot read a call, so a story has all calls that an instance made while the record was its next to commit.
 """
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from itertools import groupby, pairwise
 
 from fencepost.checkers.core.observations import NEVER
@@ -30,8 +30,19 @@ def story_of(reader: ApplicationReader, damage: Damage) -> tuple[StoryStep, ...]
     steps = without_cycles(list(_merged(sorted([*own, *teller.context(own)]))))
     if len(steps) > _MOST_STEPS + 1:
         left = steps[(middle := slice(_MOST_STEPS // 2, -_MOST_STEPS // 2))]
-        steps[middle] = [StoryStep(left[0].first, left[-1].last, Act.OTHER, f"({len(left):,} more steps)")]
+        steps[middle] = _shortened(left, damage.others)
     return tuple(steps)
+
+
+def _shortened(steps: Sequence[StoryStep], cited: Collection[int]) -> Iterator[StoryStep]:
+    """Count the steps, but keep the last two on which the finding's sentence rests."""
+    kept = [step for step in steps if step.first in cited][-2:]
+    for is_kept, neighbours in groupby(steps, key=kept.__contains__):
+        part = list(neighbours)
+        if is_kept or len(part) == 1:
+            yield from part
+        else:
+            yield StoryStep(part[0].first, part[-1].last, Act.OTHER, f"({len(part):,} more steps)")
 
 
 def _merged(steps: Iterable[StoryStep]) -> Iterator[StoryStep]:

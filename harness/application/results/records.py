@@ -22,6 +22,7 @@ from fencepost.histories import flags
 from fencepost.histories.partition_names import topic_of
 from fencepost.histories.vocabulary import AppProduce
 
+NO_KEY = "(no key)"
 _MAX_CHARACTERS = 60
 
 
@@ -111,5 +112,5 @@ def _candidates(execution: WireExecution, course: Course) -> Iterator[bytes | No
 
 
 def _text(key: bytes | None) -> str:
-    text = "(no key)" if key is None else key[: 4 * _MAX_CHARACTERS].decode(errors="backslashreplace")
+    text = NO_KEY if key is None else key[: 4 * _MAX_CHARACTERS].decode(errors="backslashreplace")
     return text if len(text) <= _MAX_CHARACTERS else f"{text[:_MAX_CHARACTERS]}..."

@@ -12,9 +12,11 @@ from typing import Any
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.gaps import GapKind
 from fencepost.checkers.kafka.application.checker import Application
+from fencepost.checkers.kafka.application.rules import ORDER
 from fencepost.checkers.suite.conclusion import OWN_CHECKERS
 from fencepost.harness.application.results.durations import add_durations, confirmation_lines
 from fencepost.harness.application.results.outcome_rows import add_outcomes
+from fencepost.harness.application.results.records import NO_KEY
 from fencepost.harness.results.analysis.coverage import checked_words
 from fencepost.harness.results.terminal import guarantees, output
 from fencepost.harness.results.terminal.layout import Rank
@@ -41,7 +43,14 @@ _WAIT_LINES = 4
 def shown_violations(data: Mapping[str, Any]) -> list[dict[str, Any]]:
     """Return the violations without the steps of the cluster, where the message has the application's cause."""
     hidden: dict[str, Any] = {"steps": [], "because": []}
-    return [one | hidden if one["checker"] == Application.name else one for one in data["violations"]]
+    return [_with_key(one) | hidden if one["checker"] == Application.name else one for one in data["violations"]]
+
+
+def _with_key(violation: dict[str, Any]) -> dict[str, Any]:
+    """Name the key that is out of order. The checkers know only its hash."""
+    if violation["rule"] != ORDER.name or next(iter(violation.get("keys", ())), NO_KEY).startswith(NO_KEY):
+        return violation
+    return violation | {"message": f"Key {violation['keys'][0]}: {violation['message']}"}
 
 
 def details(data: Mapping[str, Any]) -> list[Detail]:

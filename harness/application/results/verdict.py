@@ -123,7 +123,8 @@ class ApplicationResult:
 
     def shown_violations(self) -> list[dict[str, Any]]:
         """Return the violations without the steps of the cluster, where the message has the application's cause."""
-        return summary.shown_violations(self.data)
+        keeps_records = self._course.deployment.keeps_records  # they go into a journal
+        return summary.shown_violations(self.data if keeps_records else data_without_records(self.data))
 
     def store(self, store: Path, name: str, with_records: bool, subject: str = "") -> None:
         """Store the run with its report. `data` then has `run_directory`, or says in `unstored` why not.

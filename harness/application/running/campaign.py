@@ -16,7 +16,7 @@ from fencepost.harness.application.deployment.planned_faults import faults_from_
 from fencepost.harness.application.deployment.scenarios import COMMITTING, SCENARIOS, Schedule
 from fencepost.harness.application.results.load import was_only_late
 from fencepost.harness.application.results.summary import TOTALS, details
-from fencepost.harness.application.results.verdict import ApplicationResult, without_records
+from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.application.running.fingerprint import Fingerprint
 from fencepost.harness.application.running.generated_faults import application_kinds, generate_faults, with_grace
 from fencepost.harness.application.running.plan import Plan, Run
@@ -198,7 +198,7 @@ def outcome_of(run: Run, result: ApplicationResult) -> SeedOutcome:
         run.seed,
         result.run.verdict,
         data["digest"],
-        [one if keeps_records else without_records(one) for one in result.shown_violations()],
+        result.shown_violations(),
         data["excused"],
         result.run.coverage,
         gaps=list(result.run.gaps) if result.verdict == "unknown" else [],

@@ -199,7 +199,9 @@ class Comparison:
         evidence, events = self._trigger(first)
         return Damage(
             f"{what} of the runs without faults",
-            Party.APPLICATION.blamed(evidence),
+            Party.APPLICATION.blamed(
+                evidence, "Store its state with its offsets, and load it when it gets a partition" if evidence else ""
+            ),
             self._account.end,
             events,
             records=[key for key in dict.fromkeys(keys) if key is not None][:NAMED_RECORDS],

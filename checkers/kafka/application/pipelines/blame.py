@@ -100,7 +100,7 @@ def _repeated_effect(reader: ApplicationReader, record: Stored | None, allow: st
         if isinstance(call, ev.DependencyAnswer):
             evidence = f"{_call_words(reader, call)}, but the call had taken effect"
             return Party.APPLICATION.blamed(evidence, f"Make the retry idempotent, or {allow}")
-    return Party.APPLICATION.blamed("it read the record once, and its id is there twice")
+    return Party.APPLICATION.blamed("it read the record once, and its id is there twice", f"Write it once, or {allow}")
 
 
 def _was_read_again(deliveries: Sequence[Event], first: Send, second: Send) -> bool:
@@ -119,7 +119,9 @@ def reordered(reader: ApplicationReader, early: Stored, passed: Stored) -> Blame
             "without idempotence, a failed batch was retried after a later one", "Set enable.idempotence=true"
         )
     if early.send.owner != passed.send.owner:
-        return Party.APPLICATION.blamed("two instances wrote the outputs of one key")
+        return Party.APPLICATION.blamed(
+            "two instances wrote the outputs of one key", "Finish or drop the work of a partition when it is revoked"
+        )
     return Party.APPLICATION.blamed("it sent them in that order", "Process the records of one key one after another")
 
 
@@ -177,11 +179,13 @@ def skipped(
 
 
 def _fetch_by_successor(reader: ApplicationReader, send: Send, record: Stored) -> Read | None:
-    """Return the delivery to a later process of the sender's instance, if the sender has ended without a commit."""
+    """Return the delivery to a later process of the sender's groups, if the sender has ended without a commit."""
     if send.promise is not None:
         return None
+    groups = [group.instances for group in reader.groups.values() if send.owner in group.instances]
+    successors = {send.owner}.union(*groups)
     for read in _partition_of(reader, record).reads:
-        is_again = record.offset in read.offsets and read.instance == send.owner
+        is_again = record.offset in read.offsets and read.instance in successors
         if is_again and reader.has_ended_since(send.owner, send.sent.index, read.answer.index):
             return read
     return None
@@ -207,7 +211,9 @@ def _never_read(reader: ApplicationReader, record: Stored) -> tuple[Blame, tuple
     has_begun_later = all(read.from_offset > record.offset for read in _partition_of(reader, record).reads)
     if has_begun_later and not _passing_commits(reader, record, before=reader.facts.first_event):
         return Party.SETTING.blamed("the consumer began behind it", "Set auto.offset.reset=earliest"), ()
-    return Party.APPLICATION.blamed("its consumer went past it, but had never fetched it"), ()
+    return Party.APPLICATION.blamed(
+        "its consumer went past it, but had never fetched it", "Seek and commit only up to what was processed"
+    ), ()
 
 
 def _overtaken_ids(reader: ApplicationReader, sinks: list[str]) -> set[str]:

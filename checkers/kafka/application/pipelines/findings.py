@@ -132,7 +132,9 @@ def _processed_aborted(account: Account) -> Damage:
         advice = "Set the group's share.isolation.level=read_committed"
         words = Party.SETTING.blamed("its share group reads uncommitted records", advice)
     elif all(read.answer.read_committed for read in reads if isinstance(read.answer, AppFetch)):
-        words = Party.APPLICATION_OR_LIBRARY.blamed("the broker had marked the transaction as aborted")
+        words = Party.APPLICATION_OR_LIBRARY.blamed(
+            "the broker had marked the transaction as aborted", "Use a release of the client that drops such records"
+        )
     else:
         words = Party.SETTING.blamed("its consumer reads uncommitted records", "Set isolation.level=read_committed")
     return Damage(

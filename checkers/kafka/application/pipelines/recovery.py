@@ -115,7 +115,9 @@ def change_in(flow: Flow, progress: Progress, end: Event) -> Damage | Gap | None
         return Gap(GapKind.ENVIRONMENT, f"{what}, but {facts.environment_gap}")
     return Damage(
         f"The service had not recovered {limit} after the faults: {what}",
-        Party.APPLICATION.blamed(f"of the same input in a run without faults, {_words(usual)}"),
+        Party.APPLICATION.blamed(
+            f"of the same input in a run without faults, {_words(usual)}", "Connect again after an error, or exit"
+        ),
         end,
     )
 
