@@ -24,6 +24,7 @@ from multiprocessing.process import BaseProcess
 from typing import Any, NamedTuple, Protocol
 
 from fencepost.harness.runtime.gc_tuning import freeze_once, infrequent_gc
+from fencepost.harness.runtime.room import INTERVAL_S, Room
 from fencepost.histories.errors import FencepostError
 
 #: The pool gives up after this many worker deaths without a result between them.
@@ -129,11 +130,15 @@ class _Worker:
 
 
 class Pool:
-    """Runs `task(item)` in `jobs` processes. The task is a module-level function; items and values must pickle."""
+    """Runs `task(item)` in `jobs` processes. The task is a module-level function; items and values must pickle.
+
+    room: decides how many of them work at once; None for all.
+    """
 
     is_remote = False
 
-    def __init__(self, jobs: int, task: Callable[[Any], Any]) -> None:
+    def __init__(self, jobs: int, task: Callable[[Any], Any], room: Room | None = None) -> None:
+        self._room = room
         self.workers = self.capacity = jobs
         self._task = task
         self._context = multiprocessing.get_context("spawn")
@@ -158,6 +163,8 @@ class Pool:
         """
         idle = [worker for worker in self._workers if not worker.busy]
         while idle or len(self._workers) < self.workers:
+            if self._room is not None and not self._room.admits(len(self._workers) - len(idle)):
+                return
             try:
                 item = next(items)
             except StopIteration:
@@ -175,7 +182,7 @@ class Pool:
     def _collect(self, until_s: float) -> Iterator[TaskResult]:
         by_connection = {worker.connection: worker for worker in self._workers}
         until_s = min(until_s, *(worker.due_s for worker in self._workers))
-        ready = wait(list(by_connection), min(3600, until_s - time.monotonic()))
+        ready = wait(list(by_connection), min(3600 if self._room is None else INTERVAL_S, until_s - time.monotonic()))
         for worker in self._workers:
             if worker.connection not in ready and worker.due_s <= time.monotonic():
                 worker.enforce_deadline()

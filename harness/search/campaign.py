@@ -30,6 +30,7 @@ from fencepost.harness.search.overdue import overdue_outcome
 from fencepost.harness.search.results import TIME_IS_UP, UNLIMITED, Campaign, CampaignConfig
 from fencepost.harness.search.subject import Case, Keeping, Round
 from fencepost.harness.search.summary import options, store_campaign
+from fencepost.harness.search.suspects import Suspects
 from fencepost.histories.errors import FencepostError, StoreError
 
 #: A worker's task in a simulation: the campaign, the seed, and what earlier seeds have shown.
@@ -66,6 +67,7 @@ def run_campaign(
     resume: bool = False,
     counted: Callable[[SeedOutcome], None] = lambda _: None,
     on_round: Progress = lambda _: None,
+    confirms_alone: bool = False,
 ) -> Campaign:
     """Run a campaign, and call `progress` after every case.
 
@@ -74,12 +76,13 @@ def run_campaign(
     resume: begin with the results of an interrupted run of this campaign, if there is one.
     counted: gets each result in the order of the seeds, up to the first that is missing.
     on_round: is called when a round begins.
+    confirms_alone: a failure beside other runs counts only once its cause has recurred without them.
     Raises StoreError if the store is not writable at the start, and InputError if the spec cannot be run. A later
     failure to store a file is only noted in `unstored`.
     """
     check_store(config.store)
     pool = make_pool(config.jobs, run_seed if config.is_simulation else run_case)
-    search = _Search(replace(config, is_remote=pool.is_remote), counted, resume)
+    search = _Search(replace(config, is_remote=pool.is_remote), counted, resume, confirms_alone)
     campaign = search.campaign
     try:
         search.run(pool, progress, on_round)
@@ -101,7 +104,9 @@ class _Search:
     early: by number, the results that wait for that of an earlier case.
     """
 
-    def __init__(self, config: CampaignConfig, counted: Callable[[SeedOutcome], None], resume: bool) -> None:
+    def __init__(
+        self, config: CampaignConfig, counted: Callable[[SeedOutcome], None], resume: bool, confirms_alone: bool
+    ) -> None:
         self.campaign = campaign = Campaign(config)
         campaign.started = time.monotonic()
         self._config, self._about, self._counted = config, config.subject.about, counted
@@ -119,6 +124,10 @@ class _Search:
         self.early: dict[int, SeedOutcome] = {}
         #: By number, the cases that are running.
         self._begun: dict[int, Case] = {}
+        self._suspects = Suspects(campaign)
+        self._confirms_alone = confirms_alone
+        #: With that, the running cases that have had another beside them.
+        self._crowded: set[int] = set()
         self._rarity = Rarity(config.first, config.plain_seeds)
         #: No case starts after this monotonic time. None until the first for which the time limit counts.
         self._last_start: float | None = None
@@ -141,9 +150,7 @@ class _Search:
         for result in pool.run(self._items(on_round), deadline):
             if result.error is not None:
                 raise result.error
-            _, number, _ = result.item
-            case = self._begun.pop(number)
-            self._take(case, self._outcome(case, number, result))
+            self._receive(result)
             campaign.deaths = pool.deaths
             campaign.workers = pool.workers if pool.is_remote else None
             progress(campaign)
@@ -153,6 +160,40 @@ class _Search:
             why = "" if pool.workers else ", because the cluster has no worker"
             name = self._begun[number := min(self._begun)].name or f"seed {number}"
             raise FencepostError(f"{name} had not ended {grace_s:g} s after the time limit{why}")
+
+    def _receive(self, result: TaskResult) -> None:
+        _, number, _ = result.item
+        if result.is_part:
+            self._suspects.note(replace(result.value, seed=number, case=self._begun[number].name))
+            return
+        if self._confirms_alone and len(self._begun) > 1:
+            self._crowded.update(self._begun)
+        case = self._begun.pop(number)
+        outcome = self._suspects.settled(case, self._outcome(case, number, result), number not in self._crowded)
+        self._crowded.discard(number)
+        if outcome is None:
+            return
+        is_open = outcome.verdict == "unknown" and not self._config.keeping.sets_aside(outcome)
+        if is_open and self._about.cuts_runs_off and self._is_late():
+            self.campaign.stopped = TIME_IS_UP
+        self._take(case, outcome)
+
+    def _repetitions(self) -> Iterator[Task | NotYet]:
+        """Run the failures that came beside other runs again, one at a time, once those have ended."""
+        while self._suspects.waiting and self._failure is None:
+            while self._begun:
+                yield NotYet()
+            if self._is_late():
+                self.campaign.stopped = TIME_IS_UP
+                return
+            case, outcome = self._suspects.waiting.pop(0)
+            if not self._suspects.begin_repetition(outcome):
+                self._take(case, outcome)
+                continue
+            self._begun[outcome.seed] = case
+            yield Task(case, outcome.seed, self._config.keeping)
+            while self._begun:
+                yield NotYet()
 
     def _items(self, on_round: Progress) -> Iterator[Item | Task | NotYet]:
         """Yield the task of each case, or `NotYet` while it must wait for the result of an earlier one."""
@@ -167,6 +208,7 @@ class _Search:
                 return
             while self._begun:
                 yield NotYet()
+            yield from self._repetitions()
             if campaign.stopped is not None:
                 return
 
@@ -186,6 +228,7 @@ class _Search:
     def _items_of(self, one: Round) -> Iterator[Item | Task | NotYet]:
         config, campaign = self._config, self.campaign
         for number, case in enumerate(one.cases, self._next_number):
+            yield from self._repetitions()
             # The last case that must be counted before this one starts.
             needed = self._rarity.awaited(number) if config.branches else number - _MOST_AHEAD
             while needed >= self._next_number and self._failure is None:
@@ -271,6 +314,7 @@ class _Search:
         """Count the results beyond a missing case, so that no failure is lost, and store the summary."""
         config, campaign, journal = self._config, self.campaign, self.campaign.journal
         if not self._is_over:
+            self.early |= {outcome.seed: outcome for outcome in self._suspects.left()}
             for number in sorted(self.early):
                 campaign.add(self.early[number])
         campaign.ended = time.monotonic()

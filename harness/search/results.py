@@ -24,7 +24,7 @@ from fencepost.harness.runtime.text.words import joined
 from fencepost.harness.search.branching.counts import BranchCounts
 from fencepost.harness.search.journal import Journal
 from fencepost.harness.search.outcome import ReasonKind, SeedOutcome
-from fencepost.harness.search.subject import About, Case, Keeping, Round
+from fencepost.harness.search.subject import About, Case, Finding, Keeping, Round
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.errors import FencepostError
 from fencepost.histories.plurals import count
@@ -66,6 +66,10 @@ class Subject(ABC):
     def case_of(self, config: "CampaignConfig", seed: int) -> Case:
         """Return the case of a seed."""
         return Case()
+
+    def finding_of(self, failure: SeedOutcome) -> Finding | None:
+        """Return what is said about a failure at once, or None. Only such a failure can be repeated alone."""
+        return None
 
     def untested(self, runs: int) -> str | None:
         """Return why this number of runs cannot test what was asked for, or None."""
@@ -185,6 +189,7 @@ class Campaign:
     stopped: why it ended early, or None.
     error: the one that has ended it, or None.
     summary: the path of the summary file, or None if it could not be stored.
+    announcements: the failures that have yet to be shown while it runs.
     unwritten: which files could not be stored and why. The outcomes have the same for the runs' own files.
     """
 
@@ -203,6 +208,7 @@ class Campaign:
         self.interrupted = self.can_resume = False
         self.summary: Path | None = None
         self.unwritten: list[str] = []
+        self.announcements: list[str] = []
         self.common_notes: list[str] = []
         self.coverage, self.away = Coverage(), OutageStats()
         self.failing = Counter[str]()

@@ -10,7 +10,7 @@ the one before it is done, so the subject can plan it from the results so far:
 The subject stays in the parent process. Only its cases go to the workers.
 """
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Hashable, Iterable, Sequence
 from typing import NamedTuple, Self
 
 from fencepost.checkers.core.gaps import GapKind
@@ -50,6 +50,13 @@ class Case(NamedTuple):
     perform: Callable[[Keeping], SeedOutcome] | None = None
 
 
+class Finding(NamedTuple):
+    """A failure as it is announced. Of those with one cause, only the first is."""
+
+    cause: Hashable
+    words: str
+
+
 class Round(NamedTuple):
     """Cases that can run side by side.
 
@@ -82,6 +89,7 @@ class About(NamedTuple):
     has_summary: the campaign stores a summary of its seeds.
     has_journal: it can be resumed.
     overtime_s: how long the runs may go on after the time limit.
+    cuts_runs_off: it ends its runs at the time limit, which are then UNKNOWN.
     """
 
     name: str
@@ -92,3 +100,4 @@ class About(NamedTuple):
     has_summary: bool = True
     has_journal: bool = True
     overtime_s: float = 0
+    cuts_runs_off: bool = False

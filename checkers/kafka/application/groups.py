@@ -29,6 +29,8 @@ from fencepost.histories.partition_names import topic_of
 
 #: A consumer that has gone back so often without a fault is rebalancing endlessly.
 _MOST_REREADS = 2
+#: For so long after a fault, an exit may be due to a lock that a dead process still has.
+_LOCK_US = 65_000_000
 
 
 class Advance(NamedTuple):
@@ -144,6 +146,26 @@ def unfetched(reader: ApplicationReader, group: Group, now_us: int) -> tuple[ev.
         if isinstance(event, ev.AppAssignment) and not is_gone and (own := waiting.intersection(event.partitions)):
             return event, min(own)
     return None
+
+
+def crash_rounds(reader: ApplicationReader, standing: Standing, since_us: int, healed_us: int) -> int:
+    """Return how many processes have fetched the oldest record since the last progress, and then exited.
+
+    It is 0 while they do not count: soon after a fault, or if the user has set the recovery timeout.
+    """
+    facts = reader.facts
+    if standing.oldest is None or facts.recover_within_us is not None:
+        return 0
+    partition, record = standing.oldest
+    ends = {}
+    for read in partition.reads:
+        is_own = read.instance in standing.group.instances
+        if is_own and read.answer.time_us >= since_us and record.offset in read.offsets:
+            later = [index for own, index in facts.exits if own == read.instance and index > read.answer.index]
+            if later:
+                ends[min(later)] = read.answer.time_us
+    may_meet_lock = healed_us and max(ends.values(), default=0) < healed_us + _LOCK_US
+    return 0 if may_meet_lock else len(ends)
 
 
 def _owed_topics(reader: ApplicationReader, group: Group, partitions: list[Partition]) -> set[str]:

@@ -14,6 +14,9 @@ Its other topics, such as a changelog that it has paused, get a note. If it has 
 If a fault hits its start, it must fetch its partitions within the time limit, although the feed has not begun. A
 service without a group must fetch each input partition that it reads in a run without faults.
 
+*ConsumerProgress.* A crash loop is a stall before the time limit: six processes have fetched one record and exited, the
+last of them at least 65 s after any fault. With `--recover-within`, only that time counts.
+
 *ConsumerProgress*, *ProducerProgress.* The time limit counts from the end of the last fault, and starts again with each
 progress. It is the sum of the longest session, rebalance, produce and transaction timeouts that the clients sent, the
 brokers' session and lag timeouts, and 10 s; after a power loss, 60 s more. `--recover-within` replaces it. Only an
@@ -27,7 +30,7 @@ from statistics import median
 from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.notes import Note, NoteKind
 from fencepost.checkers.core.rule import Rule
-from fencepost.checkers.kafka.application.groups import Standing, standing_of, unfetched
+from fencepost.checkers.kafka.application.groups import Standing, crash_rounds, standing_of, unfetched
 from fencepost.checkers.kafka.application.loops import LateOutput, Loop
 from fencepost.checkers.kafka.application.readers import last_work_us, unread_outside_groups
 from fencepost.checkers.kafka.application.requests import ApplicationReader, Window
@@ -48,7 +51,10 @@ _CLUSTER_TIMEOUTS = {"kraft": "broker.session.timeout.ms", "zk": "zookeeper.sess
 _WORKING_US = 1_000_000
 #: A producer that has not repeated a refused record for this long has given it up.
 _RETRY_PAUSE_US = 35_000_000
+#: So many exits at one record are a crash loop. A service that counts its attempts gives up after three or five.
+_CRASH_ROUNDS = 6
 _SET_ASIDE = "Skip a record that cannot be processed, or set it aside"
+_SEND_AGAIN = "Send again, with a new producer after a fatal error, or exit"
 _KEEP_POLLING = "Keep polling and committing, or exit"
 #: A write that fails with one of these errors is not meant to be repeated.
 _FINAL_ERRORS = frozenset(
@@ -198,7 +204,9 @@ class Progress:
             self.is_starting = True
             return
         who = f"Group {group.name}{self.reader.facts.of_services(group.instances)}"
-        blame = Party.APPLICATION_OR_LIBRARY.blamed(f"{partition} was assigned to it, but was never fetched")
+        blame = Party.APPLICATION_OR_LIBRARY.blamed(
+            f"{partition} was assigned to it, but was never fetched", "After an error at the start, try again or exit"
+        )
         damage = Damage(
             f"{who} made no progress {self._waited(since_us)}",
             blame,
@@ -261,6 +269,8 @@ class Progress:
             self.notes.append(Note.of(NoteKind.WORK_LEFT, group.name, f"{left} when the application ended"))
         elif is_late:
             self._stall(standing, f"made no progress {self._waited(since_us)}")
+        elif (rounds := crash_rounds(self.reader, standing, since_us, self.healed_us)) >= _CRASH_ROUNDS:
+            self._stall(standing, f"exited {rounds} times at one record ({flags.RECOVER_WITHIN} allows more attempts)")
         elif facts.must_catch_up and has_exited_cleanly and not may_be_done:
             self._stall(standing, "had not caught up when the application exited")
         elif facts.was_stopped and not facts.must_catch_up and self._is_working(standing):
@@ -378,7 +388,7 @@ class Progress:
                 f"its last consumer left the group at {seconds(standing.left_us)}", _KEEP_POLLING
             )
         if self.has_ended and not self.reader.facts.was_stopped:
-            return Party.APPLICATION.blamed()
+            return Party.APPLICATION.blamed("it ended by itself", "Keep polling after an error or an empty poll")
         if standing.has_jumped:
             why = "its consumer went on behind records that it had not fetched, as auto.offset.reset=latest does"
             return Party.APPLICATION_OR_LIBRARY.blamed(why, "Set auto.offset.reset=earliest")
@@ -435,7 +445,7 @@ class Progress:
         retries = [one for one in self.reader.refused_for_good() if since_us < one.sent.time_us <= self.now_us]
         if retries and not self.stalls and retries[-1].sent.time_us - since_us >= self.limit_us:
             what = f"kept sending a record that {retries[-1].sent.key} refuses {self._waited(since_us)}"
-            self._hang(retries[-1], what, "the error is final, so it must give the record up, or exit")
+            self._hang(retries[-1], what, "the error is final, so it must give the record up, or exit", advice="")
         elif retries and self.now_us - retries[-1].sent.time_us < min(self.limit_us, _RETRY_PAUSE_US):
             self.is_writing = True
 
@@ -465,9 +475,9 @@ class Progress:
                 f"{flags.UNTIL_CAUGHT_UP}, which waits for {rough_duration(self.limit_us)} ({flags.RECOVER_WITHIN})"
             )
 
-    def _hang(self, send: Send, what: str, evidence: str) -> None:
+    def _hang(self, send: Send, what: str, evidence: str, advice: str = _SEND_AGAIN) -> None:
         what, last = f"The {send.producer} {what}", send.answer or send.sent
-        blame = Party.APPLICATION_OR_LIBRARY.blamed(evidence)
+        blame = Party.APPLICATION_OR_LIBRARY.blamed(evidence, advice)
         damage = Damage(what, blame, last, send.events, send.sent.key, records=[reference(send, 0)])
         self.stalls.append((PRODUCER_PROGRESS, damage))
 

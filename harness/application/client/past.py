@@ -11,7 +11,14 @@ from functools import partial
 
 from fencepost.checkers.kafka.client_library.facts import GROUPS, OUTPUT, PARTITIONS, WORK_TOPICS, partitions_of
 from fencepost.checkers.kafka.client_library.rules import Role
-from fencepost.harness.application.cluster.topic_access import Writer, check_code, new_record, string, with_retries
+from fencepost.harness.application.cluster.topic_access import (
+    Writer,
+    ask_broker,
+    check_code,
+    new_record,
+    string,
+    with_retries,
+)
 from fencepost.harness.wire.cluster_view import Replicas
 from fencepost.harness.wire.codec.batches import ClientRecord
 
@@ -57,20 +64,20 @@ class PastWriter(Writer):
         with self._server.locked() as execution:
             brokers = execution.view.running_brokers()
         for broker in brokers:
-            self._ask(broker, _REASSIGN, body + 2 * _NO_TAGS)
-            self._ask(broker, _ELECT_LEADERS, struct.pack(">i", 1) + string(topic) + indexes + _TIMEOUT)
+            ask_broker(self._server, broker, _REASSIGN, body + 2 * _NO_TAGS)
+            ask_broker(self._server, broker, _ELECT_LEADERS, struct.pack(">i", 1) + string(topic) + indexes + _TIMEOUT)
             if [one.leader for one in self._replicas(topic)] == [order[0] for order in orders]:
                 return
         raise LookupError("its leaders have not moved")
 
     def _commit(self, group: str, topic: str, epochs: list[int]) -> None:
-        found = self._ask(self._replicas(topic)[0].assigned[0], _FIND_COORDINATOR, string(group))
+        found = ask_broker(self._server, self._replicas(topic)[0].assigned[0], _FIND_COORDINATOR, string(group))
         code, coordinator = struct.unpack_from(">hi", found)
         check_code(topic, code)
         # No generation and no member, and one topic.
         body = string(group) + struct.pack(">ihi", -1, 0, 1) + string(topic) + struct.pack(">i", len(epochs))
         body += b"".join(struct.pack(">iqih", index, _COMMITTED, epoch, 0) for index, epoch in enumerate(epochs))
-        check_code(topic, int.from_bytes(self._ask(coordinator, _OFFSET_COMMIT, body)[-2:], signed=True))
+        check_code(topic, int.from_bytes(ask_broker(self._server, coordinator, _OFFSET_COMMIT, body)[-2:], signed=True))
 
 
 def _records(partition: int, offsets: range) -> list[ClientRecord]:

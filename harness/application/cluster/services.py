@@ -9,11 +9,13 @@ noted in the `course`, the harness's record of this run, from which the verdict 
 """
 
 import contextlib
+import time
 from collections.abc import Callable, Sequence
 
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.notes import Note, NoteKind
 from fencepost.checkers.kafka.application.facts import LONGEST_LEASE_US
+from fencepost.harness.application.cluster.dead_members import DeadMembers
 from fencepost.harness.application.cluster.feeder import Feeder, least_us
 from fencepost.harness.application.cluster.readiness import Readiness
 from fencepost.harness.application.cluster.request_sender import RequestSender
@@ -47,6 +49,7 @@ _LONGEST_JOIN_US = 30_000_000
 _OUTBOX_INTERVAL_US = 10_000_000
 #: The wait for an outbox ends when the clock could not skip this much of it.
 _MOST_UNSKIPPED_NS = 30_000_000_000
+_CUT_OFF_GRACE_US = 1_000_000
 
 
 def create_fed_topics(server: ClusterServer, course: Course) -> None:
@@ -72,6 +75,7 @@ class RunningServices:
         self._progress = ProgressWatch(server, course)
         self._started: list[tuple[Service, Supervisor]] = []
         self._feeder: Feeder | None = None
+        self._dead_members = DeadMembers(server)
         self._closing = contextlib.ExitStack()
         self._sender: RequestSender | None = None
         self._next_address_check_s = server.monotonic_s() + _CONNECT_S
@@ -333,6 +337,12 @@ class RunningServices:
                 active[0].wait(min(self._progress.rest_s(), left_s))
             if not self._active() or self._lacks_feature() or self._is_misdirected():
                 return False
+            if time.monotonic() > self._course.cut_off_s:
+                self._cut_off()
+                return False
+            self._progress.note_exits([end for _, supervisor in self._started for end in supervisor.exits])
+            if self._course.removes_dead_members:
+                self._dead_members.remove(self._active())
             status = self._progress.status()
             self._watch.at(0, words if words and status.is_back else status.words)
             if self._has_stalled(status):
@@ -345,6 +355,20 @@ class RunningServices:
             first_supervisor.give_up(late)
             self._course.stuck = self._progress.status().behind
         return False
+
+    def _cut_off(self) -> None:
+        """As after a timeout, the work that is left is not held against the services. Their stacks are shown."""
+        course = self._course
+        if course.is_cut_off:
+            return
+        course.is_cut_off = True
+        status = self._progress.status()
+        course.stuck = status.behind
+        why = ": ".join(filter(None, ("--time-limit ended the run", status.words)))
+        course.failures.append(why)
+        course.gaps.append(Gap(GapKind.UNFINISHED, why))
+        for _, supervisor in self._started:
+            supervisor.shorten_grace(_CUT_OFF_GRACE_US)
 
     def _has_stalled(self, status: Status) -> bool:
         return status.is_stalled

@@ -114,7 +114,7 @@ class Writer:
                 leader = execution.newest_leader(f"{topic}-{index}")
             name = string(OWN_CLIENT_ID)
             # Key type 1 is a transactional id. The response has: throttle time, error code, error message, node id.
-            found = self._ask(leader, _FIND_COORDINATOR, name + b"\x01")
+            found = ask_broker(self._server, leader, _FIND_COORDINATOR, name + b"\x01")
             code, message_bytes = struct.unpack_from(">4xhh", found)
             check_code(topic, code)
             (coordinator,) = struct.unpack_from(">i", found, 8 + max(0, message_bytes))
@@ -132,7 +132,7 @@ class Writer:
 
         def tell(coordinator: int, api: tuple[int, int], body: bytes) -> None:
             # Both responses end with their error code.
-            check_code(topic, int.from_bytes(self._ask(coordinator, api, body)[-2:], signed=True))
+            check_code(topic, int.from_bytes(ask_broker(self._server, coordinator, api, body)[-2:], signed=True))
 
         coordinator, producer = with_retries(self._server, topic, write, self._is_over)
         # Only this request is repeated, because a commit without a response may have taken effect.
@@ -150,7 +150,7 @@ class Writer:
         if brokers and not is_created:
             raise InputError(f"topic {topic}: it does not exist; add it to the cluster's topics")
         if brokers:
-            self._ask(brokers[0], _METADATA, struct.pack(">i", 1) + string(topic))
+            ask_broker(self._server, brokers[0], _METADATA, struct.pack(">i", 1) + string(topic))
         raise LookupError("it does not exist")
 
     def _produce(self, topic: str, index: int, records: list[ClientRecord]) -> None:
@@ -165,7 +165,9 @@ class Writer:
 
     def _new_producer(self, topic: str, broker_id: int, transactional_id: bytes = _NULL_STRING) -> tuple[int, int]:
         timeout_ms = -1 if transactional_id == _NULL_STRING else _ATTEMPT_S * 1000
-        response = self._ask(broker_id, _INIT_PRODUCER_ID, transactional_id + struct.pack(">i", timeout_ms))
+        response = ask_broker(
+            self._server, broker_id, _INIT_PRODUCER_ID, transactional_id + struct.pack(">i", timeout_ms)
+        )
         code, producer_id, epoch = struct.unpack(">4xhqh", response)
         check_code(topic, code)
         return producer_id, epoch
@@ -188,17 +190,18 @@ class Writer:
         # acks=all, the timeout, and one topic; then one partition, its index, and the size of its batch.
         settings = transactional_id + struct.pack(">hii", -1, _ATTEMPT_S * 1000, 1)
         partition = string(topic) + struct.pack(">iii", 1, index, len(batch))
-        response = self._ask(leader, _PRODUCE, settings + partition + batch)
+        response = ask_broker(self._server, leader, _PRODUCE, settings + partition + batch)
         # The error code follows the topic count, the topic's name, the partition count and the index.
         check_code(topic, struct.unpack_from(">4x8xh", response, len(string(topic)))[0])
 
-    def _ask(self, broker_id: int, api: tuple[int, int], body: bytes) -> bytes:
-        """Return the body of the response. The request leaves from the host of an instance that no fault holds."""
-        with self._server.locked() as execution:
-            instance = next((host.index for host in execution.hosts if host.running and not host.paused), 0)
-        # The correlation id is 0. The first 8 bytes of the response are its size and that id.
-        request = struct.pack(">hhi", *api, 0) + string(OWN_CLIENT_ID) + body
-        return self._server.ask(instance, broker_id, struct.pack(">i", len(request)) + request, _ATTEMPT_S)[8:]
+
+def ask_broker(server: ClusterServer, broker_id: int, api: tuple[int, int], body: bytes) -> bytes:
+    """Return the body of the response. The request leaves from the host of an instance that no fault holds."""
+    with server.locked() as execution:
+        instance = next((host.index for host in execution.hosts if host.running and not host.paused), 0)
+    # The correlation id is 0. The first 8 bytes of the response are its size and that id.
+    request = struct.pack(">hhi", *api, 0) + string(OWN_CLIENT_ID) + body
+    return server.ask(instance, broker_id, struct.pack(">i", len(request)) + request, _ATTEMPT_S)[8:]
 
 
 def topics_of(execution: WireExecution) -> list[Topic]:

@@ -11,6 +11,7 @@ Stopping too early would blame a slow service for a loss. Stopping late only cos
 """
 
 from collections.abc import Callable, Iterator, Sequence
+from dataclasses import replace
 from typing import NamedTuple
 
 from fencepost.checkers.core.gaps import Gap, GapKind
@@ -94,6 +95,12 @@ class ProgressWatch:
         #: When `--output-ids` was last asked, and whether it had all the input.
         self._asked_us = 0
         self._has_stored_all = False
+
+    def note_exits(self, exits: Sequence[tuple[int, int]]) -> None:
+        """Take all exits so far, as `Facts.exits` has them."""
+        reader = self._history.reader
+        if len(exits) != len(reader.facts.exits):
+            reader.facts = replace(reader.facts, exits=exits)
 
     def retire(self, instance: int) -> None:
         """Do not wait for this instance to rejoin its groups."""

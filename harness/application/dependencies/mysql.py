@@ -10,8 +10,9 @@ import signal
 import subprocess
 import sys
 import tempfile
-from fencepost.harness.application.dependencies.prepared import fill
 from pathlib import Path
+
+from fencepost.harness.application.dependencies.prepared import fill
 
 _ACCOUNTS = """DELETE FROM mysql.user WHERE host <> 'localhost' OR user = '';
 FLUSH PRIVILEGES;

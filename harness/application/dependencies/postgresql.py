@@ -11,10 +11,10 @@ import signal
 import subprocess
 import sys
 import tempfile
-from fencepost.harness.application.dependencies.prepared import fill
 from pathlib import Path
 from typing import Any
 
+from fencepost.harness.application.dependencies.prepared import fill
 
 #: The variables that name the files of the run's clock.
 _OF_CLOCK = ("LD_PRELOAD", "FENCEPOST_WALL_CLOCK")

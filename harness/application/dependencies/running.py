@@ -10,7 +10,6 @@ server that could not be reached.
 import contextlib
 import os
 import tempfile
-from fencepost.harness.wire.server import WireServer
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
@@ -25,6 +24,7 @@ from fencepost.harness.application.deployment.description import Deployment
 from fencepost.harness.application.processes.cluster_server import ClusterServer
 from fencepost.harness.application.processes.command import PORT, Command, placeholders_in
 from fencepost.harness.runtime.shell import Finished
+from fencepost.harness.wire.server import WireServer
 from fencepost.histories.errors import InputError
 from fencepost.histories.suggestions import did_you_mean
 from fencepost.histories.vocabulary import DependencyCall, DependencyConnect

@@ -8,6 +8,7 @@ The checkers see only the history. So at the end, `final_header` copies what the
 history's header, as `Facts`.
 """
 
+import math
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
@@ -122,8 +123,15 @@ class Course:
     unsupported: str | None = None
     #: None unless its waits were skipped.
     durations: Durations | None = None
+    #: The ports of the other servers that it has called, if its waits were skipped. 0 is a Unix socket.
+    called_ports: set[int] = field(default_factory=set)
     #: Ctrl-C has ended it.
     is_interrupted: bool = False
+    #: The machine's monotonic time at which it is ended, however far it is; and whether that has happened.
+    cut_off_s: float = math.inf
+    is_cut_off: bool = False
+    #: Its groups need not wait for the sessions of processes that have ended.
+    removes_dead_members: bool = False
     #: A seed has chosen when its faults come, so they may come at its very end.
     is_seeded: bool = False
     #: The virtual time at which the first faults were given, from which their own times count.

@@ -90,7 +90,9 @@ class Supervisor(ABC):
 
     failures: how they failed, a line each.
     variables: further ones for the environment.
-    errors: the instance of each process that has exited with an error, and the length of the history then.
+    exits: the instance of each process that has failed by itself, and the length of the history then.
+    errors: those of them with an exit code other than 0.
+    ends: the instance of each process that has ended in any way, and the time of the cluster then.
     uncaught: the exceptions that have ended a thread or a task of the present processes, before `close`.
     complaints: the errors that the processes have printed, before `close`.
     """
@@ -100,8 +102,9 @@ class Supervisor(ABC):
     ) -> None:
         self._server, self._command, self._variables = server, command, variables
         self.failures: list[str] = []
-        self._exits: list[tuple[int, int]] = []
+        self.exits: list[tuple[int, int]] = []
         self.errors: list[tuple[int, int]] = []
+        self.ends: list[tuple[int, int]] = []
         self.uncaught = Uncaught()
         self.complaints = Complaints()
         self._call_sites: list[CallSite] = []
@@ -172,6 +175,10 @@ class Supervisor(ABC):
         """From now on, do not start an instance again."""
         self._is_retiring = True
 
+    def shorten_grace(self, most_us: int) -> None:
+        """Give the processes at most this time to end."""
+        self._command = self._command._replace(grace_us=min(most_us, self._command.grace_us))
+
     def give_up(self, failure: str) -> None:
         """Count the command as failed, for a reason that only the caller can see."""
         self.failures.append(failure)
@@ -188,7 +195,7 @@ class Supervisor(ABC):
             failures=tuple(self.failures),
             started=tuple(self.started),
             restarts=self.restarts,
-            exits=tuple(self._exits),
+            exits=tuple(self.exits),
             signalled=tuple(self.signalled()),
             logged=tuple(self.complaints.logged),
             call_sites=tuple(self._call_sites),
@@ -288,6 +295,7 @@ class Supervisor(ABC):
             self._read_last_lines(instance)
             with self._server.locked() as execution:
                 instance.process = None
+                self.ends.append((instance.number, execution.cluster.now_us))
                 self._note_end(instance, code)
                 if instance.stop is not None:
                     # Tell the cluster, because a `shutdown` may last only until the process has exited.
@@ -310,8 +318,8 @@ class Supervisor(ABC):
         has_failed = code != 0 or self._command.must_stay_up
         if has_failed:
             instance.failures += 1
-            self._exits.append((instance.number, len(self._server.execution.recorder.events)))
-            self.errors += self._exits[-1:] if code else []
+            self.exits.append((instance.number, len(self._server.execution.recorder.events)))
+            self.errors += self.exits[-1:] if code else []
             delay_us = self._command.backoff_us * min(instance.failures, _BACKOFF_STEPS) // _BACKOFF_STEPS
             instance.due_us = self._server.execution.cluster.now_us + delay_us
         instance.is_done = not has_failed or instance.failures > self._command.restarts

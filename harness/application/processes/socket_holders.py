@@ -11,8 +11,7 @@ import os
 import socket
 import stat
 import sys
-from collections.abc import Iterable
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from enum import Enum, auto
 from itertools import chain, islice
 from pathlib import Path
@@ -107,6 +106,15 @@ def peers_of(group: int) -> list[tuple[str, int]]:
 def ports_of(group: int) -> list[int]:
     """Return the ports on which a process group listens."""
     return [own for (own, other), _ in _rows_of(group) if not other]
+
+
+def sockets_of(pids: Iterable[int]) -> Iterator[tuple[int, int, int]]:
+    """Yield the process, the port and the peer's port of each of their TCP sockets. That of a listener's peer is 0."""
+    holders: dict[str, int] = {}
+    for pid in pids:
+        with contextlib.suppress(OSError):
+            holders |= dict.fromkeys(_links_of(pid), pid)
+    yield from ((holders[end.link], *ports) for ports, end in _rows() if end.link in holders)
 
 
 def _rows_of(group: int) -> Iterator[tuple[tuple[int, int], _End]]:

@@ -3,7 +3,8 @@
 import contextlib
 import os
 import signal
-from collections.abc import Mapping
+import tempfile
+from collections.abc import Iterator, Mapping
 from pathlib import Path
 
 from fencepost.harness.application.processes.output_tail import OutputTail
@@ -22,6 +23,18 @@ def with_probe(variables: Mapping[str, str]) -> dict[str, str]:
     """Return these further environment variables with one that makes Python load the probe."""
     path = variables.get("PYTHONPATH", os.environ.get("PYTHONPATH"))
     return {**variables, "PYTHONPATH": os.pathsep.join(filter(None, (str(PROBE.parent), path)))}
+
+
+@contextlib.contextmanager
+def listing_files(variable: str, paths: list[Path]) -> Iterator[None]:
+    """After the block, add the files that the probes of its programs have listed under this environment variable."""
+    with tempfile.NamedTemporaryFile(prefix="fencepost-files-") as file:
+        os.environ[variable] = file.name
+        try:
+            yield
+        finally:
+            del os.environ[variable]
+        paths += [Path(os.fsdecode(name)) for name in sorted(set(file.read().split(b"\0")[:-1]))]
 
 
 def dump_stacks(group: int, tail: OutputTail, clock: Clock) -> str:

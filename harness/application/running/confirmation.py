@@ -33,8 +33,10 @@ def confirmed(
     causes_file: has the causes that any worker of this command has confirmed, a line each.
     """
     durations = skipped.course.durations
-    if skipped.verdict != "invalid" or durations is None or not durations.may_mislead:
+    if skipped.verdict != "invalid" or durations is None or not durations.may_mislead or skipped.course.is_cut_off:
         return skipped
+    if plan.on_unconfirmed is not None:
+        plan.on_unconfirmed(skipped)
     where = f"{run.service}/{trouble}"
     with open(causes_file, "a+", encoding="utf-8") as causes:
         # A worker with a failure of the same kind waits for this one's repeat.
@@ -43,7 +45,8 @@ def confirmed(
         if {f"{where}/{rule}\n" for rule in _rules(skipped)} <= set(causes):
             return _noted(skipped, durations, Confirmation.SAME_CAUSE)
         real, how = _repeat(replace(plan, time=Time()), run, skipped, watch)
-        os.write(causes.fileno(), "".join(f"{where}/{rule}\n" for rule in _rules(real)).encode())
+        if how is Confirmation.FAILED:
+            os.write(causes.fileno(), "".join(f"{where}/{rule}\n" for rule in _rules(real)).encode())
     return _noted(real, durations._replace(rules=_rules(skipped)), how)
 
 
@@ -60,6 +63,8 @@ def _repeat(
     real = plan.run(run, watch)
     if real.verdict == "valid":
         return real, Confirmation.PASSED
+    if real.course.is_cut_off:
+        return real, Confirmation.UNDECIDED
     if real.course.has_old_output or (real.verdict == "invalid" and not _begins_afresh(plan, run, watch)):
         advice = "let --setup reset the other servers, or give --no-skip-waits"
         return _undecided(

@@ -7,7 +7,6 @@ import contextlib
 import dataclasses
 import hashlib
 import os
-import tempfile
 import time
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
@@ -15,6 +14,7 @@ from pathlib import Path
 from fencepost.harness.application.deployment.description import Deployment
 from fencepost.harness.application.processes.output_tail import secrets_of
 from fencepost.harness.application.processes.probe.sitecustomize import READ_FILES
+from fencepost.harness.application.processes.stack_dumps import listing_files
 from fencepost.harness.application.running.plan import Plan
 from fencepost.harness.results.runs.program_files import MOST_FILES, ProgramFiles
 from fencepost.harness.runtime.shell import ShellCommand
@@ -42,13 +42,8 @@ class Reads:
 def noting_reads() -> Iterator[Reads]:
     """Yield what the programs that are started in the block read. It is complete after the block."""
     reads = Reads()
-    with tempfile.NamedTemporaryFile(prefix="fencepost-reads-") as file:
-        os.environ[READ_FILES] = file.name
-        try:
-            yield reads
-        finally:
-            del os.environ[READ_FILES]
-        reads.paths = [Path(os.fsdecode(name)) for name in sorted(set(file.read().split(b"\0")[:-1]))]
+    with listing_files(READ_FILES, reads.paths):
+        yield reads
 
 
 class Fingerprint:
@@ -79,7 +74,7 @@ class Fingerprint:
         for secret in (*deployment.secrets, *deployment.cluster.users.passwords.values()):
             text = text.replace(secret, "")
         self.digest = hashlib.sha256(text.encode()).hexdigest()[:16]
-        self.unknown = _why_elsewhere(deployment)
+        self.unknown = why_elsewhere(deployment)
         if not files.is_complete:
             self.unknown = self.unknown or f"its folders have more than {MOST_FILES:,} files"
 
@@ -104,7 +99,18 @@ def _words_of(words: Sequence[str] | ShellCommand) -> Sequence[str]:
     return words.text.split() if isinstance(words, ShellCommand) else words
 
 
-def _why_elsewhere(deployment: Deployment) -> str | None:
+def command_texts(deployment: Deployment) -> Iterator[str]:
+    """Yield all that may name a file: the commands, and the values of their variables."""
+    yield from (part.text for part in _parts(deployment) if isinstance(part, ShellCommand))
+    for service in deployment.services:
+        yield from _words_of(service.command.words)
+        yield from (
+            value for name, value in service.command.environment.filled({}).items() if name not in _OF_THE_SHELL
+        )
+
+
+def why_elsewhere(deployment: Deployment) -> str | None:
+    """Return which service has its files and processes out of sight, or None."""
     for service in deployment.services:
         words = " ".join(_words_of(service.command.words)).split()
         if any(service.command.controls) or not _LAUNCHERS.isdisjoint(map(os.path.basename, words)):

@@ -16,12 +16,14 @@ failure.
 
 import contextlib
 import json
+import math
 import os
 import re
 import tempfile
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
+from time import monotonic
 from typing import Any, ClassVar, NamedTuple
 
 from fencepost.harness.application.cluster.feeder import least_us
@@ -43,6 +45,8 @@ from fencepost.nemesis.generators.selection import ALL
 _LONGEST_NAME = 100
 #: Enough to start real brokers, and to check and store a run, on a busy machine.
 _OWN_WORK_S = 300
+#: A run that is cut off gets this long to end by itself. It may hang in a command, such as its setup.
+_ENDING_S = 25
 
 
 class Run(NamedTuple):
@@ -61,6 +65,7 @@ class Run(NamedTuple):
     effects: where the input must end, as runs without faults have shown. None if there were none yet.
     staged: the consumers to release one by one, with the script's input in reverse.
     reading: the partitions that are read in a run without faults, and so must be here.
+    removes_dead_members: a group need not wait for the session of a process that has ended.
     """
 
     name: str
@@ -76,6 +81,7 @@ class Run(NamedTuple):
     effects: ExpectedEffects | None = None
     staged: Sequence[Consumer] = ()
     reading: Sequence[str] = ()
+    removes_dead_members: bool = False
 
     @property
     def service(self) -> str:
@@ -150,6 +156,8 @@ class Plan:
     hits_instances: random faults may kill, stop and pause the application, and not only the brokers.
     longest_timeout_us: random faults outlast the clients' timeouts up to this one.
     reduced_rules: one failure is repeated and shrunk for each violated rule, up to so many rules; None for all.
+    cut_off_s: the monotonic time at which its runs are ended, however far they are.
+    on_unconfirmed: gets a failure before that is repeated in real time.
     """
 
     deployment: Deployment
@@ -163,6 +171,8 @@ class Plan:
     longest_timeout_us: int = 60_000_000
     reduced_rules: int | None = None
     time: Time = field(default_factory=Time)
+    cut_off_s: float = math.inf
+    on_unconfirmed: Callable[[ApplicationResult], None] | None = None
 
     @property
     def needs_baseline(self) -> bool:
@@ -190,7 +200,9 @@ class Plan:
         """Return the cluster of a run, not yet started. In a worker, its deadline begins. Raises InputError."""
         # A script may let failed services restart, and extend the timeout.
         deployment = self.deployment if run.script is None else run.script.applied_to(self.deployment)
-        set_deadline(limit_s := self.longest_s + (deployment.timeout_us - self.deployment.timeout_us) / 1_000_000)
+        limit_s = self.longest_s + (deployment.timeout_us - self.deployment.timeout_us) / 1_000_000
+        limit_s = min(limit_s, max(0, self.cut_off_s - monotonic()) + _ENDING_S)
+        set_deadline(limit_s)
         cluster = self.time.new_cluster(deployment.with_instances(run.instances, run.service), run, watch)
         if deployment.keeps_records:
             set_deadline(limit_s, lambda: [line for one in cluster.supervisors for line in one.output])

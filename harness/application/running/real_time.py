@@ -95,6 +95,8 @@ def _run_application(plan: Plan, run: Run, cluster: LiveCluster, watch: Progress
 
     cluster.course.must_catch_up, cluster.course.committing = plan.deployment.until_caught_up, list(run.committing)
     cluster.course.reading = run.reading
+    cluster.course.removes_dead_members = run.removes_dead_members
+    cluster.course.cut_off_s = plan.cut_off_s
     watch.begin("running")
     with closing(_services_of(run, cluster, watch)) as services:
         if services.start(supervise):

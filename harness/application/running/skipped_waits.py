@@ -9,7 +9,6 @@ import os
 import tempfile
 import time
 import weakref
-from fencepost.harness.application.processes.socket_holders import with_descendants
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from urllib.parse import urlsplit
@@ -17,6 +16,7 @@ from urllib.parse import urlsplit
 from fencepost.harness.application.cluster.live_cluster import DeployedCluster, LiveCluster
 from fencepost.harness.application.deployment.course import Durations
 from fencepost.harness.application.deployment.description import Deployment
+from fencepost.harness.application.processes.socket_holders import with_descendants
 from fencepost.harness.application.processes.stack_dumps import is_go
 from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.application.running.confirmation import confirmed
@@ -53,7 +53,8 @@ class _SkippingCluster(DeployedCluster):
         real_rate_ns, clock_ns = self._clock.real_rate_ns, self._clock.monotonic_ns() - self._began_ns
         # Fencepost's own servers answer at once, and in one piece.
         own = [self.control_url, *([] if self.course.deployment.schema_registry else [self.schema_registry_url])]
-        has_called = bool(self.dependencies.databases or self._clock.called_ports - {urlsplit(url).port for url in own})
+        self.course.called_ports = self._clock.called_ports - {urlsplit(url).port for url in own}
+        has_called = bool(self.dependencies.databases or self.course.called_ports)
         self.course.durations = self.course.durations or Durations(
             clock_us=clock_ns // 1000,
             real_us=(time.monotonic_ns() - self._began_ns) // 1000,

@@ -15,14 +15,12 @@ import selectors
 import socket
 import threading
 import time
-from collections.abc import Collection, Iterable
-from fencepost.harness.application.skipping.page import WALL_VARIABLE
 from collections import Counter
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 
 from fencepost.harness.application.skipping.alarms import AlarmEvent, Alarms
 from fencepost.harness.application.skipping.blocking import unknown_call, why_real_time
-from fencepost.harness.application.skipping.page import NEVER, VARIABLE, Page, Port, new_page
+from fencepost.harness.application.skipping.page import NEVER, VARIABLE, WALL_VARIABLE, Page, Port, new_page
 from fencepost.harness.application.skipping.threads import ASLEEP, RunThreads, Thread
 from fencepost.harness.runtime.clock import Clock, Ready
 

@@ -8,7 +8,7 @@ A program that dies of one error may mishandle the next of its class. So a case 
 
 import time
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import StrEnum
 from typing import Any
 
@@ -18,15 +18,16 @@ from fencepost.checkers.kafka.application.rules import harm_rank
 from fencepost.harness.application.results.load import was_only_late
 from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.application.running.campaign import outcome_of
-from fencepost.harness.application.running.plan import Plan
+from fencepost.harness.application.running.plan import Plan, Run
 from fencepost.harness.application.sweep.cases import Area, SweepCase
 from fencepost.harness.application.sweep.reach import why_not_reached
 from fencepost.harness.application.sweep.requests import Request, request_from_json, requests_in
 from fencepost.harness.application.sweep.steps import ServiceStep, steps_in
-from fencepost.harness.runtime.pool import ending_cleanly
+from fencepost.harness.runtime.pool import ending_cleanly, report
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.subject import Keeping
+from fencepost.harness.search.suspects import unconfirmed
 
 
 class State(StrEnum):
@@ -125,6 +126,7 @@ def run_case(plan: Plan, case: SweepCase, keeping: Keeping) -> SeedOutcome:
 
 
 def _run_with_one_error(plan: Plan, case: SweepCase, keeping: Keeping) -> SeedOutcome:
+    plan = replace(plan, on_unconfirmed=lambda failure: report(_outcome_of(case, case.run, failure)))
     with ending_cleanly():
         result = plan.run(run := case.run, NO_PROGRESS, case.area)
         if was_late := result.verdict == "unknown" and was_only_late(result.run.gaps):
@@ -135,15 +137,22 @@ def _run_with_one_error(plan: Plan, case: SweepCase, keeping: Keeping) -> SeedOu
             result = result.with_gap(missed)
         if keeping.keeps_all or result.verdict != "valid":
             plan.store(result, f"sweep-{case.cell}")
+    outcome = _outcome_of(case, run, result)
+    outcome.extra["repeated_for_load"] = was_late
+    outcome.gaps = [missed] if missed else sorted(outcome.gaps, key=lambda gap: gap.kind != GapKind.ACCEPTED)
+    if result.course.is_cut_off and outcome.verdict == "invalid":
+        return unconfirmed(outcome, "--time-limit ended the run")
+    return outcome
+
+
+def _outcome_of(case: SweepCase, run: Run, result: ApplicationResult) -> SeedOutcome:
     # The first violation gives the cause, and the story.
     result.data["violations"].sort(key=lambda violation: (bool(violation["client_bug"]), harm_rank(violation["rule"])))
     outcome = outcome_of(run, result)
-    outcome.gaps = [missed] if missed else sorted(outcome.gaps, key=lambda gap: gap.kind != GapKind.ACCEPTED)
     outcome.extra |= {
         # The sweep's second round fails the requests that this fault has provoked.
         "requests": [one for one in requests_in(result) if one.times and one.is_before_work],
         "restarts": result.course.processes.restarts,
-        "repeated_for_load": was_late,
         "fault": case.what,
         "exited": case.area is not Area.RESTART and any(record.exits for record in result.course.processes.supervisors),
         "steps": steps_in(result),

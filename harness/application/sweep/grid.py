@@ -107,10 +107,10 @@ class Grid:
     def causes(self) -> dict[CommonCause, list[Cell]]:
         """Return the failures by their cause: the most harmful first, and among equals the likeliest."""
         failed, causes = self.having(State.FAILED), dict[CommonCause, list[Cell]]()
-        direct = set(map(_cause_of, failed))
+        direct = set(map(cause_of, failed))
         for cell in failed:
             assert cell.outcome is not None
-            cause = _cause_of(cell)
+            cause = cause_of(cell)
             # An error that ends the process, or a fault of the brokers, often only leads to a mistake that is known.
             if cell.outcome.extra["restarts"] and cause.area not in (Area.BAD_RECORD, Area.INPUT):
                 areas = [Area.RESTART]
@@ -137,8 +137,8 @@ class Grid:
         return series.conclude([whole])
 
 
-def _cause_of(cell: Cell) -> CommonCause:
-    """A known bug is the cause only if it explains all violations."""
+def cause_of(cell: Cell) -> CommonCause:
+    """Return the cause of a failure. A known bug is the cause only if it explains all violations."""
     assert cell.outcome is not None
     violation = min(cell.outcome.violations, key=lambda one: bool(one.get("client_bug")))
     bug = violation.get("client_bug")

@@ -1,4 +1,4 @@
-"""In which order the cases of a sweep run, and which of them `--quick` takes."""
+"""In which order the cases of a sweep run."""
 
 from collections.abc import Callable, Hashable, Iterable
 from itertools import groupby, zip_longest

@@ -31,6 +31,7 @@ from fencepost.harness.application.sweep import (
 )
 from fencepost.harness.application.sweep.cases import Area, SweepCase
 from fencepost.harness.application.sweep.cells import Cell, State
+from fencepost.harness.application.sweep.hints import hints_of
 from fencepost.harness.application.sweep.input_cases import Never
 from fencepost.harness.application.sweep.requests import Request, requests_in
 from fencepost.harness.application.sweep.steps import ServiceStep, input_began_us, steps_in, untried_steps
@@ -62,6 +63,7 @@ class SweepPlanner:
     """Knows the run without faults.
 
     requests: those of that run.
+    hints: the risky settings that it has shown.
     restarts: the case of each service that provokes the requests of its start.
     """
 
@@ -76,6 +78,7 @@ class SweepPlanner:
         self._others = [
             Target(one, plan, reference, watched, seed) for one in plan.deployment.services if one not in active
         ]
+        self.hints = [hint for target in self._targets.values() for hint in hints_of(target)]
         self.restarts = [case for target in self._targets.values() for case in other_cases.restart(target)]
 
     def first_round(self) -> Iterator[SweepCase]:

@@ -4,19 +4,23 @@ The `SweepPlanner` makes its cases in two rounds. The first has the requests of 
 those that the application sent only because of a fault in the first, such as a search for a new coordinator.
 """
 
+import math
+import time
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
 
 from fencepost.harness.application.running.campaign import ApplicationSubject
+from fencepost.harness.application.sweep import quick
 from fencepost.harness.application.sweep.cases import UNDER, Phase, SweepCase
 from fencepost.harness.application.sweep.cells import Cell, run_case
-from fencepost.harness.application.sweep.grid import Grid
-from fencepost.harness.application.sweep.order import in_turns, is_quick
+from fencepost.harness.application.sweep.grid import Grid, cause_of
+from fencepost.harness.application.sweep.order import in_turns
 from fencepost.harness.application.sweep.planner import SweepPlanner
 from fencepost.harness.search import subject
+from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign
-from fencepost.harness.search.subject import About, Round
+from fencepost.harness.search.subject import About, Finding, Round
 from fencepost.histories.errors import InputError
 from fencepost.histories.suggestions import did_you_mean
 
@@ -35,20 +39,20 @@ class Sweep(ApplicationSubject):
     is_quick: bool = False
     #: Those of the rounds so far, by name, in the order of the grid.
     _cases: dict[str, SweepCase] = field(default_factory=dict, init=False)
+    _cut_off_s: float = field(default=math.inf, init=False)
 
     @property
     def about(self) -> About:
-        return super().about._replace(name="sweep", draw_from=None, has_summary=False)
+        return super().about._replace(name="sweep", draw_from=None, has_summary=False, cuts_runs_off=True)
 
     def identity(self) -> str:
         return " ".join([super().identity(), str(self.seed), str(self.is_quick), *self.patterns])
 
     def rounds(self, campaign: Campaign) -> Iterator[Round]:
+        self._cut_off_s = time.monotonic() + (campaign.config.time_limit_s or math.inf)
         first = list(self.planner.first_round())
         if self.is_quick:
-            yield self._round("quick", list(filter(is_quick, first)))
-            if letters := list(filter(is_quick, self.planner.second_round(self.grid(campaign).cells))):
-                yield self._round("dead letters", letters)
+            yield from self._quick_rounds(campaign, first)
             return
         yield self._round("sweep", self._chosen(first, self._causes_for_patterns(first)))
         second = list(self.planner.second_round(self.grid(campaign).cells))
@@ -56,11 +60,23 @@ class Sweep(ApplicationSubject):
             require_matches(self.patterns, [*first, *second], "application", "exec")
         yield self._round("sweep of the rarer requests", self._chosen(second))
 
+    def _quick_rounds(self, campaign: Campaign, first: Sequence[SweepCase]) -> Iterator[Round]:
+        is_exact = self.plan.is_exact  # a wait costs nothing there
+        cases = quick.within_budget(first, self.planner.hints)
+        yield self._round("quick", cases if is_exact else quick.with_short_waits(cases))
+        second = list(self.planner.second_round(self.grid(campaign).cells))
+        if letters := quick.within_budget(second, (), quick.DEAD_LETTER_BUDGET):
+            yield self._round("dead letters", letters if is_exact else list(map(quick.without_session_wait, letters)))
+
+    def finding_of(self, failure: SeedOutcome) -> Finding:
+        cell = Cell(self._cases[failure.name], failure)
+        return Finding(cause_of(cell), f"{failure.name} has failed. When {cell.what}: {cell.reason}")
+
     def grid(self, campaign: Campaign) -> Grid:
         """Return the cases so far with their outcomes."""
         cells = [Cell(case, campaign.named.get(name)) for name, case in self._cases.items()]
         limits = self.planner.limits() + (["the other cases (--case)"] if self.patterns else [])
-        left = [case for case in self.planner.first_round() if not is_quick(case)] if self.is_quick else []
+        left = [case for case in self.planner.first_round() if case.name not in self._cases] if self.is_quick else []
         # What was not run after a failure is no reason for UNKNOWN.
         stopped = None if campaign.config.until_failure and campaign.found() else campaign.stopped
         if self.patterns:
@@ -70,8 +86,9 @@ class Sweep(ApplicationSubject):
     def _round(self, title: str, cases: Sequence[SweepCase]) -> Round:
         new = {case.name: case for case in cases if case.name not in self._cases}
         self._cases |= new
-        ordered = in_turns(new.values())
-        return Round.of(title, [subject.Case(case.name, partial(run_case, self.plan, case)) for case in ordered])
+        ordered = quick.hinted_first(in_turns(new.values()), self.planner.hints)
+        plan = replace(self.plan, cut_off_s=self._cut_off_s)
+        return Round.of(title, [subject.Case(case.name, partial(run_case, plan, case)) for case in ordered])
 
     def _chosen(self, cases: Sequence[SweepCase], causes: Sequence[SweepCase] = ()) -> list[SweepCase]:
         if not (patterns := self.patterns):

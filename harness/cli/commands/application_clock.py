@@ -37,6 +37,9 @@ def on_its_clock(plan: Plan, options: ApplicationOptions, arguments: list[str] |
     if (why := why_not_skipped(plan.deployment)) is not None:
         remark(f"waits are not skipped: {why}")
         return plan
+    if options.quick and not (typed_parameters(["skip_waits"]) or may_gain(plan.deployment)):
+        remark("waits are not skipped: a Go program cannot use the clock")
+        return plan
     return with_skipped_waits(plan)
 
 

@@ -8,6 +8,7 @@ do not fit.
 
 import shlex
 from collections.abc import Iterator, Sequence
+from contextlib import nullcontext
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -16,6 +17,7 @@ from typing import Any
 import click
 
 from fencepost.checkers.core.conclusion import Conclusion
+from fencepost.harness.application.processes.footprint import watching_footprint
 from fencepost.harness.application.processes.output_tail import without_secrets
 from fencepost.harness.application.results import summary
 from fencepost.harness.application.results.durations import add_durations
@@ -30,10 +32,11 @@ from fencepost.harness.application.sweep.page import write_page
 from fencepost.harness.application.sweep.planner import SweepPlanner, watching_script
 from fencepost.harness.application.sweep.search import Sweep
 from fencepost.harness.cli.commands import application_campaign, application_output
+from fencepost.harness.cli.commands.application_jobs import measured_jobs
 from fencepost.harness.cli.commands.application_options import ApplicationOptions
 from fencepost.harness.cli.commands.campaigns import run_cases
 from fencepost.harness.cli.commands.ending import Results, conclude
-from fencepost.harness.cli.options import refuse, typed_command
+from fencepost.harness.cli.options import refuse, remark, typed_command
 from fencepost.harness.results.terminal import guarantees, junit, output
 from fencepost.harness.results.terminal.layout import Rank
 from fencepost.harness.results.terminal.screen import Screen
@@ -66,17 +69,25 @@ def run_and_print(plan: Plan, options: ApplicationOptions) -> int:
     refuse(["schedule", "runs", "first", "faults", "dask", "budget"], "a sweep chooses its own runs; leave it out")
     never = read_never(options.never, plan.deployment.fed)  # the kinds of unusual input to leave out
     seed = options.seed
+    measures_jobs = not (options.jobs or plan.is_exact)
     options = replace(options, jobs=application_campaign.wanted_jobs(plan, options))
     application_campaign.check_options(plan, [], options)
     # If the first run changes files in the working directory, parallel runs would share them.
     files, showing = application_campaign.changed_at(), partial(application_campaign.progress_of_run, options, True)
-    watched = run_without_faults(plan, seed, showing, script=watching_script(plan.deployment))
+    with watching_footprint() if measures_jobs else nullcontext() as footprint:
+        watched = run_without_faults(plan, seed, showing, script=watching_script(plan.deployment))
     if not application_campaign.can_go_on(plan, watched, []):
         # The run without faults has not passed, or did nothing that a fault could hit.
         return application_output.conclude(plan, [application_campaign.never_valid(plan, watched)], options)
     planner = SweepPlanner(plan, watched.reference, watched.result, seed, never)
     sweep = Sweep(plan, watched.reference, planner=planner, seed=seed, patterns=options.cases, is_quick=options.quick)
-    done = run_cases(sweep, replace(options, jobs=application_campaign.possible_jobs(plan, options, files)))
+    if not sweep.patterns:
+        remark(*(hint.words for hint in planner.hints))
+    if measures_jobs:
+        jobs, room = measured_jobs(plan, watched.result.course, footprint)
+    else:
+        jobs, room = application_campaign.possible_jobs(plan, options, files), None
+    done = run_cases(sweep, replace(options, jobs=jobs), room=room)
     grid = sweep.grid(done)
     # The repetition of one case leaves the page of the whole sweep alone.
     name = "quick" if sweep.is_quick else "sweep-cases" if sweep.patterns else "sweep"
@@ -206,6 +217,7 @@ def _data(done: Campaign, grid: Grid, conclusion: Conclusion, page: Path | None)
             "outcomes": cell.outcome.extra.get("outcomes", []) if cell.outcome else [],
             "run_directory": cell.run_directory,
             "elapsed_s": round(cell.outcome.wall_seconds, 3) if cell.outcome else None,
+            "skip_waits": cell.outcome.extra.get("skip_waits") if cell.outcome else None,
         }
         for cell in grid.cells
     ]

@@ -19,6 +19,7 @@ from fencepost.harness.cli import options as shared
 from fencepost.harness.cli.commands import shrink_output
 from fencepost.harness.cli.option_effects import missing_faults, with_missing_faults
 from fencepost.harness.cli.options import (
+    remark,
     typed_command,
     typed_options,
 )
@@ -74,6 +75,9 @@ def progress_callback(watch: ProgressListener, what: str, config: CampaignConfig
 
     def show(campaign: Campaign) -> None:
         nonlocal shown, done_before, resumed_before
+        while campaign.announcements:
+            with watch.paused():
+                remark(campaign.announcements.pop(0))
         if not config.is_simulation and campaign.round is not None and campaign.round is not shown:
             shown, done_before, resumed_before = campaign.round, campaign.done, campaign.resumed
             watch.begin(*(of_seeds if shown.title is None else (shown.title, "cases", shown.size, None)))

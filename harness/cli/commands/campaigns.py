@@ -12,6 +12,7 @@ The imports are late, so that `--help` is fast.
 """
 
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -30,6 +31,7 @@ from fencepost.harness.cli.values import PATH
 from fencepost.histories.errors import EXIT_CODES, FencepostError, InputError
 
 if TYPE_CHECKING:
+    from fencepost.harness.runtime.room import Room
     from fencepost.harness.search.results import Campaign, CampaignConfig, Subject
     from fencepost.harness.simulation.spec import RunSpec
 
@@ -144,23 +146,33 @@ def campaign_config(
     )
 
 
-def run_with_progress(config: "CampaignConfig", options: SearchOptions, is_here: bool = False) -> "Campaign":
+def run_with_progress(
+    config: "CampaignConfig", options: SearchOptions, is_here: bool = False, room: "Room | None" = None
+) -> "Campaign":
     """Run a campaign as --dask and --resume say. Raises FencepostError if one of seeds ends before its first result.
 
     is_here: the cases run in this process. They show their own progress, and remove the old --junit.
+    room: decides how many run at once. The user has not asked for that, so each failure must recur alone.
     """
     from fencepost.harness.cli.commands.campaign_output import progress_callback
     from fencepost.harness.results.terminal.junit import remove_junit
     from fencepost.harness.results.terminal.progress import Progress
-    from fencepost.harness.runtime.pool import ThisProcess
+    from fencepost.harness.runtime.pool import Pool, ThisProcess
     from fencepost.harness.search.campaign import run_campaign
 
     with pools(options.dask, config.jobs) as make_pool, Progress(hidden=is_here) as watch:
         # An old report must not pass for the result of this campaign.
         remove_junit(None if is_here else options.junit)
         show = progress_callback(watch, "campaign", config)
+        if room is not None:
+            make_pool = partial(Pool, room=room)
         done = run_campaign(
-            config, show, make_pool=ThisProcess if is_here else make_pool, resume=options.resume, on_round=show
+            config,
+            show,
+            make_pool=ThisProcess if is_here else make_pool,
+            resume=options.resume,
+            on_round=show,
+            confirms_alone=room is not None,
         )
     if not done.done and config.subject.about.has_summary:
         raise FencepostError("interrupted before the first seed was done")
@@ -173,10 +185,12 @@ def run_with_progress(config: "CampaignConfig", options: SearchOptions, is_here:
     return done
 
 
-def run_cases(subject: "Subject", options: SearchOptions, is_here: bool = False) -> "Campaign":
+def run_cases(
+    subject: "Subject", options: SearchOptions, is_here: bool = False, room: "Room | None" = None
+) -> "Campaign":
     """Run a campaign that has only named cases. Raises InputError, unless a case has failed before that."""
     options = replace(options, first=1, dask=None)
-    done = run_with_progress(campaign_config(subject, 0, options), options, is_here=is_here)
+    done = run_with_progress(campaign_config(subject, 0, options), options, is_here=is_here, room=room)
     if isinstance(done.error, InputError) and not done.count("invalid"):
         raise done.error
     return done

@@ -10,6 +10,7 @@ from typing import Any
 import pytest
 from command_line import in_process
 
+from fencepost.harness.application.sweep import quick
 from fencepost.harness.application.virtual.launch import close_fork_servers
 
 pytest.importorskip("aiokafka")
@@ -193,3 +194,31 @@ def test_an_outbox_that_nobody_has_declared_holds_its_rows_too(execute: Execute,
         UNDECLARED_OUTBOX, switch, "--feed in:10/s --duration 3s --virtual-time --jobs 1 --case Produce/kill-before"
     )
     assert result["verdict"] == verdict, (result["gaps"], result["cases"][0]["reason"])
+
+
+def test_the_time_limit_ends_a_program_that_spins(execute: Execute) -> None:
+    program = DEAD_LETTERS.replace("topic = ", "while record.key is None: pass\n            topic = ")
+    result = execute(program, "careful", f"{FED} --skip-waits --case no-key --time-limit 25s")
+    stored = json.loads(Path(result["cases"][0]["run_directory"], "results.json").read_text())
+    line = (HEAD + program).partition("while record.key")[0].count("\n") + 1
+    assert (result["verdict"], f"app.py:{line}" in str(stored["application"]["waits"])) == ("unknown", True)
+
+
+def test_a_risky_setting_is_tested_first(execute: Execute) -> None:
+    options = f"{FED} --brokers 3 --skip-waits --quick --until-failure"
+    result = execute(DEAD_LETTERS.replace('acks="all"', "acks=1"), "careful", options, "--jobs", "1")
+    ran = [(case["name"], case["state"]) for case in result["cases"] if case["state"] != "not-run"]
+    assert ran == [("scenario/unreplicated-tail", "failed")]
+
+
+@pytest.mark.parametrize("protocol", ["classic", "consumer"])
+def test_only_one_kill_of_quick_waits_for_the_session(
+    execute: Execute, protocol: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(quick, "is_quick", lambda case: case.matches("OffsetCommit/kill-*"))
+    program = IN_THREAD.replace(" and record.offset() == 45", "").replace(
+        '"g",', f'"g", "group.protocol": "{protocol}",'
+    )
+    result = execute(program, "careful", f"{FED} --quick")
+    assert result["verdict"] == "valid", result["gaps"]
+    assert [case["skip_waits"]["clock_us"] > 45_000_000 for case in result["cases"]] == [True, False]

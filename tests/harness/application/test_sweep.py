@@ -31,12 +31,14 @@ from fencepost.harness.application.results.client_bugs import BUG_IDS
 from fencepost.harness.application.running import real_time
 from fencepost.harness.application.running.plan import Plan
 from fencepost.harness.application.running.series import run_without_faults
-from fencepost.harness.application.sweep.cases import Proof, SweepCase
+from fencepost.harness.application.sweep.cases import Area, Proof, Row, SweepCase
 from fencepost.harness.application.sweep.cells import Cell, State, run_case
 from fencepost.harness.application.sweep.grid import Grid
+from fencepost.harness.application.sweep.hints import Hint
 from fencepost.harness.application.sweep.input_cases import UNUSUAL, read_never
 from fencepost.harness.application.sweep.order import in_turns, is_quick
 from fencepost.harness.application.sweep.planner import SweepPlanner, watching_script
+from fencepost.harness.application.sweep.quick import with_short_waits, within_budget
 from fencepost.harness.application.sweep.reach import why_not_reached
 from fencepost.harness.application.sweep.words import grid_lines, mark_of
 from fencepost.harness.application.virtual.launch import close_fork_servers
@@ -200,6 +202,19 @@ def test_what_is_typed_decides_about_quick_and_its_clock(
     assert (bool(given["quick"]), bool(given["skip_waits"])) == chosen
 
 
+def test_quick_has_a_budget_for_any_number_of_calls(planned: Planned) -> None:
+    usual = list(planned.cases.values())
+    assert within_budget(usual, []) == list(filter(is_quick, usual))
+    lost = planned.cases["Produce:numbered/lost"]
+    calls = [replace(lost, row=Row("", f"db:call-{place}"), area=Area.CALL) for place in range(200)]
+    other = replace(lost, row=Row("api", "db:call-1"))
+    taken = within_budget([*calls, *usual, other], [Hint("", "", "call-199")])
+    assert (len(taken), other in taken, calls[-1] in taken) == (40, True, True)
+    assert {case.area for case in taken} == {Area.CALL, *(case.area for case in filter(is_quick, usual))}
+    [waiting] = [case for case in with_short_waits(taken) if not case.run.removes_dead_members]
+    assert waiting.column.startswith("kill")
+
+
 def test_each_script_has_the_same_input_and_can_be_stored(planned: Planned) -> None:
     course = Course(planned.plan.deployment, feeds=planned.plan.deployment.feeds)
     for case in planned.cases.values():
@@ -314,16 +329,23 @@ def test_a_failure_has_its_command_its_replay_and_its_cell_on_the_page(fencepost
 @pytest.mark.soak
 def test_a_sweep_that_is_cut_short_is_unknown_and_can_be_resumed(fencepost: Command) -> None:
     options = (*SMALL, "--case", "Produce/*-once", "--junit", "junit.xml")
-    assert sweep(fencepost, *options, "--time-limit", "1ms")["verdict"] == "unknown"
-    assert 'errors="1" skipped="2"' in Path("junit.xml").read_text()
+    result = sweep(fencepost, *options, "--time-limit", "1ms")
+    assert (result["verdict"], "--time-limit ended the run" in result["cases"][0]["reason"]) == ("unknown", True)
+    assert 'errors="2" skipped="2"' in Path("junit.xml").read_text()
     result = sweep(fencepost, *options, "--resume")
-    assert (result["verdict"], result["resumed"], list(Path("store").glob("*.journal"))) == ("valid", 1, [])
+    assert (result["verdict"], result["resumed"], list(Path("store").glob("*.journal"))) == ("valid", 0, [])
+
+
+def interrupt(campaign: Campaign) -> None:
+    if campaign.done:
+        raise KeyboardInterrupt
 
 
 @pytest.mark.soak
 @pytest.mark.parametrize("clock", ["--virtual-time", "--skip-waits"])
-def test_no_result_is_resumed_after_an_edit(fencepost: Command, clock: str) -> None:
-    options = (*SMALL, clock, "--case", "Produce/*-once", "--time-limit", "1ms", "--resume")
+def test_no_result_is_resumed_after_an_edit(fencepost: Command, clock: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(campaign_output, "progress_callback", lambda *_: interrupt)
+    options = (*SMALL, clock, "--case", "Produce/*-once", "--resume")
     assert [sweep(fencepost, *options)["resumed"] for _ in range(2)] == [0, 1]
     Path("service.py").write_text(Path("service.py").read_text() + "# edited")
     assert sweep(fencepost, *options)["resumed"] == 0
@@ -331,10 +353,6 @@ def test_no_result_is_resumed_after_an_edit(fencepost: Command, clock: str) -> N
 
 @pytest.mark.soak
 def test_scenarios_run_at_once_and_are_resumed(fencepost: Command, monkeypatch: pytest.MonkeyPatch) -> None:
-    def interrupt(campaign: Campaign) -> None:
-        if campaign.done:
-            raise KeyboardInterrupt
-
     command = (
         "exec",
         *SMALL,

@@ -20,6 +20,8 @@ from typing import Any
 _STDERR = 2
 #: The environment variable that names the list of those files.
 READ_FILES = "FENCEPOST_READ_FILES"
+#: The one for the files that it writes, which runs at once would share.
+WRITTEN_FILES = "FENCEPOST_WRITTEN_FILES"
 #: The one that names the list of the places from which the program has called its clients.
 CALL_SITES = "FENCEPOST_CALL_SITES"
 
@@ -64,17 +66,30 @@ def _stack(title: str, frames: "list[tuple[Any, int]]") -> str:
 
 def note_reads() -> None:
     """From now on, list each module and each file that is read, if Fencepost asks for that. It needs Python 3.8."""
-    if not (hasattr(sys, "addaudithook") and os.access(os.environ.get(READ_FILES, ""), os.W_OK)):
+    _note_files(READ_FILES, _read_in)
+
+
+def _read_in(event: str, arguments: Any) -> Any:
+    if event == "exec":
+        return getattr(arguments[0], "co_filename", None)
+    return arguments[0] if event == "open" and _written_in(event, arguments) is None else None
+
+
+def _written_in(event: str, arguments: Any) -> Any:
+    if event == "sqlite3.connect" or (event == "open" and (arguments[2] or 0) & (os.O_WRONLY | os.O_RDWR)):
+        return arguments[0]
+    return arguments[1] if event == "os.rename" else None
+
+
+def _note_files(variable: str, file_in: Any) -> None:
+    if not (hasattr(sys, "addaudithook") and os.access(os.environ.get(variable, ""), os.W_OK)):
         return
-    listing, seen = os.open(os.environ[READ_FILES], os.O_WRONLY | os.O_APPEND), set()
+    listing, seen = os.open(os.environ[variable], os.O_WRONLY | os.O_APPEND), set()
     status, standard = os.fstat(listing), os.path.dirname(os.__file__)
 
     def note(event: str, arguments: Any) -> None:
-        if event == "exec":
-            name = getattr(arguments[0], "co_filename", None)
-        elif event == "open" and not (arguments[2] or 0) & (os.O_WRONLY | os.O_RDWR):
-            name = arguments[0]
-        else:
+        name = file_in(event, arguments)
+        if name is None:
             return
         if not isinstance(name, (str, os.PathLike)) or str(name) in seen:
             return
@@ -108,6 +123,7 @@ def _note_call_sites() -> None:
 def _install() -> None:
     _note_call_sites()
     note_reads()
+    _note_files(WRITTEN_FILES, _written_in)
     here = os.path.dirname(__file__)
     sys.path[:] = [folder for folder in sys.path if folder != here]
     signal.signal(signal.SIGURG, lambda *_: os.write(_STDERR, task_stacks().encode(errors="replace")))

@@ -242,3 +242,30 @@ def test_a_restart_at_the_latest_offset_blames_the_setting(has_offset: bool, wor
     run = consumer("a").produce("a")
     (run.commit(1) if has_offset else run).kill().produce("bc", to="in-0").join().fetch(2).produce("c").commit(3)
     assert words in run.check(**SERVICE).violations[0].message
+
+
+@pytest.mark.parametrize(
+    ("rounds", "fetches", "after_fault_s", "facts", "is_stall"),
+    [
+        (6, True, None, {}, True),
+        (5, True, None, {}, False),
+        (6, False, None, {}, False),
+        (6, True, None, {"recover_within_us": 100_000_000}, False),
+        (6, True, 58, {}, False),
+        (6, True, 60, {}, True),
+    ],
+)
+def test_a_crash_loop_at_one_record_is_a_stall_after_six_rounds(
+    rounds: int, fetches: bool, after_fault_s: int | None, facts: dict[str, Any], is_stall: bool
+) -> None:
+    run = consumer().commit(1).ask("app-join", "g", topics=["in"], rebalance_timeout_ms=300_000)
+    if after_fault_s is not None:
+        run.fault().wait(after_fault_s)
+    exits = []
+    for connection in range(rounds):
+        run.wait(1).join()
+        if fetches:
+            run.fetch(1, connection=connection)
+        exits.append([0, len(run.recorder.events)])
+    violations = run.check(pipelines=[], exits=exits, **SERVICE, **facts).violations
+    assert ["exited 6 times at one record" in violation.message for violation in violations] == [True] * is_stall

@@ -1,0 +1,51 @@
+"""Which cases `--quick` takes. That depends on the application's requests, and not on the machine or on the time."""
+
+from collections.abc import Sequence
+from dataclasses import replace
+
+from fencepost.harness.application.sweep.cases import SweepCase
+from fencepost.harness.application.sweep.hints import Hint
+from fencepost.harness.application.sweep.order import in_turns, is_quick
+
+#: The cases of the first round: in all, and at least for each service.
+_BUDGET = 40
+_SERVICE_BUDGET = 16
+#: Those that fail the writes of dead letters.
+DEAD_LETTER_BUDGET = 8
+
+
+def within_budget(cases: Sequence[SweepCase], hints: Sequence[Hint], budget: int | None = None) -> list[SweepCase]:
+    """Return the likely and cheap cases that fit, in their given order. Services, areas and rows take turns."""
+    likely = list(filter(is_quick, cases))
+    budget = budget or max(_BUDGET, _SERVICE_BUDGET * len({case.row.service for case in likely}))
+    distinct = [case for case in likely if not _has_neighbour(case)]
+    ranked = hinted_first([*in_turns(distinct), *in_turns(filter(_has_neighbour, likely))], hints)
+    taken = {case.name for case in ranked[:budget]}
+    return [case for case in likely if case.name in taken]
+
+
+def _has_neighbour(case: SweepCase) -> bool:
+    """A kill before a step leaves nearly the same state as one after the step before."""
+    return case.column == "kill-before"
+
+
+def hinted_first(cases: Sequence[SweepCase], hints: Sequence[Hint]) -> list[SweepCase]:
+    """Return the cases with those of the hints in front."""
+    return sorted(cases, key=lambda case: [not hint.fits(case) for hint in hints])
+
+
+def with_short_waits(cases: Sequence[SweepCase]) -> list[SweepCase]:
+    """Let the runs remove dead members from their groups. The first kill of each service waits for the session."""
+    kills = [case for case in in_turns(cases) if case.column in ("kill-before", "kill-after")]
+    waiting = {case.row.service: case.name for case in reversed(kills)}
+    return [case if case.name in waiting.values() else without_session_wait(case) for case in cases]
+
+
+def without_session_wait(case: SweepCase) -> SweepCase:
+    """Return the case with runs that remove dead members."""
+    return replace(
+        case,
+        run=case.run._replace(removes_dead_members=True),
+        fallback=case.fallback and case.fallback._replace(removes_dead_members=True),
+        other_errors=tuple(map(without_session_wait, case.other_errors)),
+    )

@@ -1,0 +1,39 @@
+"""How many cases of a sweep run at once if the user has not said so. A case that sleeps needs no CPU."""
+
+import math
+
+from fencepost.harness.application.deployment.course import Course
+from fencepost.harness.application.processes.footprint import Footprint
+from fencepost.harness.application.running.plan import Plan
+from fencepost.harness.application.running.sharing import why_shared
+from fencepost.harness.cli.options import remark
+from fencepost.harness.runtime.room import Room, available_bytes, cpu_quota
+from fencepost.harness.search.campaign import available_cpus
+
+#: A case may have a second instance, and the machine has other work.
+_MEMORY_SHARE = 0.4
+#: A case sleeps more than the run without faults, which also loads Fencepost. `Room` sees what it really uses.
+_CASE_CPU_SHARE = 0.5
+_LEAST_CPUS_FOR_CASE = 1 / 16
+
+
+def measured_jobs(plan: Plan, course: Course, footprint: Footprint | None) -> tuple[int, Room | None]:
+    """Return the most cases at once, and what admits each. If it is one, say why.
+
+    course, footprint: those of the run without faults.
+    """
+    if footprint is None:
+        return _one_job("only Linux shows what runs would share")
+    if why := why_shared(course, footprint):
+        return _one_job(why)
+    by_memory = int(_MEMORY_SHARE * available_bytes() / footprint.memory_bytes)
+    if by_memory < 2:
+        return _one_job(f"a run takes {footprint.memory_bytes >> 20:,} MiB of memory")
+    cpus = min(available_cpus(), cpu_quota())
+    by_cpu = math.ceil(cpus / max(_LEAST_CPUS_FOR_CASE, _CASE_CPU_SHARE * min(1, footprint.cpus)))
+    return min(by_memory, by_cpu), Room(least=1 if plan.minds_load else math.ceil(cpus))
+
+
+def _one_job(why: str) -> tuple[int, None]:
+    remark(f"one case at a time, unless you give --jobs: {why}")
+    return 1, None

@@ -1,0 +1,85 @@
+"""The failures of a campaign that do not count yet.
+
+A worker may report a failure before it confirms that, and one that came beside other runs may have to recur alone. A
+failure that is never confirmed is UNKNOWN with what was seen: it is neither dropped nor held against the subject.
+"""
+
+from collections.abc import Hashable
+from dataclasses import replace
+
+from fencepost.checkers.core.gaps import Gap, GapKind
+from fencepost.harness.search.outcome import SeedOutcome
+from fencepost.harness.search.results import Campaign
+from fencepost.harness.search.subject import Case
+
+
+def unconfirmed(failure: SeedOutcome, why: str) -> SeedOutcome:
+    """Return a failure as UNKNOWN, with its violation and its story. `why` completes "RULE failed, but"."""
+    violation = failure.violations[0]
+    gap = Gap(GapKind.UNFINISHED, f"{violation['rule']} failed, but {why}. {violation['message']}")
+    return replace(failure, verdict="unknown", violations=[], claims=[], gaps=[gap])
+
+
+class Suspects:
+    """Announces each cause of failure in `campaign.announcements`, and holds failures back. Cases go by their numbers.
+
+    waiting: the cases that are to be repeated alone, each with the outcome that it had beside others.
+    """
+
+    def __init__(self, campaign: Campaign) -> None:
+        self._campaign = campaign
+        self._subject = campaign.config.subject
+        self.waiting: list[tuple[Case, SeedOutcome]] = []
+        #: What the present or last run of a case has shown, and what the run before its repetition did.
+        self._seen: dict[int, SeedOutcome] = {}
+        self._repeated: dict[int, SeedOutcome] = {}
+        self._announced: set[Hashable] = set()
+        #: Each cause that has shown in a run alone, with the verdict of that run.
+        self._recurred: set[tuple[Hashable, str]] = set()
+
+    def note(self, failure: SeedOutcome) -> None:
+        """Take a failure, which its worker may still be confirming."""
+        if (finding := self._subject.finding_of(failure)) is None:
+            return
+        self._seen[failure.seed] = failure
+        if finding.cause not in self._announced:
+            self._announced.add(finding.cause)
+            self._campaign.announcements.append(finding.words)
+
+    def settled(self, case: Case, outcome: SeedOutcome, was_alone: bool) -> SeedOutcome | None:
+        """Return what counts for a case that has ended, or None if it must wait to be repeated."""
+        number = outcome.seed
+        if outcome.verdict == "invalid":
+            self.note(outcome)
+        earlier = self._repeated.pop(number, None)
+        if outcome.verdict == "unknown":
+            failure = self._seen.pop(number, earlier)
+            return outcome if failure is None else unconfirmed(failure, f"was not confirmed: {outcome.reason}")
+        if number not in self._seen:
+            why = "only beside other runs; repeat the case, or give --jobs 1"
+            return outcome if earlier is None else unconfirmed(earlier, why)
+        if was_alone:
+            self._recurred.add(self._key(outcome))
+        if self._key(outcome) not in self._recurred:
+            self.waiting.append((case, outcome))
+            return None
+        del self._seen[number]
+        return outcome
+
+    def begin_repetition(self, outcome: SeedOutcome) -> bool:
+        """Return whether a case that has waited is to run again. Otherwise its cause has recurred meanwhile."""
+        is_due = self._key(outcome) not in self._recurred
+        failure = self._seen.pop(outcome.seed)
+        if is_due:
+            self._repeated[outcome.seed] = failure
+        return is_due
+
+    def left(self) -> list[SeedOutcome]:
+        """Return the outcomes of the failures that were still open when the campaign ended."""
+        why = f"was not confirmed: {self._campaign.stopped}"
+        return [unconfirmed(failure, why) for failure in (self._repeated | self._seen).values()]
+
+    def _key(self, outcome: SeedOutcome) -> tuple[Hashable, str]:
+        finding = self._subject.finding_of(self._seen[outcome.seed])
+        assert finding is not None
+        return finding.cause, outcome.verdict
