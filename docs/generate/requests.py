@@ -19,7 +19,8 @@ After an abortable error, a client must abort its transaction or join its group 
 one. An error in both columns is abortable in a transaction. Random schedules have neither class.
 
 A commit gets the errors of its group's protocol. A member of the consumer protocol gets `STALE_MEMBER_EPOCH` in place
-of `ILLEGAL_GENERATION` and `REBALANCE_IN_PROGRESS`, except in a transaction. For `UNKNOWN_MEMBER_ID` the coordinator
+of `ILLEGAL_GENERATION` and `REBALANCE_IN_PROGRESS`, except in a transaction.
+`PRODUCER_FENCED` aborts the open transaction. For `UNKNOWN_MEMBER_ID` the coordinator
 really removes the member. The other three errors leave the group as it is."""
 
 

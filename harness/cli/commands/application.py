@@ -150,11 +150,13 @@ CAMPAIGN = (
     shared.FAULTS.here("`all` has those that Kafka survives without loss."),
     shared.JOBS.here(
         "Runs in real time mostly wait, so it may exceed the CPUs. They must not share files.",
-        "1; with --virtual-time, one for each CPU",
+        "1; in a sweep of exec, as many as fit; with --virtual-time, one for each CPU",
         callback=None,
     ),
     shared.DASK.here("It needs --virtual-time, and the application on each worker."),
-    *(shared.UNTIL_FAILURE, shared.TIME_LIMIT, shared.KEEP, shared.RESUME, shared.SHRINK),
+    shared.UNTIL_FAILURE,
+    shared.TIME_LIMIT.here("A sweep of exec also ends the cases that are running."),
+    *(shared.KEEP, shared.RESUME, shared.SHRINK),
     shared.BUDGET.here("It includes the repetitions. Runs that have begun are completed.", default="5m"),
 )
 campaign_options = declared(*CAMPAIGN)
