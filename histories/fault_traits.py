@@ -30,6 +30,8 @@ class Trait(Flag):
     #: Drops packets, which TCP retransmits.
     LOSES_PACKETS = auto()
     RESETS_CONNECTIONS = auto()
+    #: Hits one connection, from the message of its trigger on.
+    NEEDS_MESSAGE = auto()
 
     #: The target is paused until the fault ends.
     PAUSES_PROCESS = auto()
@@ -89,7 +91,8 @@ TRAITS: dict[str, Trait] = {
     "latency-spikes": Trait.DELAYS_MESSAGES,
     "loss": Trait.LOSES_PACKETS,
     "hold": Trait.HOLDS_MESSAGES,
-    "hold-message": Trait.HOLDS_MESSAGES | Trait.SIMULATION_ONLY,
+    "hold-message": Trait.HOLDS_MESSAGES | Trait.NEEDS_MESSAGE | Trait.SIMULATION_ONLY,
+    "reset-at-message": Trait.RESETS_CONNECTIONS | Trait.NEEDS_MESSAGE | Trait.INSTANT | Trait.SIMULATION_ONLY,
     "reset": Trait.RESETS_CONNECTIONS | Trait.INSTANT,
     # Processes
     "pause": Trait.PAUSES_PROCESS,

@@ -73,6 +73,8 @@ lists them all. The fault is injected right after a node reaches the point, befo
 The general points are:
 
 - `sent:TYPE`, `received:TYPE`: a message, such as `sent:VoteRequest`.
+- `sent:new`: a message of any type, but each kind counts once. The kind is its type, with what the sender has sent or
+  observed just before, in the same instant. `by` and `on` fit either end, so `count` walks through a node's exchanges.
 - `syncing:FILE`, `synced:FILE`: an fsync begins or ends. `FILE` is `log`, `state` or `any`.
 - `observed:NAME`: a node records this observation.
 - `fault:began`, `fault:ended`: the fault that `after` names."""

@@ -20,7 +20,7 @@ from fencepost.model.kernel.composition import Composer
 from fencepost.model.kernel.connection import Connection
 from fencepost.model.kernel.network import Network
 from fencepost.model.kernel.node import Node
-from fencepost.model.kernel.probes import ProbeHook, Probes
+from fencepost.model.kernel.probes import ProbeHook, Probes, Socket
 from fencepost.model.kernel.process import Stalls
 from fencepost.model.kernel.scheduler import Timer
 from fencepost.model.kernel.simulation import Physics, Simulation
@@ -214,13 +214,24 @@ class SimulatedCluster(DiskFaults):
         """Undo one hold of a directed link. The held messages are handled at once."""
         self.network.release(source, destination)
 
-    def hold_socket(self, socket: tuple[Connection, int]) -> bool:
-        """Hold the messages in one socket. Returns False if it is held already, or its connection is gone."""
-        return socket[0].stop_reading(socket[1])
+    def hold_socket(self, socket: Socket) -> bool:
+        """Hold a socket's messages from its item on. Returns False if it is held already, or its connection is gone."""
+        connection: Connection = socket.connection
+        if socket.item is None:
+            return connection.stop_reading(socket.direction)
+        return connection.hold_from(socket.direction, socket.item)
 
-    def release_socket(self, socket: tuple[Connection, int]) -> None:
+    def release_socket(self, socket: Socket) -> None:
         """Undo `hold_socket`. The held messages are handled at once."""
-        socket[0].resume_reading(socket[1])
+        if socket.item is None:
+            socket.connection.resume_reading(socket.direction)
+        else:
+            socket.connection.release_from(socket.direction, socket.item)
+
+    def reset_socket(self, socket: Socket) -> bool:
+        """Break a socket's connection in place of its item. Returns False if that is held, or cannot arrive."""
+        connection: Connection = socket.connection
+        return socket.item is not None and connection.break_at(socket.direction, socket.item)
 
     def reset_connections(self, one: int, other: int) -> None:
         """Break every connection between two nodes."""

@@ -12,7 +12,7 @@ Not modelled: TLS.
 
 from collections.abc import Callable
 from functools import partial
-from typing import Any
+from typing import Any, NamedTuple
 
 from fencepost.model.kernel.links import Links
 from fencepost.model.kernel.long_poll import IdlePoll, OnIdleEnd, OnWake
@@ -22,6 +22,14 @@ from fencepost.model.kernel.transport import TO_CLIENT, TO_SERVER, Item, Transpo
 
 #: Special correlation ids: a message that is not a response, the server's close, and the client's close of a stream.
 MESSAGE, END, _CLOSED = -1, -2, -3
+
+
+class _Stop(NamedTuple):
+    """An item in flight at which its receiver stops reading or, if it `breaks`, the connection is reset."""
+
+    item: Item
+    direction: int
+    breaks: bool
 
 
 class Reply:
@@ -92,7 +100,17 @@ class Connection(Transport):
     It carries either requests and responses or, if `Network.open` created it, a stream of messages in both directions.
     """
 
-    __slots__ = ("correlation", "idle_poll", "on_close", "on_idle_end", "pending", "stream", "stuck", "unanswered")
+    __slots__ = (
+        "_stops",
+        "correlation",
+        "idle_poll",
+        "on_close",
+        "on_idle_end",
+        "pending",
+        "stream",
+        "stuck",
+        "unanswered",
+    )
 
     def __init__(self, links: Links, client: Process, server: Process) -> None:
         super().__init__(links, client, server)
@@ -108,6 +126,7 @@ class Connection(Transport):
         self.stream: tuple[Callable[[Any], None], Callable[[], None]] | None = None
         #: For each direction: the unread items of a socket whose reader is stuck, or None if the socket is read.
         self.stuck: list[list[Item] | None] = [None, None]
+        self._stops: tuple[_Stop, ...] = ()
         #: The server's callback for the end of the connection.
         self.on_close: Callable[[Connection], None] | None = None
         self.connect()
@@ -119,6 +138,8 @@ class Connection(Transport):
         links = self.links
         may_wait = links.cuts or links.loss or self.lost or self._held[direction]
         if may_wait and is_arriving and self.holds_back(direction, item):
+            return
+        if self._stops and not self._passes_stop(item):
             return
         scheduler = links.scheduler
         if scheduler.tracer is not None:
@@ -172,6 +193,47 @@ class Connection(Transport):
         for item in items or ():
             self.deliver(direction, item)
 
+    def hold_from(self, direction: int, item: Item) -> bool:
+        """Like `stop_reading`, but the receiver still reads what was sent before this item."""
+        is_held = any(stop.direction == direction and not stop.breaks for stop in self._stops)
+        return not is_held and self.stuck[direction] is None and self._add_stop(_Stop(item, direction, False))
+
+    def release_from(self, direction: int, item: Item) -> None:
+        """Undo `hold_from`, even if the item has not arrived yet."""
+        if self._stop_at(item) is None:
+            self.resume_reading(direction)
+        else:
+            self._remove_stop(item)
+
+    def break_at(self, direction: int, item: Item) -> bool:
+        """Reset the connection when this item would arrive. Return False if it cannot arrive, or is held."""
+        return self._add_stop(_Stop(item, direction, True))
+
+    def _add_stop(self, stop: _Stop) -> bool:
+        if self.lost or self._stop_at(stop.item) is not None:
+            return False
+        self._stops += (stop,)
+        if self.idle_poll is not None:
+            self.idle_poll.wake()
+        return True
+
+    def _stop_at(self, item: Item) -> _Stop | None:
+        return next((stop for stop in self._stops if stop.item is item), None)
+
+    def _remove_stop(self, item: Item) -> None:
+        self._stops = tuple(stop for stop in self._stops if stop.item is not item)
+
+    def _passes_stop(self, item: Item) -> bool:
+        """Return whether the item reaches its socket. If another fault holds that, its own hold begins afterwards."""
+        stop = self._stop_at(item)
+        if stop is not None and stop.breaks:
+            self.abort()
+            return False
+        if stop is not None and self.stuck[stop.direction] is None:
+            self._remove_stop(item)
+            self.stuck[stop.direction] = []
+        return True
+
     def go_idle(self, correlation: int, wait_us: int, on_wake: OnWake, context: tuple[Any, ...]) -> IdlePoll | None:
         """Make the pending request an idle poll, unless a fault affects the connection or one of its nodes."""
         client, server = self.client, self.server
@@ -184,6 +246,7 @@ class Connection(Transport):
             or client.paused
             or client.waiting is not None
             or server.waiting is not None
+            or self._stops
             or self.stuck[0] is not None
             or self.stuck[1] is not None
             or self._held[0]

@@ -6,10 +6,25 @@ points. A tracer shows the debugger every callback and message. A witness record
 """
 
 from collections.abc import Callable, Collection
-from typing import Any, Protocol
+from typing import Any, NamedTuple, Protocol
 
-#: A `Connection` and one of its directions.
-Socket = tuple[Any, int]
+#: The name in the point `sent:new`, at which every message is reported.
+_ANY_TYPE = "new"
+
+
+class Socket(NamedTuple):
+    """A `Connection` and one of its directions. item: what was just sent there, if that is known."""
+
+    connection: Any
+    direction: int
+    item: tuple[int, Any] | None = None
+
+    @property
+    def message(self) -> str:
+        """The type of the item's message."""
+        return "response" if self.item is None else type(self.item[1]).__name__
+
+
 #: Called with the point, the node, and for a message the node at the other end and the receiver's socket.
 ProbeHook = Callable[[str, int, int | None, Socket | None], None]
 
@@ -20,7 +35,7 @@ class Probes:
     sends, receipts, observations: the name of a message type or an observation -> its point. Callers report only those.
     """
 
-    __slots__ = ("_hook", "_points", "_synced", "_syncing", "observations", "receipts", "sends")
+    __slots__ = ("_hook", "_points", "_synced", "_syncing", "observations", "receipts", "reports_all_sends", "sends")
 
     def __init__(self, points: Collection[str], hook: ProbeHook) -> None:
         self._hook = hook
@@ -30,10 +45,16 @@ class Probes:
         for point in points:
             family, _, name = point.partition(":")
             families.get(family, {})[name] = point
+        self.reports_all_sends = _ANY_TYPE in self.sends
 
-    def sent(self, message: object, sender: int, receiver: int, socket: Socket) -> None:
+    def sent(self, connection: Any, direction: int, item: tuple[int, Any]) -> None:
         """Report a message that leaves its sender."""
-        self._hook(self.sends[type(message).__name__], sender, receiver, socket)
+        sender, receiver = connection.routes[direction]
+        socket = Socket(connection, direction, item)
+        if point := self.sends.get(type(item[1]).__name__):
+            self._hook(point, sender, receiver, socket)
+        if self.reports_all_sends and item[1] is not None and not connection.lost:
+            self._hook(self.sends[_ANY_TYPE], sender, receiver, socket)
 
     def received(self, message: object, sender: int, receiver: int) -> None:
         """Report a message that has reached the process that it was meant for."""

@@ -137,8 +137,9 @@ class Transport:
         scheduler = links.scheduler
         if scheduler.tracer is not None:
             scheduler.tracer.sent(self, direction, item)
-        if scheduler.probes is not None and type(item[1]).__name__ in scheduler.probes.sends:
-            scheduler.probes.sent(item[1], *self.routes[direction], (self, direction))
+        probes = scheduler.probes
+        if probes is not None and (probes.reports_all_sends or type(item[1]).__name__ in probes.sends):
+            probes.sent(self, direction, item)
         arrival_us = scheduler.now_us + links.latency_us + self._random_bits[direction](links.jitter_bits)
         if links.extra_latency_us:
             arrival_us += links.extra_latency_us.get(self.routes[direction], 0)

@@ -235,6 +235,9 @@ class Cluster(Protocol):
     def release_socket(self, socket: Any) -> None:
         """Undo `hold_socket`. The held messages are handled at once."""
 
+    def reset_socket(self, socket: Any) -> bool:
+        """Break a connection in place of the message that was just sent. Return False if that is held or lost."""
+
     def reset_connections(self, one: int, other: int) -> None:
         """Break every connection between two nodes. Both ends notice it."""
 

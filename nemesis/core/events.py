@@ -6,6 +6,8 @@ A general point has the form `family:name`, such as `received:VoteRequest`, `obs
 from fencepost.histories.vocabulary import OBSERVATIONS
 
 SENT, RECEIVED, OBSERVED, SYNCING, SYNCED = "sent:", "received:", "observed:", "syncing:", "synced:"
+#: A message of any type, but each kind counts only once for a trigger (see `schedule.triggers`).
+SENT_NEW = f"{SENT}new"
 #: The beginning and the end of the fault that the trigger names in `after`. A skipped fault begins and ends at once.
 FAULT_BEGAN, FAULT_ENDED = "fault:began", "fault:ended"
 
@@ -112,6 +114,7 @@ def general_points(mode: str) -> tuple[str, ...]:
     """Return all general points of a mode."""
     return (
         *(family + message for message in MESSAGES[mode] for family in (SENT, RECEIVED)),
+        SENT_NEW,
         *(OBSERVED + name for name in OBSERVATIONS),
         *(family + file for file in FILES for family in (SYNCING, SYNCED)),
         FAULT_BEGAN,
@@ -121,6 +124,8 @@ def general_points(mode: str) -> tuple[str, ...]:
 
 def meaning_of(point: str) -> str:
     """Return what has just happened at a general point."""
+    if point == SENT_NEW:
+        return "a node has sent a kind of message that the trigger has not counted yet"
     family, _, name = point.partition(":")
     file = {"log": "a log", "state": "a vote, an epoch, a snapshot or a checkpoint"}.get(name, "any file")
     return {

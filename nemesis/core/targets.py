@@ -139,7 +139,7 @@ class Occurrence(NamedTuple):
     """Where a point was reached.
 
     node: the node that reached it. peer: the other end of its message.
-    socket: the cluster's handle for the socket that a message was just sent to.
+    socket: the cluster's handle for the socket that a message was just sent to. Its `message` is the type.
     """
 
     node: int | None = None

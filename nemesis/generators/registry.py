@@ -16,6 +16,7 @@ from fencepost.nemesis.generators.steps import (
     LAG,
     REQUEST,
     SILENCE,
+    break_exchange,
     change_again,
     contest,
     crash_at_write,
@@ -128,6 +129,7 @@ GENERAL: tuple[Entry, ...] = (
     _general("stalled-write", 4, 2, chain(disturb, stall_at_write, sometimes(follow_up, 1, 2))),
     _general("damaged-log", 1, 2, damage_log),
     _general("lost-acknowledgements", 1, 3, chain(mix((depose, 1), (restart, 1)), lose_acknowledgements)),
+    _general("broken-exchanges", 8, 7, chain(_BEGINNING, repeat(break_exchange, 1, 2))),
     _general("failed-write", 1, 1, chain(fail_write, sometimes(follow_up, 1, 2))),
     _general("early-shutdown", 1, 2, chain(mix((disturb, 1), (restart, 1)), shut_down_early)),
 )
@@ -142,6 +144,7 @@ AT_COORDINATORS = (
     Entry("overtaken-requests", 10, repeat(overtake_request, 4, 8)),
     Entry("late-request", 6, chain(hold_until_step, sometimes(mix((hand_over, 1), (follow_up, 1)), 2, 3))),
     Entry("late-responses", 6, repeat(delay_response, 3, 6)),
+    Entry("broken-steps", 4, chain(sometimes(hand_over, 1, 2), break_exchange)),
     Entry("failing-appends", 3, cut_followers),
     Entry("unaware-leader", 3, chain(cut_followers, cut_upstream, repeat(reconnect_clients, 1, 4))),
     Entry("failing-write", 2, fail_write),

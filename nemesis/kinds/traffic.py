@@ -142,39 +142,66 @@ class Hold(OthersKind):
             injection.cluster.release(source, destination)
 
 
-@kind
-class HoldMessage(Kind):
-    """At a `sent:` or `application:answered` point: holds that message, and all behind it on that one connection.
+class MessageKind(Kind):
+    """A fault on one connection, from the message of its trigger on. families: the points that it can wait for."""
 
-    Stands for: a stuck network thread or proxy, or lost packets of one connection.
-    """
-
-    name = "hold-message"
     plane = "network"
     default_target: ClassVar[Mapping[str, Any]] = {"role": "here"}
-    heal_rank = 0
-    description = "one {message} of {nodes} to {others} was held"
+    families: ClassVar[tuple[str, ...]] = (SENT,)
 
     def trigger_refusal(self, trigger: Trigger | None) -> str | None:
-        if trigger is not None and trigger.point.startswith((SENT, ANSWERED)) and not trigger.delay_us:
+        if trigger is not None and trigger.point.startswith(self.families) and not trigger.delay_us:
             return None
         return f'{self.name} needs a message without a delay, such as "at_point": {{"point": "sent:ProduceRequest"}}'
 
     def inject(self, injection: Injection) -> None:
         """The message is still in flight, because every link has a latency."""
         sender, receiver, socket = injection.occurrence
-        assert injection.fault.at_point is not None
         if sender != injection.target or receiver is None:
             injection.skip(SkipReason.of("{node} did not send the message", injection.target))
-        elif injection.cluster.hold_socket(socket):
-            point = injection.fault.at_point.point
-            message = point.removeprefix(SENT) if point.startswith(SENT) else "response"
-            injection.record([injection.target], [(injection.target, receiver)], message=message)
+        elif self.hit(injection):
+            injection.record([injection.target], [(injection.target, receiver)], message=socket.message)
         else:
             injection.skip("the connection is held already, or broken")
 
+    def hit(self, injection: Injection) -> bool:
+        """Apply the fault to the message's connection. Return whether that was possible."""
+        raise NotImplementedError
+
+
+@kind
+class HoldMessage(MessageKind):
+    """At a `sent:` or `application:answered` point: holds that message, and all behind it on that one connection.
+    At a `sent:` point the messages before it arrive, even those of the same step.
+
+    Stands for: a stuck network thread or proxy, or lost packets of one connection.
+    """
+
+    name = "hold-message"
+    families = (SENT, ANSWERED)
+    heal_rank = 0
+    description = "one {message} of {nodes} to {others} was held"
+
+    def hit(self, injection: Injection) -> bool:
+        return injection.cluster.hold_socket(injection.occurrence.socket)
+
     def undo(self, injection: Injection) -> None:
         injection.cluster.release_socket(injection.occurrence.socket)
+
+
+@kind
+class ResetAtMessage(MessageKind):
+    """At a `sent:` point: breaks that one connection when the message would arrive. The messages before it arrive,
+    even those of the same step. It and all behind it are lost.
+
+    Stands for: a connection that breaks between two packets.
+    """
+
+    name = "reset-at-message"
+    description = "a connection of {nodes} to {others} was reset in place of one {message}"
+
+    def hit(self, injection: Injection) -> bool:
+        return injection.cluster.reset_socket(injection.occurrence.socket)
 
 
 @kind

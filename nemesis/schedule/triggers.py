@@ -1,11 +1,12 @@
 """Count the occurrences of points for the triggers that wait for them."""
 
 from collections.abc import Callable, Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any
 
+from fencepost.histories.event import OBSERVE
 from fencepost.nemesis.core.cluster import Cluster
-from fencepost.nemesis.core.events import FAULT_BEGAN, FAULT_ENDED, is_general
+from fencepost.nemesis.core.events import FAULT_BEGAN, FAULT_ENDED, SENT_NEW, is_general
 from fencepost.nemesis.core.faults import Trigger
 from fencepost.nemesis.core.targets import Occurrence, TargetBindings, candidates
 
@@ -15,12 +16,17 @@ OnFire = Callable[[int, Occurrence], None]
 
 @dataclass(slots=True, eq=False)
 class _Wait:
-    """A trigger that has not fired yet. `seen` is the number of occurrences so far."""
+    """A trigger that has not fired yet. `seen` is the number of occurrences so far.
+
+    kinds, last_sent: at `sent:new`, the kinds of message so far, and the time, sender and type of the last message.
+    """
 
     trigger: Trigger
     on_fire: OnFire
     index: int
     seen: int = 0
+    kinds: set[tuple[str, str]] = field(default_factory=set)
+    last_sent: tuple[int, int, str] = (-1, -1, "")
 
 
 class Triggers:
@@ -80,6 +86,10 @@ class Triggers:
         if not self._waiting.get(point):
             if point in self._probed:
                 self._probe([other for other in self._probed if other != point])
+        elif point == SENT_NEW:
+            for wait in list(self._waiting[point]):
+                if self._is_new(wait, node, peer, socket):
+                    self._count(point, wait, Occurrence(node, peer, socket))
         elif self._can_be_hit(node):
             self._reach(point, Occurrence(node, peer if self._can_be_hit(peer) else None, socket))
 
@@ -94,14 +104,38 @@ class Triggers:
         )
 
     def _reach(self, key: str, occurrence: Occurrence) -> None:
-        waiting = self._waiting.get(key, [])
-        for wait in list(waiting):
+        for wait in list(self._waiting.get(key, ())):
             if self._counts(wait.trigger, occurrence.node, occurrence.peer):
-                wait.seen += 1
-                if wait.seen >= wait.trigger.count:
-                    waiting.remove(wait)
-                    # Do not call it directly: the point is in the middle of a handler, which must finish first.
-                    self._cluster.schedule(wait.trigger.delay_us, wait.on_fire, wait.index, occurrence)
+                self._count(key, wait, occurrence)
+
+    def _count(self, key: str, wait: _Wait, occurrence: Occurrence) -> None:
+        wait.seen += 1
+        if wait.seen >= wait.trigger.count:
+            self._waiting[key].remove(wait)
+            # Do not call it directly: the point is in the middle of a handler, which must finish first.
+            self._cluster.schedule(wait.trigger.delay_us, wait.on_fire, wait.index, occurrence)
+
+    def _is_new(self, wait: _Wait, sender: int, receiver: int | None, socket: Any) -> bool:
+        """Note a message, and return whether it is the first of its kind. The trigger may name either of its ends.
+
+        The kind is the type, with what the sender has sent or else observed just before, in the same instant.
+        """
+        trigger = wait.trigger
+        if trigger.by is not None and self._bindings.named.get(trigger.by) not in (sender, receiver):
+            return False
+        now_us = self._cluster.now_us
+        last_us, last_sender, previous = wait.last_sent
+        if last_us != now_us or last_sender != sender:
+            event = self._cluster.recorder.events[-1]
+            previous = event.f if event.time_us == now_us and event.node == sender and event.type == OBSERVE else ""
+        message = socket.message
+        wait.last_sent = now_us, sender, message
+        if (previous, message) in wait.kinds or not (self._can_be_hit(sender) and self._can_be_hit(receiver)):
+            return False
+        if not (self._counts(trigger, sender, receiver) or self._counts(trigger, receiver, sender)):
+            return False
+        wait.kinds.add((previous, message))
+        return True
 
     def _counts(self, trigger: Trigger, node: int | None, peer: int | None) -> bool:
         return (

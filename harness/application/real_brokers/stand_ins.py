@@ -21,7 +21,11 @@ from fencepost.nemesis.kinds import KINDS
 SUPPORTED = frozenset(
     {
         *("kill", "pause", "shutdown", "stutter", "restart-loop", "rolling-restart", "slow-fsync", "stalled-disk"),
-        *(name for name, kind in KINDS.items() if kind.plane in ("network", "clock") and name != "hold-message"),
+        *(
+            name
+            for name, kind in KINDS.items()
+            if kind.plane in ("network", "clock") and Trait.NEEDS_MESSAGE not in kind.traits
+        ),
         *kinds_with(Trait.MEETS_CALLS),
     }
 )

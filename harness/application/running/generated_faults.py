@@ -84,7 +84,7 @@ def application_kinds(selection: str, mode: str) -> tuple[str, ...]:
     """Return the kinds that a value of `--faults` allows. Raises FaultError."""
     kinds: list[str] = []
     for name in map(str.strip, selection.split(",")):
-        if name in (BEYOND, "hold-message"):
+        if name in (BEYOND, *kinds_with(Trait.NEEDS_MESSAGE)):
             raise FaultError(f"{name} is for simulated clients only")
         if name in (ALL, GENERAL):
             kinds += _ALL

@@ -198,6 +198,9 @@ class RealCluster:
     def hold_socket(self, socket: Any) -> bool:
         return False
 
+    def reset_socket(self, socket: Any) -> bool:
+        return False
+
     def release_socket(self, socket: Any) -> None:
         """Do nothing, because no socket is held."""
 

@@ -19,6 +19,7 @@ from fencepost.harness.wire.broker.shared import BrokerProcess
 from fencepost.harness.wire.codec.schemas import RESPONSE, schema
 from fencepost.harness.wire.codec.writer import Values, check_fields
 from fencepost.model.kernel.connection import Connection, Reply
+from fencepost.model.kernel.probes import Socket
 from fencepost.model.kernel.transport import TO_CLIENT
 from fencepost.model.metadata.image import PartitionRegistration
 from fencepost.model.metadata.records import CLUSTER_NAME
@@ -86,7 +87,7 @@ def report_point(stream: Connection, name: str, subjects: Iterable[str]) -> None
     points = [f"{name}:{subject}" for subject in dict.fromkeys(subjects)]
     if probes is not None and points:
         for point in filter(None, (name, *points, _GENERAL_POINTS.get(name))):
-            probes.reached(APPLICATION + point, stream.server.node_id, stream.client.node_id, (stream, TO_CLIENT))
+            probes.reached(APPLICATION + point, stream.server.node_id, stream.client.node_id, Socket(stream, TO_CLIENT))
 
 
 class Call:

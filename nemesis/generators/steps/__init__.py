@@ -5,6 +5,7 @@ A step that is not the first of its episode waits for an event after the fault b
 
 from fencepost.nemesis.generators.steps.changes import change_again, interrupt, miss, request
 from fencepost.nemesis.generators.steps.choices import CRASH, DISCONNECT, LAG, OTHER, REQUEST, SILENCE, hold_message
+from fencepost.nemesis.generators.steps.exchanges import break_exchange
 from fencepost.nemesis.generators.steps.failures import (
     crash_at_write,
     disturb,
@@ -55,6 +56,7 @@ __all__ = [
     "OTHER",
     "REQUEST",
     "SILENCE",
+    "break_exchange",
     "change_again",
     "contest",
     "crash_at_write",

@@ -5,13 +5,23 @@ from dataclasses import replace
 from typing import Any
 
 from fencepost.histories.fault_traits import Trait, has_trait
-from fencepost.nemesis.core.events import FAULT_BEGAN, FAULT_ENDED, FILES, OBSERVED, RECEIVED, SENT, SYNCED, SYNCING
+from fencepost.nemesis.core.events import (
+    FAULT_BEGAN,
+    FAULT_ENDED,
+    FILES,
+    OBSERVED,
+    RECEIVED,
+    SENT,
+    SENT_NEW,
+    SYNCED,
+    SYNCING,
+)
 from fencepost.nemesis.core.fault_timing import log_uniform
 from fencepost.nemesis.core.faults import Fault, Trigger
 from fencepost.nemesis.core.targets import RandomSource
 from fencepost.nemesis.generators.generator import Context
 from fencepost.nemesis.kinds import KINDS
-from fencepost.nemesis.kinds.traffic import HoldMessage
+from fencepost.nemesis.kinds.traffic import HoldMessage, ResetAtMessage
 from fencepost.nemesis.sequences.kraft import ACTIVE, HERE, Target, hit_by
 
 #: The effects of kinds. A node loses its memory; it cannot be reached; it falls behind; one connection breaks; an
@@ -151,6 +161,8 @@ def fault_of(context: Context, name: str, trigger: Trigger | None, target: Targe
     rng, group, kind = context.rng, context.group, KINDS[name]
     if name == HoldMessage.name:
         return hold_message(context)[0]
+    if name == ResetAtMessage.name:
+        return reset_at(context, at(context, SENT_NEW, small_count(rng)))
     if has_trait(name, Trait.HITS_CONTROLLER):
         target = ACTIVE
     fields: dict[str, Any] = kind.random_fields(rng, context.timing)
@@ -188,6 +200,11 @@ def stop_of(context: Context, target: Target, duration_us: int, trigger: Trigger
 def hold_at(context: Context, sent: Trigger, duration_us: int) -> Fault:
     """Hold the message whose sending is the trigger."""
     return Fault(HoldMessage.name, duration_us, at_point=sent, target=dict(HERE), name=context.next_name)
+
+
+def reset_at(context: Context, sent: Trigger) -> Fault:
+    """Break the connection in place of the message whose sending is the trigger."""
+    return Fault(ResetAtMessage.name, at_point=sent, target=dict(HERE), name=context.next_name)
 
 
 def any_fault(context: Context, effects: Sequence[str], trigger: Trigger | None, target: Target) -> list[Fault]:

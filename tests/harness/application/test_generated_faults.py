@@ -42,7 +42,7 @@ def all_faults(**arguments: Any) -> list[dict[str, Any]]:
 
 @pytest.mark.parametrize("mode", ["kraft", "zk"])
 def test_each_schedule_is_valid_and_has_only_the_chosen_kinds(mode: str) -> None:
-    named = [kind for kind in kinds_of(mode) if kind != "hold-message"]
+    named = [kind for kind in kinds_of(mode) if not kind.endswith("-message")]
     for seed, kinds in enumerate([*["all"] * 60, "fail", "throttle", "close-idle", *["core"] * 10, *named]):
         faults = faults_of(seed, replace(PIPELINE, mode=mode), kinds)
         check_spec(RunSpec(seed, mode, faults=faults), "generated")

@@ -142,7 +142,7 @@ def test_every_kind_with_a_target_hits_a_rack() -> None:
     }
     shape = Shape(clients=1, racks=("a", "b", "c"))
     for name, kind in KINDS.items():
-        if not kind.has_target or not kind.modes or name == "hold-message":  # It holds one message of one node.
+        if not kind.has_target or not kind.modes or name.endswith("-message"):  # It hits one message of one node.
             continue
         mode = kind.modes[0]
         others = {"zookeeper_racks" if mode == "zk" else "controller_racks": ("a", "b", "c")}

@@ -110,7 +110,7 @@ def test_two_of_a_kind_at_once_are_both_undone(fault: dict[str, Any], what: str)
 
 
 def test_every_kind_beyond_the_core_is_tried_here() -> None:
-    tried = {fault["kind"] for fault, _ in LASTING} | {"reset", "clock-jump", "hold-message"}
+    tried = {fault["kind"] for fault, _ in LASTING} | {"reset", "clock-jump", "hold-message", "reset-at-message"}
     beyond = {
         name
         for name, kind in KINDS.items()

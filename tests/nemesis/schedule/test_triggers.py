@@ -82,7 +82,7 @@ def test_a_held_message_arrives_at_its_until_and_other_connections_work() -> Non
 def test_waiting_for_general_points_does_not_change_the_run() -> None:
     waiting = [
         {**PAUSE, "at_point": {"point": point, "count": 10**6}}
-        for point in ("sent:RaftFetchRequest", "received:VoteRequest", "synced:any", "observed:raft-state")
+        for point in ("sent:RaftFetchRequest", "sent:new", "received:VoteRequest", "synced:any", "observed:raft-state")
     ]
     assert history(DEPOSE, *waiting) == history(DEPOSE)
 
