@@ -36,6 +36,12 @@ class Feature(Enum):
     SLOW_WORK = auto()
     RACKS = auto()
     ROLLBACK = auto()
+    #: The settings of topics and brokers change while the cluster runs.
+    CHANGED_SETTINGS = auto()
+    #: Tombstones and markers expire, and one copy may be enough. Kafka then survives no outage, so faults move roles.
+    FRAGILE_SETTINGS = auto()
+    #: All brokers' clocks leap ahead, so that the times in minutes and hours expire.
+    CLOCK_LEAP = auto()
 
 
 _IN_EVERY_MODE = {
@@ -44,12 +50,18 @@ _IN_EVERY_MODE = {
     Feature.SMALL_LIMITS: 3,
     Feature.RACKS: 8,
     Feature.SLOW_WORK: 12,
+    Feature.CHANGED_SETTINGS: 4,
+    Feature.CLOCK_LEAP: 12,
 }
+_WITHOUT_RESTARTS = {Feature.FRAGILE_SETTINGS: 12}
 #: By mode, one in how many seeds has each feature.
 _ONE_IN: dict[str, dict[Feature, int]] = {
     "kraft": _IN_EVERY_MODE
+    | _WITHOUT_RESTARTS
     | {Feature.VOTER_CHANGES: 4, Feature.TRANSACTIONS: 2, Feature.SHARE_GROUPS: 8, Feature.ELIGIBLE_LEADERS: 4},
-    "zk": _IN_EVERY_MODE | {Feature.TRANSACTIONS: 4, Feature.OFFSETS_IN_ZOOKEEPER: 8, Feature.OLD_FETCHERS: 4},
+    "zk": _IN_EVERY_MODE
+    | _WITHOUT_RESTARTS
+    | {Feature.TRANSACTIONS: 4, Feature.OFFSETS_IN_ZOOKEEPER: 8, Feature.OLD_FETCHERS: 4},
     "migration": _IN_EVERY_MODE | {Feature.TRANSACTIONS: 6, Feature.ROLLBACK: 3},
 }
 VOTER_KINDS = ("add-controller", "remove-controller", "move-controller")

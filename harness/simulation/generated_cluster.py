@@ -18,24 +18,39 @@ from dataclasses import replace
 
 from fencepost.harness.simulation.features import Feature, features_of, kinds_of_features
 from fencepost.harness.simulation.setting_ranges import (
+    COARSE_VALUES,
     COMPACTION_RANGES,
     CONSUMER_RANGES,
     ENSEMBLE_RANGES,
     ENSEMBLE_WORK_RANGES,
     ID_EXPIRY_RANGES,
+    LOG_TASK_RANGES,
     MINOR_RANGES,
     PRODUCER_EXPIRY_RANGES,
     PRODUCER_RANGES,
+    RARE_KRAFT_VALUES,
+    RARE_VALUES,
     RETENTION_RANGES,
     SEGMENT_RANGES,
     SERVER_RANGES,
+    SHARE_VALUES,
+    SINGLE_COPY_VALUES,
     SMALL_RANGES,
+    TOMBSTONE_RANGES,
     TRANSACTION_RANGES,
     WORK_RANGES,
     Ranges,
+    group_defaults,
     random_settings,
+    random_values,
 )
-from fencepost.harness.simulation.spec import ON_ZOOKEEPER, RunSpec, uses_transactions, varies_clients
+from fencepost.harness.simulation.spec import (
+    ON_ZOOKEEPER,
+    RunSpec,
+    uses_share_groups,
+    uses_transactions,
+    varies_clients,
+)
 from fencepost.model.bugs.catalogue import consumer_config_with, consumer_properties_with, kafka_config_with
 from fencepost.model.configuration.client import CLASSIC_GROUP_PROPERTIES
 from fencepost.model.configuration.known import DYNAMIC_QUORUM, GROUP_PROTOCOLS, RELEASE_OF_MODE, TRANSACTION_VERSION
@@ -81,6 +96,9 @@ _SWITCHES = {
 #: A seed changes one in this many of the timeouts and sizes.
 _ONE_IN = (2, 4, 8)
 _COMPACTS_ONE_IN, _VARIES_PRODUCERS_ONE_IN = 2, 4
+_RARE_ONE_IN = 16
+#: The kinds of fault that keep no replica from its leader for long.
+_MOVING_ROLES = "elect-leader,reassign-partition,reset"
 #: (number of brokers, weight)
 _BROKERS = ((3, 6), (4, 2), (5, 1), (6, 1))
 _RACKS = ("a", "b", "c")
@@ -94,12 +112,6 @@ _PROTOCOL, _STRATEGY, _AUTO_COMMIT = "group.protocol", "partition.assignment.str
 #: The chance that a seed chooses the consumer protocol, and otherwise one of the classic assignors with these weights.
 _CONSUMER_PERCENT, _CLASSIC_PERCENT = 40, 45
 _ASSIGNORS = (("CooperativeSticky", 5), ("Range", 2), ("Sticky", 1), ("RoundRobin", 1))
-#: In the times of the campaign profile.
-_COORDINATOR_RANGES: Ranges = {
-    "group.consumer.session.timeout.ms": (1200, 4500),
-    "group.consumer.heartbeat.interval.ms": (150, 500),
-    "group.consumer.assignment.interval.ms": (50, 1000),
-}
 #: In Kafka's times, because the profile shortens the settings of clients.
 _MEMBER_RANGES: Ranges = {"max.poll.interval.ms": (15_000, 40_000), "auto.commit.interval.ms": (1000, 20_000)}
 
@@ -150,11 +162,17 @@ def _has_own_consumers(spec: RunSpec) -> bool:
     return bool(old or given) or uses_transactions(spec)
 
 
+def _is_fragile(spec: RunSpec) -> bool:
+    return Feature.FRAGILE_SETTINGS in features_of(spec.mode, spec.seed) and spec.draw_from == ALL
+
+
 def _with_opt_in_faults(spec: RunSpec, needed: dict[str, str]) -> RunSpec:
     """Return the spec with the kinds of fault of its seed's features, and the settings that those need."""
     features = features_of(spec.mode, spec.seed)
     kinds = kinds_of_features(spec.mode, features)
     has_chosen_faults = spec.draw_from != ALL  # with --faults
+    if _is_fragile(spec):
+        return replace(spec, draw_from=_MOVING_ROLES)
     if not kinds or has_chosen_faults:
         return spec
     settings = {}
@@ -182,6 +200,7 @@ def _with_settings(spec: RunSpec, rng: Stream, needed: dict[str, str]) -> RunSpe
         producers = {} if spec.producer_properties else random_settings(minor, PRODUCER_RANGES, 2)
     if uses_transactions(spec):
         servers |= _transaction_settings(spec, needed)
+    servers |= {name: value for name, value in _rare_settings(spec).items() if name not in needed}
     servers |= _feature_settings(spec, needed)
     consumers = random_settings(rng, CONSUMER_RANGES, one_in)
     ensemble = random_settings(rng, ENSEMBLE_RANGES, one_in) if spec.mode in ON_ZOOKEEPER else {}
@@ -230,6 +249,25 @@ def _server_settings(spec: RunSpec, rng: Stream, one_in: int, needed: dict[str, 
     return servers
 
 
+def _rare_settings(spec: RunSpec) -> dict[str, str]:
+    """Return a few of the settings that seldom matter, and those that come with some features."""
+    rng = Stream(spec.seed, "rare settings")
+    servers = random_values(rng, {**RARE_VALUES, **(RARE_KRAFT_VALUES if spec.mode == "kraft" else {})}, _RARE_ONE_IN)
+    if _is_fragile(spec):
+        servers |= random_settings(rng, {**COMPACTION_RANGES, **TOMBSTONE_RANGES}, 1)
+        servers |= random_values(rng, SINGLE_COPY_VALUES, 4)
+        servers["log.cleaner.min.cleanable.ratio"] = "0.1"  # a tombstone goes only when its log is compacted again
+        servers["log.cleanup.policy"] = rng.choice(("delete", "compact"))
+    if uses_share_groups(spec):
+        servers |= random_values(rng, {**group_defaults("share"), **SHARE_VALUES}, 4)
+    if Feature.CLOCK_LEAP in features_of(spec.mode, spec.seed):
+        servers |= random_values(rng, COARSE_VALUES, 2)
+        servers |= dict.fromkeys(("offsets.retention.check.interval.ms", "log.retention.check.interval.ms"), "500")
+        if uses_transactions(spec):
+            servers.pop("offsets.retention.minutes", None)  # a pipeline without its offsets repeats its input
+    return servers
+
+
 def _feature_settings(spec: RunSpec, needed: dict[str, str]) -> dict[str, str]:
     features = features_of(spec.mode, spec.seed)
     servers = {name: value for one, (name, value) in _SWITCHES.items() if one in features and name not in needed}
@@ -237,6 +275,8 @@ def _feature_settings(spec: RunSpec, needed: dict[str, str]) -> dict[str, str]:
         servers |= random_settings(Stream(spec.seed, "limits"), SMALL_RANGES, 1, needed)
     if Feature.SLOW_WORK in features:
         servers |= random_settings(Stream(spec.seed, "work"), WORK_RANGES, 1, needed)
+    if Feature.CHANGED_SETTINGS in features:
+        servers |= random_settings(Stream(spec.seed, "log tasks"), LOG_TASK_RANGES, 1, needed)
     if Feature.RETENTION in features:
         retention = Stream(spec.seed, "retention")
         by_time, by_size = RETENTION_RANGES
@@ -283,7 +323,7 @@ def _with_group_settings(
     chosen, servers = {}, {}
     if protocol == CONSUMER:
         chosen = {_PROTOCOL: CONSUMER, **({"group.remote.assignor": "range"} if rng.chance(1, 4) else {})}
-        servers = random_settings(rng, _COORDINATOR_RANGES, 3)
+        servers = random_values(rng, group_defaults(CONSUMER), 3)
         consumers = {name: value for name, value in consumers.items() if name not in CLASSIC_GROUP_PROPERTIES}
     elif (
         (rng.chance(_CLASSIC_PERCENT, 100) and varies)
@@ -292,6 +332,8 @@ def _with_group_settings(
     ):
         # A classic group whose rebalances are tested, by chance or on request. A fixed strategy wins in the end.
         chosen = {_STRATEGY: f"org.apache.kafka.clients.consumer.{rng.weighted(_ASSIGNORS)}Assignor"}
+    if protocol == CLASSIC and has_both_protocols and rng.chance(1, _RARE_ONE_IN):
+        servers = {GROUP_PROTOCOLS: CLASSIC}
     if chosen:
         chosen |= random_settings(rng, _MEMBER_RANGES, 2) | ({_AUTO_COMMIT: "true"} if rng.chance(1, 2) else {})
     if "heartbeat.interval.ms" in fixed or "session.timeout.ms" in fixed:  # these two must fit together

@@ -16,6 +16,7 @@ from dataclasses import replace
 from functools import partial
 
 from fencepost.harness.simulation.careful_clients import with_epoch_per_transaction, without_idempotence
+from fencepost.harness.simulation.changed_settings import SettingChanges
 from fencepost.harness.simulation.contention import Contention
 from fencepost.harness.simulation.features import Feature, features_of, stressed_by
 from fencepost.harness.simulation.final_reads import with_final_reads
@@ -23,7 +24,7 @@ from fencepost.harness.simulation.generated_cluster import GENERATED, given_prod
 from fencepost.harness.simulation.group_workload import with_member_lives
 from fencepost.harness.simulation.life_workload import generate_client_settings, with_life_cycles
 from fencepost.harness.simulation.quiet_workload import falling_quiet
-from fencepost.harness.simulation.share_workload import ShareOperations
+from fencepost.harness.simulation.share_workload import SHARE_GROUPS, ShareOperations
 from fencepost.harness.simulation.spec import (
     SHARE,
     TRANSACTIONS,
@@ -64,6 +65,8 @@ _GROUPS_PERCENT = 35
 _ASKED_TRANSACTIONS_FACTOR = 2
 #: Faults aim at no more than this many partitions of `__transaction_state`.
 _TARGETED_TRANSACTION_PARTITIONS = 3
+_LEAPS_US = (60_000_000, 3_600_000_000)
+_LEAP_SHORTFALL_US = 10_000_000
 #: The messages that only members with group.protocol=classic send and receive.
 _CLASSIC_MESSAGES = tuple(name for name in GROUP_MESSAGES if not name.startswith(("FindCoordinator", "Offset")))
 
@@ -82,11 +85,23 @@ def complete(spec: RunSpec, config: EffectiveConfig, times: Phases) -> RunSpec:
             kinds = f"{ALL},{LogDirectoryFailure.name}"
         timing = fault_timing_of(spec, config, times)
         generated = generate_schedule(lambda name: Stream(spec.seed, name), timing, kinds, spec.seed)
-        faults = schedule_data(generated)
+        faults = schedule_data(_with_clock_leap(generated, spec, times))
     if spec.workload is None:
         spec = spec.with_operations(_generated_workload(spec, config, times, generated))
     # Clear the requests for a random cluster and for a kind of workload: nothing is left to generate.
     return replace(spec, faults=faults, draws_cluster=False, workload_kind="")
+
+
+def _with_clock_leap(faults: list[Fault], spec: RunSpec, times: Phases) -> list[Fault]:
+    """In a seed with that feature, add a jump of all brokers' clocks to a little before a minute or an hour is over."""
+    has_feature = spec.draws_cluster and Feature.CLOCK_LEAP in features_of(spec.mode, spec.seed)
+    if not has_feature or ALL not in spec.draw_from.split(","):
+        return faults
+    rng = Stream(spec.seed, "clock leap")
+    offset_us = rng.choice(_LEAPS_US) - rng.below(_LEAP_SHORTFALL_US)
+    leap = Fault("clock-jump", at_us=rng.between(times.faults_us, times.heal_us - 1), offset_us=offset_us)
+    brokers = enumerate(spec.shape.broker_ids(), len(faults))
+    return [*faults, *(replace(leap, target={"role": "node", "id": broker}, draws=place) for place, broker in brokers)]
 
 
 def _is_chosen_by_seed(spec: RunSpec, setting: str) -> bool:
@@ -121,7 +136,8 @@ def _generated_workload(spec: RunSpec, config: EffectiveConfig, times: Phases, f
         workload = _with_transactions(workload, spec, config, times)
     if has_random_faults and has_random_cluster:
         contention = Contention(stream("bursts"), spec.shape, config, fault_timing_of(spec, config, times))
-        workload = sorted([*workload, *contention.for_schedule(faults)], key=lambda operation: operation.at_us)
+        added = [*contention.for_schedule(faults), *_setting_changes(spec, config, times)]
+        workload = sorted([*workload, *added], key=lambda operation: operation.at_us)
         if Feature.SMALL_LIMITS in features_of(spec.mode, spec.seed):
             limit = Op(max_bytes=config.kafka.replica_fetch_max_bytes)
             workload = [
@@ -140,6 +156,17 @@ def _generated_workload(spec: RunSpec, config: EffectiveConfig, times: Phases, f
             workload
         )
     return suited_to_settings(with_final_reads(workload, spec.shape.clients, times), spec, config)
+
+
+def _setting_changes(spec: RunSpec, config: EffectiveConfig, times: Phases) -> Operations:
+    rng = Stream(spec.seed, "changed settings")
+    changes = SettingChanges(rng, spec.shape, times)
+    operations = changes.of_logs() if Feature.CHANGED_SETTINGS in features_of(spec.mode, spec.seed) else []
+    if config.client.uses_consumer_protocol and rng.chance(1, 2):
+        operations += changes.of_groups("consumer", GROUPS, config.kafka)
+    if uses_share_groups(spec) and rng.chance(1, 2):
+        operations += changes.of_groups("share", SHARE_GROUPS, config.kafka)
+    return operations
 
 
 def suited_to_settings(workload: Operations, spec: RunSpec, config: EffectiveConfig) -> Operations:

@@ -4,14 +4,17 @@ Times are those of the campaign profile, about a tenth of Kafka's. Every value w
 shrinking can remove any of them. The recovery period and the liveness bounds follow from the chosen values (`timing`).
 """
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Mapping, Sequence
 
+from fencepost.model.broker.groups.settings import OVERRIDES
 from fencepost.model.configuration.modelled import BYTES_PER_RECORD
 from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.core.fault_timing import log_uniform
 
 #: The lowest and the highest value of each setting.
 Ranges = Mapping[str, tuple[int, int]]
+#: The values of a setting, each equally likely: single ones, and ranges of positive numbers.
+Values = Sequence[str | range]
 
 _EVERY_MODE: Ranges = {
     "controller.socket.timeout.ms": (400, 4000),
@@ -95,6 +98,9 @@ ENSEMBLE_RANGES: Ranges = {
     "snapCount": (10, 200),
     "fastleader.minNotificationInterval": (5, 80),
     "fastleader.maxNotificationInterval": (100, 1500),
+    "minSessionTimeout": (200, 1000),
+    "maxSessionTimeout": (1200, 8000),
+    "fencepost.zookeeper.client.spin.delay.ms": (20, 200),
 }
 #: These times are in Kafka's scale, because the profile shortens the settings of clients.
 CONSUMER_RANGES: Ranges = {
@@ -144,6 +150,93 @@ PRODUCER_EXPIRY_RANGES: Ranges = {
     "producer.id.expiration.check.interval.ms": (50, 500),
 }
 
+#: Tombstones and markers expire within a run, but later than any healthy replica has fetched them.
+TOMBSTONE_RANGES: Ranges = {"log.cleaner.delete.retention.ms": (3000, 8000)}
+#: With these, Kafka loses records if one broker fails.
+SINGLE_COPY_VALUES: Mapping[str, Values] = dict.fromkeys(
+    ("min.insync.replicas", "transaction.state.log.min.isr", "share.coordinator.state.topic.min.isr"), ("1",)
+)
+#: The brokers look at their logs so often that a change of any of `DYNAMIC_VALUES` has an effect.
+LOG_TASK_RANGES: Ranges = {**SEGMENT_RANGES, **COMPACTION_RANGES, "log.flush.scheduler.interval.ms": (100, 3000)}
+#: The values to which the settings of topics, and their defaults on brokers, change while the cluster runs.
+DYNAMIC_VALUES: Mapping[str, Values] = {
+    "flush.messages": (range(1, 64),),
+    "flush.ms": ("0", range(10, 5000)),
+    "min.insync.replicas": ("2", "2", "3"),
+    # With `true` Kafka loses records (UNCLEAN-DEFAULT), so only a topic without any gets it (see `objects`).
+    "unclean.leader.election.enable": ("false",),
+    "cleanup.policy": ("delete", "compact", "compact,delete"),
+    # A replica that is down for longer misses tombstones, so short times are only in `TOMBSTONE_RANGES`.
+    "delete.retention.ms": (range(36_000_000, 360_000_000),),
+    "max.compaction.lag.ms": (range(2000, 10_000),),
+    "min.cleanable.dirty.ratio": ("0", "0.1", "0.9", "1"),
+    "min.compaction.lag.ms": ("0", range(50, 2000)),
+    "retention.bytes": ("-1", "0", range(BYTES_PER_RECORD, 20 * BYTES_PER_RECORD)),
+    "retention.ms": ("-1", range(1, 500), range(500, 20_000)),
+    "segment.bytes": (range(14, 32 * BYTES_PER_RECORD),),
+    "segment.ms": (range(1, 5000),),
+}
+#: The values of a group's own settings, and of their defaults on the brokers.
+GROUP_VALUES: Mapping[str, Values] = {
+    "consumer.session.timeout.ms": (range(1200, 4500),),
+    "consumer.heartbeat.interval.ms": (range(150, 500),),
+    "consumer.assignment.interval.ms": ("0", range(50, 1000), range(50, 1000)),
+    "share.session.timeout.ms": (range(1200, 3000),),
+    "share.heartbeat.interval.ms": (range(150, 500),),
+    "share.assignment.interval.ms": ("0", range(20, 500)),
+    "share.record.lock.duration.ms": (range(1000, 3000),),
+    "share.delivery.count.limit": (range(2, 11),),
+    "share.partition.max.record.locks": (range(100, 400),),
+    "share.auto.offset.reset": ("earliest", "latest", "by_duration:PT1S"),
+    "share.isolation.level": ("read_committed", "read_uncommitted"),
+    "share.renew.acknowledge.enable": ("true", "false"),
+}
+#: The brokers' settings in a run with share groups, beside the defaults of `GROUP_VALUES`.
+SHARE_VALUES: Mapping[str, Values] = {
+    "group.share.partition.max.record.locks": (range(2, 200),),
+    "group.share.max.size": (range(8, 200),),
+    "group.share.max.share.sessions": (range(8, 2000),),
+    "share.coordinator.state.topic.num.partitions": ("1", "3"),
+    "share.coordinator.state.topic.replication.factor": ("2",),
+    "share.coordinator.write.timeout.ms": (range(100, 3000),),
+    "share.coordinator.load.buffer.size": (range(1, 64 * BYTES_PER_RECORD),),
+    "share.coordinator.snapshot.update.records.per.snapshot": ("0", range(1, 50)),
+    "share.coordinator.state.topic.prune.interval.ms": (range(100, 8000),),
+    "share.coordinator.cold.partition.snapshot.interval.ms": (range(300, 8000),),
+}
+#: The brokers' settings of which few seeds change any.
+RARE_VALUES: Mapping[str, Values] = {
+    "num.partitions": ("2",),
+    "leader.imbalance.per.broker.percentage": ("0", range(20, 101)),
+    "log.flush.interval.ms": DYNAMIC_VALUES["flush.ms"],
+    "log.cleanup.policy": ("compact", "compact,delete"),
+    "log.cleaner.enable": ("false",),
+    "log.cleaner.min.compaction.lag.ms": DYNAMIC_VALUES["min.compaction.lag.ms"],
+    "log.cleaner.max.compaction.lag.ms": DYNAMIC_VALUES["max.compaction.lag.ms"],
+    "log.cleaner.min.cleanable.ratio": DYNAMIC_VALUES["min.cleanable.dirty.ratio"],
+    "offsets.topic.replication.factor": ("2",),
+    "group.min.session.timeout.ms": (range(1, 600),),
+    "group.max.session.timeout.ms": (range(45_000, 180_000),),
+    "transaction.state.log.replication.factor": ("2",),
+    "transaction.max.timeout.ms": (range(60_000, 900_000),),
+    "authorizer.class.name": ("",),
+    "allow.everyone.if.no.acl.found": ("false",),
+    "super.users": ("User:admin;User:operator",),
+}
+#: The same, in KRaft mode only.
+RARE_KRAFT_VALUES: Mapping[str, Values] = {
+    "fencepost.metadata.skip.busy.no.ops": ("false",),
+    "fencepost.metadata.log.directory": ("-1",),
+    "group.consumer.assignors": ("range,uniform",),
+    "group.consumer.max.size": (range(8, 64),),
+}
+#: The shortest values of the times whose unit is longer than a run. They expire when the clocks leap.
+COARSE_VALUES: Mapping[str, Values] = {
+    "offsets.retention.minutes": ("1",),
+    "log.retention.minutes": ("-1", "1"),
+    "log.retention.hours": ("-1", "1"),
+    "log.roll.hours": ("1",),
+}
 #: (interval, timeout): a cluster works only if the timeout is at least twice the interval.
 _WITHIN = (
     ("replica.fetch.wait.max.ms", "replica.lag.time.max.ms"),
@@ -164,3 +257,19 @@ def random_settings(rng: Stream, ranges: Ranges, one_in: int, fixed: Collection[
         if interval in values and timeout in values and 2 * values[interval] > values[timeout]:
             del values[rng.choice((interval, timeout))]
     return {name: str(value) for name, value in values.items() if name not in fixed}
+
+
+def random_value(rng: Stream, values: Values) -> str:
+    """Return one of the values. Within a range, each doubling is about equally likely."""
+    value = rng.choice(values)
+    return value if isinstance(value, str) else str(log_uniform(rng, value.start, value.stop - 1))
+
+
+def random_values(rng: Stream, table: Mapping[str, Values], one_in: int) -> dict[str, str]:
+    """Return a random value for one in `one_in` of these settings."""
+    return {name: random_value(rng, values) for name, values in table.items() if rng.chance(1, one_in)}
+
+
+def group_defaults(protocol: str) -> dict[str, Values]:
+    """Return the values of the brokers' properties that the groups of this protocol can override."""
+    return {f"group.{name}": GROUP_VALUES[name] for name in OVERRIDES if name.startswith(f"{protocol}.")}

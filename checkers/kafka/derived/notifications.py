@@ -22,7 +22,7 @@ class _Acknowledged(NamedTuple):
 
 
 class Notifications:
-    """Follows the clients' changes. A *resource* is their key: a topic, or the `type:name` of an ACL's resource."""
+    """Follows the clients' changes. A *resource* is their key: a topic, a broker, or an ACL's `type:name`."""
 
     def __init__(self, replay: MetadataReplay) -> None:
         self._replay = replay
@@ -33,7 +33,7 @@ class Notifications:
         #: resource -> its last certain change
         self._last: dict[str | None, _Acknowledged] = {}
 
-    def take(self, event: ev.AlterConfig | ev.AclChange) -> None:
+    def take(self, event: ev.AlterConfig | ev.AlterBrokerConfig | ev.AclChange) -> None:
         """Take the invocation or the completion of a change."""
         invocation = self._open.pop(event.process, None)
         if event.may_act_later:
@@ -65,14 +65,16 @@ class Notifications:
         asked = request.invocation
         if change.index < asked.index:
             return True
-        if not isinstance(asked, ev.AlterConfig) or change.index > request.completion.index:
+        if not isinstance(asked, ev.AlterConfig | ev.AlterBrokerConfig) or change.index > request.completion.index:
             return False
         return row.endswith(f"/{asked.name}") and self._replay.rows.get(row) == asked.value_
 
 
 def _resource_of(row: str) -> str | None:
-    """Return the topic of a row of its settings, or the `type:name` of an ACL's row."""
+    """Return the topic or broker of a row of its settings, or the `type:name` of an ACL's row."""
     parts = row.split("/")
     if parts[0] == "acl":
         return ":".join(parts[-2:])
+    if row.startswith("config/broker/"):
+        return parts[2] or ev.ALL_BROKERS
     return parts[2] if row.startswith("config/topic/") else None

@@ -100,7 +100,7 @@ class ZkCaches(RowChecker):
         self._claims[event.node] = event
 
     @handles()
-    def _on_notified_change(self, event: ev.AlterConfig | ev.AclChange) -> None:
+    def _on_notified_change(self, event: ev.AlterConfig | ev.AlterBrokerConfig | ev.AclChange) -> None:
         self._notifications.take(event)
 
     # --- what a cache must know -----------------------------------------------------------------------------------

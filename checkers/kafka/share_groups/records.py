@@ -241,13 +241,19 @@ class ShareRecords(BaseChecker):
                 self._check_visibility(read, offset, records.get((read.key, read.topic_id, offset)))
         return super().finish()
 
+    def _is_gap(self, read: ev.ShareAcquired, offset: int) -> bool:
+        """A leader also locks an offset whose record compaction has removed. The consumer gets nothing for it."""
+        compactions = self.state.timeline.earlier(read.index, ev.LogCompacted, key=read.key)
+        return any(event.topic_id == read.topic_id and offset in event.removed for event in compactions)
+
     def _check_visibility(
         self, read: ev.ShareAcquired | ev.ShareReleased, offset: int, record: Appended | None
     ) -> None:
         markers = [one for one in record.ended_by if one.event.index < read.index] if record else []
         if isinstance(read, ev.ShareAcquired):
             self.compared(ONLY_COMMITTED)
-            if record and read.read_committed and not any(one.verdict == COMMIT for one in markers):
+            is_hidden = read.read_committed and not any(one.verdict == COMMIT for one in markers)
+            if record and is_hidden and not self._is_gap(read, offset):
                 did = f"delivered offset {offset} at read_committed, whose transaction had not committed"
                 self._report(ONLY_COMMITTED, did, read, record.event, loss_at(self.state, read.key, offset))
         elif self.header.has_transactions and not any(self.state.timeline.all(ev.LogCompacted, key=read.key)):

@@ -154,6 +154,18 @@ def test_one_poll_leaves_nothing_out() -> None:
     assert history.found() == {"int-poll-skip": 1}
 
 
+@pytest.mark.parametrize(("before", "after", "skips"), [([1, 2], [], False), ([1], [], True), ([1], [2], True)])
+def test_a_poll_may_skip_only_what_was_compacted_before_it(before: list[int], after: list[int], skips: bool) -> None:
+    history = Logs()
+    for record in "abcd":
+        history.produces(record)
+    history.polls((0, "a"), (1, "b"), (2, "c"), (3, "d"))
+    history.about("log-compacted", 1, {"end_offset": 3, "removed": before})
+    history.polls((0, "a"), (3, "d"), process=3)
+    history.about("log-compacted", 1, {"end_offset": 3, "removed": after})
+    assert ("int-poll-skip" in history.found()) == skips
+
+
 def test_one_poll_does_not_go_back() -> None:
     history = Logs()
     history.produces("a")

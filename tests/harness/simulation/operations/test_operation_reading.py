@@ -32,6 +32,7 @@ PLAUSIBLE: tuple[Any, ...] = (
     [[1]],
     {},
     "classic",
+    "log.retention.ms",
     "leave",
     "close",
     "load",
