@@ -37,7 +37,7 @@ from fencepost.histories.vocabulary import OBSERVATIONS
 
 _MAX_VIOLATIONS = 20
 #: The fields that the page takes as they are. The last three are about reruns with one change, such as a fault less.
-_COPIED = ("rule", "time_us", "node", "key", "events", "experiments", "untried", "parting", "faults")
+_COPIED = ("rule", "time_us", "node", "key", "events", "experiments", "untried", "parting", "before", "faults")
 _OUTAGE_WORDS = {
     CONTROLLER: "no active controller",
     LEADER: "no reachable leader",

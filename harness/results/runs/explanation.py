@@ -44,8 +44,10 @@ def explanation(
     passing = [PassingRun(one.variation.words, one.events) for one in experiments if one.outcome == PASSES]
     # By the index of each fault that was left out: whether the violation then disappeared.
     needed = {one.variation.without: one.outcome != FAILS for one in experiments if one.variation.without is not None}
+    steps = causes.steps(violation, passing, needed)
     return {
-        **step_fields(causes.steps(violation, passing, needed)),
+        **step_fields(steps),
+        "before": causes.before(violation, steps),
         "experiments": [one.to_data() for one in experiments],
         "untried": untried,
         "parting": causes.parting(violation, passing),

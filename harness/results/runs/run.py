@@ -20,6 +20,7 @@ from fencepost.checkers.core.verdict_word import VerdictWord
 from fencepost.checkers.kafka.run.requested_faults import injected_faults
 from fencepost.checkers.suite.checker_set import run_checkers
 from fencepost.checkers.suite.conclusion import conclude
+from fencepost.checkers.suite.layers import Layer, layer_of
 from fencepost.checkers.suite.requested import with_claims
 from fencepost.harness.results.analysis.causes import Causes, Step
 from fencepost.harness.results.analysis.coverage import Coverage, coverage
@@ -410,7 +411,11 @@ def verdict_report(
         if is_new:
             earlier.append(violation["key"])
         if place not in explained:
-            explained[place] = step_fields(causes.steps(violation) if is_new else [])
+            steps = causes.steps(violation) if is_new else []
+            explained[place] = step_fields(steps)
+            # A mistake of a user's program is no decision of a server.
+            if steps and layer_of(violation["rule"], violation["checker"]) is not Layer.PROGRAM:
+                explained[place]["before"] = causes.before(violation, steps)
         violation.update(explained[place])
         if header.target is not None:
             violation["faults"] = causes.faults(violation) if is_new else []

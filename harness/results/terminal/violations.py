@@ -51,6 +51,12 @@ def add_explanation(screen: Screen, violation: Mapping[str, Any]) -> None:
     if "steps" not in violation:  # an earlier version stored it
         screen.listed("because", violation.get("because", ()), Rank.IMPORTANT)
     _add_steps(screen, violation.get("steps", ()))
+    if before := violation.get("before"):
+        # Without a known mistake, any traced step may be the cause, and must not give way.
+        is_mistake = violation["steps"][before["step"] - 1]["kind"] == "contrary"
+        for label, lines in ((f"before {before['step']}", before["state"]), ("pending", before["in_progress"])):
+            screen.listed(label, lines[:1], Rank.STATE_AT_MISTAKE if is_mistake else Rank.STATE, hang=2)
+            screen.listed(label, lines[1:], Rank.FURTHER_STATE, hang=2)
     faults = violation.get("faults", [])
     if len(faults) > _MOST_FAULTS and not screen.verbose:
         faults = [*faults[: _MOST_FAULTS - 1], f"and {len(faults) - _MOST_FAULTS + 1} more (--verbose shows all)"]

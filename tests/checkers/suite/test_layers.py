@@ -1,3 +1,5 @@
+import pytest
+
 from fencepost.checkers.suite.layers import RULE_NAMES, Layer, layer_of, lowest_first
 from fencepost.checkers.suite.registry import CHECKERS, RULES, ZOOKEEPER_SIDE
 
@@ -23,3 +25,19 @@ def test_a_rule_of_another_version_has_a_layer() -> None:
 
 def test_every_listed_rule_exists() -> None:
     assert {name for names in RULE_NAMES.values() for name in names} <= {rule.name for rule in RULES}
+
+
+@pytest.mark.parametrize(
+    ("subject", "leads"),
+    [
+        ({"key": "orders-0"}, True),
+        ({"key": "billing", "details": {"keys": ["orders-0"]}}, True),
+        ({"node": 1}, True),
+        ({"key": "orders-1", "node": 1}, False),
+        ({"node": 2}, False),
+    ],
+)
+def test_a_safety_rule_leads_before_a_deadline_only_on_the_same_subject(subject, leads):
+    deadline = {"rule": "LeaderBoundedTime", "key": "orders-0", "node": 1}
+    safety = {"rule": "NoAckedRecordLost", **subject}
+    assert lowest_first([deadline, safety]) == ([safety, deadline] if leads else [deadline, safety])

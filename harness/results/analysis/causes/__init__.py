@@ -1,9 +1,10 @@
 """Explains how a run came to violate a rule, for the terminal, the report page and the debugger.
 
-`Causes` answers three questions. None of them uses knowledge of which bug was injected.
+`Causes` answers four questions. None of them uses knowledge of which bug was injected.
 
 - `steps`: what led to the violation? `origins` goes back from the offending state, and `waits` follows work that
   never ended. Their steps are *traced*. `ranking` fills the rest of at most six steps, by a heuristic.
+- `before`: what was the state of the subject just before the wrong decision, and what was in progress?
 - `parting`: where does the failing run first differ from a similar run that passes, such as one with a fault less?
 - `chain`: exactly which simulation step triggered an event, and which step triggered that one?
 
@@ -26,6 +27,7 @@ from fencepost.harness.results.analysis.causes.contrast import PassingRun, unmat
 from fencepost.harness.results.analysis.causes.exchanges import Exchanges
 from fencepost.harness.results.analysis.causes.in_force import faults_in_force
 from fencepost.harness.results.analysis.causes.ranking import rank
+from fencepost.harness.results.analysis.causes.situation import situation
 from fencepost.harness.results.analysis.causes.steps import Step, Wording, choose
 from fencepost.harness.results.analysis.causes.subject import Closeness, Subject
 from fencepost.harness.results.analysis.causes.trace import Message, Trace
@@ -92,6 +94,14 @@ class Causes:
             return Wording(self.past, subject, self._exchanges).steps(chosen)
         except MALFORMED:
             return []  # the violation must still be reported
+
+    def before(self, violation: Mapping[str, Any], steps: Sequence[Step]) -> dict[str, Any] | None:
+        """Return the `Situation` before the decisive one of these steps as JSON data, or None if there is none."""
+        try:
+            found = situation(self.past, self.subject(violation), steps)
+        except MALFORMED:
+            return None
+        return None if found is None else found._asdict()
 
     def faults(self, violation: Mapping[str, Any]) -> list[str]:
         """Describe the faults that were in force for a violation's partition; none if an event is malformed."""

@@ -49,6 +49,7 @@ function writeWords(picture) {
     ),
     broken.steps.length ? element("h2", {}, why) : null,
     element("ol", {class: "steps"}, ...broken.steps.map(stepItem)),
+    ...situationWords(broken.before),
     ...(broken.faults?.length ? [element("h2", {}, "Faults in force"), bullets(broken.faults)] : []),
     ...(broken.logged?.length
       ? [element("h2", {}, "The error that it logged"), element("pre", {}, broken.logged.join("\n"))]
@@ -57,6 +58,13 @@ function writeWords(picture) {
   );
   const side = broken.headings || broken.has_story ? null : experimentWords(broken);
   return fill(places.words, ...head, element("div", {class: side ? "columns" : ""}, chain, side));
+}
+
+/** The subject's state and the operations in progress, just before the wrong decision. */
+function situationWords(before) {
+  if (!before) return [];
+  const lines = [...before.state, ...before.in_progress.map(line => `In progress: ${line}`)];
+  return [element("h2", {}, `Just before step ${before.step}`), bullets(lines)];
 }
 
 function stepItem(step, place) {
