@@ -19,11 +19,13 @@ from fencepost.harness.search.shrinking.shrinker import Shrinker
 from fencepost.harness.simulation.generated_cluster import GENERATED
 from fencepost.harness.simulation.spec import config_of
 from fencepost.harness.simulation.spec_checks import reports_rebalances
+from fencepost.histories.partition_names import topic_of
 from fencepost.histories.transaction_steps import Pause, Poll, Send, TransactionStep
 from fencepost.histories.workload import Op
-from fencepost.nemesis.core.events import FAULT_BEGAN, FAULT_ENDED
+from fencepost.nemesis.core.events import FAULT_BEGAN, FAULT_ENDED, SENT, SENT_NEW
 from fencepost.nemesis.core.faults import Fault, Trigger, at_time, triggered
 from fencepost.nemesis.core.fields import FIELDS
+from fencepost.nemesis.core.targets import is_partition
 from fencepost.nemesis.kinds import KINDS
 
 _Timed = TypeVar("_Timed", Fault, Op)
@@ -54,6 +56,56 @@ def shrink(shrinker: Shrinker) -> None:
             before = shrinker.spec
             for one in _PASSES:
                 one(shrinker)
+
+
+def drop_all_faults(shrinker: Shrinker) -> None:
+    """Try no faults at all. Many mistakes need none, and halving would take many runs to show that."""
+    if shrinker.spec.schedule:
+        shrinker.accepts(faults=[])
+
+
+def keep_the_subject(shrinker: Shrinker) -> None:
+    """Try only the operations on the failure's subject; then also those that fill the topics which these use."""
+    operations = shrinker.spec.operations
+    subject = shrinker.best.subject
+    own = [operation for operation in operations if subject & _objects_of(operation)]
+    used = subject.union(*map(_objects_of, own))
+    workloads = (
+        [
+            operation
+            for operation in operations
+            if _objects_of(operation) & (used if operation.f in preparing else subject)
+        ]
+        for preparing in (("create-topic",), ("create-topic", "produce"))
+    )
+    shrinker.first_accepted({"workload": workload} for workload in workloads if len(workload) < len(operations))
+
+
+def _objects_of(operation: Op) -> set[str]:
+    """Return the topics, groups and transactional ids that an operation names."""
+    key = operation.key
+    names = {key, key.rpartition(":")[2], operation.topic, operation.group, operation.output, *operation.topics}
+    names.update(step.topic for step in operation.steps if isinstance(step, Send))
+    names.update(topic for topic, _ in operation.partitions)
+    names.update(topic for topic, _, _ in operation.offsets)
+    if is_partition(key):
+        names.add(topic_of(key))
+    return names - {""}
+
+
+def name_messages(shrinker: Shrinker) -> None:
+    """Let each fault at `sent:new` wait for the type that it met. Its count would change with every other message."""
+    for place, fault in enumerate(shrinker.spec.schedule):
+        best = shrinker.best
+        if fault.at_point is not None and fault.at_point.point == SENT_NEW and place in best.messages:
+            time_us, sender = best.injected[place]
+            first = Trigger(SENT + best.messages[place], after=fault.at_point.after)
+            exact = replace(first, from_us=time_us, on={"role": "node", "id": sender})
+            schedule = best.spec.schedule
+            shrinker.first_accepted(
+                {"faults": [*schedule[:place], triggered(fault, trigger), *schedule[place + 1 :]]}
+                for trigger in (first, exact)
+            )
 
 
 def drop_after_violation(shrinker: Shrinker) -> None:
@@ -340,7 +392,8 @@ def _rounded(time_us: int) -> int:
 
 
 _PASSES = (
+    *(drop_all_faults, keep_the_subject),
     *(drop_after_violation, fix_times, drop_the_beginning, make_steady, drop_generated_settings),
-    *(drop_faults, drop_operations, close_gaps, drop_nodes),
+    *(drop_faults, name_messages, drop_operations, close_gaps, drop_nodes),
     *(simplify_faults, simplify_transactions, simplify_operations, simplify_members),
 )

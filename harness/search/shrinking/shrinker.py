@@ -1,4 +1,4 @@
-"""The shrinker: it runs smaller specs and keeps each one that still breaks the rule.
+"""The shrinker: it runs smaller specs and keeps each one that still breaks the rule, with no less harm.
 
 Removing something shifts all later random choices, so a smaller spec may fail only with another seed. The last rounds
 therefore try a few seeds. Faults and operations are fixed: the seed affects only latencies, timeouts and choices.
@@ -13,8 +13,10 @@ from collections.abc import Callable, Iterable, Iterator
 from dataclasses import asdict, dataclass, field, replace
 from typing import Any
 
-from fencepost.harness.results.runs.run import RunResult, run_until_broken
+from fencepost.harness.results.analysis.causes import Causes
+from fencepost.harness.results.runs.run import RunResult, run_until_broken, violations_of
 from fencepost.harness.runtime.workers import Workers
+from fencepost.harness.search.shrinking.harm import harm_of
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.harness.simulation.spec_validation import check_spec
 from fencepost.histories.errors import FencepostError, InputError
@@ -46,12 +48,18 @@ class FailedRun:
     end_us: when the run ended.
     detected_early: it was stopped at the violation.
     injected: the time and the node of each fault that was injected, by its position in the schedule.
+    harm: what the violation did beyond breaking the rule.
+    subject: the topics, groups and transactional ids that it is about.
+    messages: the type of the message at which each such fault hit, by its position.
     """
 
     spec: RunSpec
     end_us: int
     detected_early: bool
     injected: dict[int, tuple[int, int | None]]
+    harm: frozenset[str] = frozenset()
+    subject: frozenset[str] = frozenset()
+    messages: dict[int, str] = field(default_factory=dict)
 
 
 def attempt(candidate: CandidateSpec) -> FailedRun | None:
@@ -61,16 +69,26 @@ def attempt(candidate: CandidateSpec) -> FailedRun | None:
         result = run_until_broken(candidate.spec, candidate.rule, candidate.until_us)
     except InputError:
         return None
-    return None if result is None else _failure(result)
+    return None if result is None else _failure(result, candidate.rule)
 
 
-def _failure(result: RunResult) -> FailedRun:
-    injected = {
-        event.fault: (event.time_us, event.node)
+def _failure(result: RunResult, rule: str) -> FailedRun:
+    faults = {
+        event.fault: event
         for event in result.events
         if isinstance(event, Injected) and event.error is None and event.fault is not None
     }
-    return FailedRun(result.spec, result.end_us, result.stopped_at is not None, injected)
+    violations = violations_of(result.results)
+    violation = next(violation for violation in violations if violation["rule"] == rule)
+    return FailedRun(
+        spec=result.spec,
+        end_us=result.end_us,
+        detected_early=result.stopped_at is not None,
+        injected={place: (fault.time_us, fault.node) for place, fault in faults.items()},
+        harm=harm_of(violation, violations, result.events),
+        subject=frozenset(Causes(result.header, result.events).subject(violation).topics),
+        messages={place: fault.message for place, fault in faults.items() if fault.message},
+    )
 
 
 class CandidateRunner(Workers[CandidateSpec, FailedRun | None]):
@@ -153,7 +171,7 @@ class Shrinker:
             self._tried.add(key)
             self.runs += 1
             self.progress(self)
-            if failure is not None:
+            if failure is not None and failure.harm >= self.best.harm:
                 self.best = failure
                 return number
         return None

@@ -15,18 +15,25 @@ from fencepost.harness.search import shrinking
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign, CampaignConfig
 from fencepost.harness.search.shrinking import shrink_run
+from fencepost.harness.search.shrinking.harm import CHANGED_STATE
 from fencepost.harness.search.shrinking.minimise import minimise
 from fencepost.harness.search.shrinking.passes import (
     drop_generated_settings,
     drop_nodes,
     drop_the_beginning,
+    name_messages,
+    shrink,
     simplify_faults,
 )
-from fencepost.harness.search.shrinking.shrinker import CandidateRunner, FailedRun, begin
+from fencepost.harness.search.shrinking.shrinker import CandidateRunner, CandidateSpec, FailedRun, attempt, begin
 from fencepost.harness.simulation.generated_cluster import GENERATED
+from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction
 from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.workload import new_topic, one_write
 from fencepost.histories.errors import InputError
+from fencepost.histories.workload import Op
 from fencepost.model.configuration.shape import Shape
+from fencepost.nemesis.core.faults import Fault, Trigger
 
 RULE = "StaleLeaderBoundedTime"
 #: Only the third fault is needed to break the rule.
@@ -335,3 +342,49 @@ def test_servers_of_every_quorum_are_counted_and_dropped(monkeypatch, mode, befo
     shrinker = begin(RunSpec(0, mode, faults=[], workload=[]), RULE, 600, lambda _: None, CandidateRunner())
     drop_nodes(shrinker)
     assert (shrinker.before.nodes, shrinker.size.nodes) == (before, after)
+
+
+# --- what is tried first, and what is kept ----------------------------------------------------------------------------
+
+
+def test_the_first_candidates_have_no_faults_and_only_the_subjects_operations():
+    needed = bug_reproduction("KAFKA-4682").run
+    others = [new_topic("clicks", 1, 3, {}) | Op(at_us=600_000, client=2, retry=True)]
+    others += [one_write(at_us, 2, "clicks", 0) for at_us in range(900_000, 2_000_000, 100_000)]
+    spec = needed.with_operations(sorted([*needed.operations, *others], key=lambda operation: operation.at_us))
+    spec = spec.with_schedule([Fault("pause", 1000, at_us, target="broker") for at_us in (700_000, 800_000)])
+
+    def stop_soon(shrinker):
+        if shrinker.runs == 4:
+            shrinker.budget_seconds = 0
+
+    with CandidateRunner() as runner:
+        shrinker = begin(spec, "OffsetInUseNeverExpires", 600, stop_soon, runner)
+        shrink(shrinker)
+    assert shrinker.spec.schedule == ()
+    assert not any("clicks" in (operation.topic, operation.key) for operation in shrinker.spec.operations)
+
+
+def test_a_candidate_in_which_the_zombies_request_changes_nothing_is_refused():
+    harmless = bug_reproduction("ZOMBIE-CTRL-UPDATE-METADATA").run
+    # With the pause, another broker wins the election, and the late request names the wrong controller.
+    harmful = harmless.with_schedule(
+        [*harmless.schedule, Fault("pause", 200_000, 1_290_000, target="active-controller")]
+    )
+    assert attempt(CandidateSpec(harmless, "EpochFencing")).harm == set()
+    with CandidateRunner() as runner:
+        shrinker = begin(harmful, "EpochFencing", 600, lambda _: None, runner)
+        assert shrinker.best.harm == {CHANGED_STATE}
+        assert not shrinker.accepts(faults=harmless.schedule)
+
+
+def test_a_fault_at_any_new_message_gets_the_type_that_it_met():
+    spec = bug_reproduction("ZOOKEEPER-2355").run
+    kill, reset = spec.schedule
+    triggers = (Trigger("sent:new", count, 2_000_000, by="learner") for count in range(5, 15))
+    specs = (spec.with_schedule([replace(kill, name="learner"), replace(reset, at_point=at)]) for at in triggers)
+    failing = next(spec for spec in specs if attempt(CandidateSpec(spec, "ZkLogMatching", 4_000_000)))
+    with CandidateRunner() as runner:
+        shrinker = begin(failing, "ZkLogMatching", 600, lambda _: None, runner)
+        name_messages(shrinker)
+    assert shrinker.spec.schedule[1].at_point.point == "sent:NewLeader"

@@ -1,0 +1,34 @@
+"""What a violation did beyond breaking its rule. A smaller run that loses this would show a harmless case.
+
+Example: a broker obeys a deposed controller, and its leader epoch goes back from 12 to 7. Without the workload the
+broker still obeys, but the request changes nothing.
+"""
+
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from fencepost.checkers.suite.layers import is_deadline, share_subject
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.event import Event
+
+#: A request with an old epoch has changed the state of the node that obeyed it.
+CHANGED_STATE = "changed state"
+
+
+def harm_of(
+    violation: Mapping[str, Any], violations: Sequence[Mapping[str, Any]], events: Sequence[Event]
+) -> frozenset[str]:
+    """Return the harm of one of a run's violations: `CHANGED_STATE`, and the safety rules behind a missed deadline."""
+    if is_deadline(violation["rule"]):
+        return frozenset(
+            other["rule"] for other in violations if not is_deadline(other["rule"]) and share_subject(violation, other)
+        )
+    # The evidence of the effect can follow that of the violation, in the same step.
+    step = (event for event in events if event.time_us == violation["time_us"] and event.node == violation["node"])
+    return frozenset([CHANGED_STATE] if any(map(_changes_state, step)) else [])
+
+
+def _changes_state(event: Event) -> bool:
+    if isinstance(event, ev.RequestAccepted):
+        return bool(event.changed)
+    return isinstance(event, ev.StaleObeyed) and event.effect != "accepted"
