@@ -16,7 +16,7 @@ from fencepost.harness.simulation.spec import RunSpec
 def outcomes(spec: RunSpec, branches: int | None = None, sought: tuple[str, ...] = ()) -> Iterator[SeedOutcome]:
     """Yield the outcome of each seed from that of the spec on, without end. No run is kept.
 
-    branches: as `--branches`; None for the default.
+    branches: as `--branches`; None as `--guide coverage`, which branches only unusual seeds.
     sought: a run stops at a violation of one of these rules; empty means any rule.
     """
     rarity = Rarity(spec.seed, default_plain_seeds(None) if branches is None else 0)

@@ -128,7 +128,9 @@ def _parser() -> argparse.ArgumentParser:
 
         parser.add_argument(name, type=whole_number, default=default, metavar="N", help=f"{text} (default: {default})")
     parser.set_defaults(minutes=None)
-    parser.add_argument("--reach", action="store_true", help="list the guards that default campaigns never enter")
+    parser.add_argument(
+        "--reach", action="store_true", help="list the guards, timers and settings that no seed reaches"
+    )
     parser.add_argument("--only", action="append", metavar="PATH", help="mutate only these files, such as model/raft")
     parser.add_argument("--mutant", action="append", metavar="NAME", help="repeat this mutant of an earlier output")
     parser.add_argument("--json", action="store_true", help="print one JSON object with every mutant")

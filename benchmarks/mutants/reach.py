@@ -1,27 +1,32 @@
-"""Lists the guards of the servers' code that default campaigns, with their branches, never enter.
+"""Lists what default seeds never reach in the servers: guards, timers, settings, and pairs of work and an arrival.
 
-A campaign cannot find a mistake in such a guard. `unreachable.toml` has those that no campaign can enter, with reasons.
+A campaign cannot find a mistake there. `unreachable.toml` has what no default seed can reach, with reasons.
 """
 
-import mmap
+import time
 import tomllib
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
+from itertools import count
 from pathlib import Path
-from statistics import fmean
-from typing import Any
+from typing import Any, NamedTuple
 
-from benchmarks.campaigns import outcomes
 from benchmarks.mutants.mutations import GUARD, Mutant
 from benchmarks.mutants.patching import LoadedCode
 from benchmarks.mutants.processes import run_forked
+from benchmarks.mutants.settings import Setting, modelled_settings, varied_settings
+from benchmarks.mutants.timers import TimerSite, TimerTracer, report_timers, timers_in
 from fencepost.checkers.core.series import OF_GENERATED_FAULTS, is_by_chance
-from fencepost.harness.search.outcome import SeedOutcome
+from fencepost.harness.results.runs.run import RunResult, begin_search_run, end_search_run, violations_of
+from fencepost.harness.runtime.gc_tuning import infrequent_gc
+from fencepost.harness.search.branching.pairs import Pair, missing_pairs
 from fencepost.harness.simulation.spec import RunSpec
 
 _PACKAGES = ("raft", "controller", "metadata", "broker", "zookeeper", "zk_controller", "zk_broker", "migration")
 SERVERS = tuple(f"model/{package}/" for package in _PACKAGES)
+#: The table of `unreachable.toml` for settings. The others are named after files.
+SETTINGS = "settings"
 #: How the modes share the CPU time.
 _SHARES = {"kraft": 2, "zk": 2, "migration": 1}
 
@@ -32,93 +37,140 @@ def label(guard: Mutant) -> str:
 
 
 def listed_reasons() -> dict[tuple[str, str], str]:
-    """Return why no campaign can enter a guard, by its file and its `label`."""
+    """Return why no campaign can reach a guard, a timer or a setting, by its table and its label."""
     files = tomllib.loads(Path(__file__).with_name("unreachable.toml").read_text(encoding="utf-8"))
     return {(file, name): reason for file, reasons in files.items() for name, reason in reasons.items()}
 
 
+class SeedReach(NamedTuple):
+    """What one seed has reached. failure: why it was not valid, or None."""
+
+    name: str
+    cpu_s: float
+    failure: str | None
+    reached: set[Mutant | TimerSite | Setting]
+    pairs: frozenset[Pair]
+
+
+class _Item(NamedTuple):
+    """A guard, a timer or a setting. seeds: how many reached it. listed: why none can, or None."""
+
+    words: str
+    seeds: int
+    listed: str | None
+
+
 @dataclass(slots=True)
 class Reach:
-    """What the campaigns have entered.
+    """What the campaigns have reached.
 
-    entered: for each guard, the number of seeds that entered it, in their own run or in a branch.
+    entered: for each guard, timer and setting, the number of seeds that reached it.
     seeds: their number by mode.
-    unbranched_s: by mode, the CPU time of each seed without branches.
     failures: why a seed was not valid, by its name.
     """
 
     guards: Sequence[Mutant]
+    timers: Sequence[TimerSite]
     reasons: Mapping[tuple[str, str], str]
-    entered: Counter[Mutant] = field(default_factory=Counter)
+    entered: Counter[Mutant | TimerSite | Setting] = field(default_factory=Counter)
+    pairs: set[Pair] = field(default_factory=set)
     seeds: Counter[str] = field(default_factory=Counter)
-    branches: int = 0
     cpu_s: float = 0.0
-    unbranched_s: dict[str, list[float]] = field(default_factory=dict)
-    failures: dict[str, str | None] = field(default_factory=dict)
+    failures: dict[str, str] = field(default_factory=dict)
 
-    def add(self, mode: str, outcome: SeedOutcome, flags: bytes) -> None:
-        """Count a seed. flags: for each guard, whether it was entered."""
-        self.entered.update(guard for guard, flag in zip(self.guards, flags, strict=True) if flag)
+    def add(self, mode: str, seed: SeedReach) -> None:
+        """Count a seed."""
+        self.entered.update(seed.reached)
+        self.pairs |= seed.pairs
         self.seeds[mode] += 1
-        self.branches += outcome.branches.tried
-        self.cpu_s += outcome.cpu_seconds
-        if not outcome.branches.tried:
-            self.unbranched_s.setdefault(mode, []).append(outcome.cpu_seconds)
-        if outcome.violations or (outcome.gaps and not is_by_chance(outcome.gaps, OF_GENERATED_FAULTS)):
-            self.failures[f"{mode}-{outcome.seed}"] = outcome.first_rule or outcome.reason
+        self.cpu_s += seed.cpu_s
+        if seed.failure is not None:
+            self.failures[seed.name] = seed.failure
 
-    @property
-    def branch_share(self) -> float:
-        """The branches' share of the CPU time, if the own run of a branched seed takes as long as the others."""
-        own_s = sum(self.seeds[mode] * fmean(times_s) for mode, times_s in self.unbranched_s.items())
-        return max(0.0, 1 - own_s / self.cpu_s)
-
-    def reason_for(self, guard: Mutant) -> str | None:
-        """Return why the guard is listed as unreachable, or None."""
-        return self.reasons.get((guard.file, label(guard)))
+    def _items(self) -> dict[str, list[_Item]]:
+        entered, reason = self.entered, self.reasons.get
+        return {
+            "guards": [
+                _Item(f"{guard.file}:{guard.line} {label(guard)}", entered[guard], reason((guard.file, label(guard))))
+                for guard in self.guards
+            ],
+            "timers": [
+                _Item(f"{site.file}:{site.lines[0]} {site.label}", entered[site], reason((site.file, site.label)))
+                for site in self.timers
+            ],
+            SETTINGS: [
+                _Item(f"setting: {setting}", entered[setting], reason((SETTINGS, str(setting))))
+                for setting in modelled_settings()
+            ],
+        }
 
     def to_data(self) -> dict[str, Any]:
         """Return the output of `--json`."""
-        guards = [
-            {"mutant": one.name, "guard": label(one), "seeds": self.entered[one], "listed": self.reason_for(one)}
-            for one in self.guards
-        ]
-        totals = {"seeds": self.seeds, "branches": self.branches, "cpu_seconds": round(self.cpu_s)}
-        return {**totals, "branch_share": round(self.branch_share, 2), "not_valid": self.failures, "guards": guards}
+        items = {noun: [item._asdict() for item in items] for noun, items in self._items().items()}
+        for guard, data in zip(self.guards, items["guards"], strict=True):
+            data.update(mutant=guard.name, guard=label(guard))
+        pairs = {"reached": sorted(map(str, self.pairs)), "missing": list(map(str, missing_pairs(self.pairs)))}
+        totals = {"seeds": self.seeds, "cpu_seconds": round(self.cpu_s), "not_valid": self.failures}
+        return {**totals, **items, "pairs": pairs}
 
     def lines(self) -> Iterator[str]:
-        """Yield the guards that were not entered, and then the totals."""
-        for guard in self.guards:
-            place, reason = f"{guard.file}:{guard.line} {label(guard)}", self.reason_for(guard)
-            if not self.entered[guard]:
-                yield place if reason is None else f"{place}\n    listed: {reason}"
-            elif reason is not None:
-                yield f"{place}\n    was entered, so remove it from unreachable.toml"
+        """Yield what was not reached, and then the totals. Only `to_data` names the missing pairs."""
+        groups = self._items()
+        for item in (item for items in groups.values() for item in items):
+            if not item.seeds:
+                yield item.words if item.listed is None else f"{item.words}\n    listed: {item.listed}"
+            elif item.listed is not None:
+                yield f"{item.words}\n    was reached, so remove it from unreachable.toml"
+        met = Counter(pair.work for pair in self.pairs if pair.work.task)
+        missed = Counter(pair.work for pair in missing_pairs(self.pairs))
+        yield from (f"{work} met {met[work]} of {met[work] + missed[work]} arrivals" for work in missed)
         yield from (f"not valid: {name}: {why}" for name, why in self.failures.items())
-        yield f"branches took {self.branch_share:.0%} of the CPU time"
-        yield f"{self.seeds.total()} seeds and {self.branches} branches in {self.cpu_s:.0f} CPU-seconds entered"
-        groups = {f"in {path}": [one for one in self.guards if one.file.startswith(path)] for path in SERVERS}
-        groups["in all"] = list(self.guards)
-        groups["that are not listed"] = [one for one in self.guards if self.reason_for(one) is None]
-        for words, guards in groups.items():
-            if guards:
-                entered = sum(one in self.entered for one in guards)
-                yield f"{entered:5} of {len(guards):3} guards ({entered / len(guards):6.1%}) {words}"
+        yield f"{self.seeds.total()} seeds in {self.cpu_s:.0f} CPU-seconds reached"
+        folders = {
+            f"guards in {path}": [item for item in groups["guards"] if item.words.startswith(path)] for path in SERVERS
+        }
+        for noun, items in (folders | groups).items():
+            if items:
+                listed = sum(item.listed is not None for item in items)
+                yield f"{_share(sum(item.seeds > 0 for item in items), len(items))} {noun}; {listed} listed"
+        yield f"{_share(met.total(), met.total() + missed.total())} pairs of work in progress and an arrival"
+
+
+def _share(reached: int, total: int) -> str:
+    return f"{reached:5} of {total:4} ({reached / max(1, total):6.1%})"
+
+
+def _failure(result: RunResult) -> str | None:
+    if violations := violations_of(result.results):
+        return violations[0]["rule"]
+    return None if result or is_by_chance(result.gaps, OF_GENERATED_FAULTS) else result.evidence.reasons[0]
 
 
 def measure(code: LoadedCode, first: int, limit_s: float, jobs: int, progress: Callable[[str], None]) -> Reach:
-    """Run a default campaign of each mode, for `limit_s` of CPU time in all. Raises RuntimeError if a process dies."""
-    reach = Reach([one for one in code.mutants() if one.operator == GUARD], listed_reasons())
+    """Run default seeds of each mode, for `limit_s` of CPU time in all. Raises RuntimeError if a process dies."""
+    mutants = list(code.mutants())
+    timers = [site for file in sorted({mutant.file for mutant in mutants}) for site in timers_in(file)]
+    reach = Reach([mutant for mutant in mutants if mutant.operator == GUARD], timers, listed_reasons())
 
-    def campaign(mode: str) -> Iterator[tuple[SeedOutcome, bytes]]:
-        flags = mmap.mmap(-1, len(reach.guards))  # shared with the forked branches
-        code.add_probes(reach.guards, lambda index: flags.__setitem__(index, 1))
+    def campaign(mode: str) -> Iterator[SeedReach]:
+        entered: set[int] = set()
+        code.add_probes(reach.guards, entered.add)
+        report_timers(timers, lambda: tracer)
         left_s = limit_s * _SHARES[mode] / sum(_SHARES.values())
-        for outcome in outcomes(RunSpec(first, mode, draws_cluster=True)):
-            yield outcome, flags[:]
-            flags[:] = bytes(len(flags))
-            left_s -= outcome.cpu_seconds
-            progress(f"{mode}-{outcome.seed}: {outcome.verdict} ({max(0, left_s):.0f} CPU-seconds left for {mode})")
+        for seed in count(first):
+            began_s = time.process_time()
+            tracer = TimerTracer()
+            entered.clear()
+            with infrequent_gc():
+                execution = begin_search_run(RunSpec(seed, mode, draws_cluster=True))
+                execution.cluster.simulation.scheduler.tracer = tracer
+                result = end_search_run(execution, None)
+            reached = {reach.guards[index] for index in entered} | tracer.fired
+            reached |= varied_settings(result.spec, result.events)
+            used_s = time.process_time() - began_s
+            yield SeedReach(result.spec.name, used_s, _failure(result), reached, tracer.pairs)
+            left_s -= used_s
+            progress(f"{result.spec.name}: {result.verdict} ({max(0, left_s):.0f} CPU-seconds left for {mode})")
             if left_s <= 0:
                 return
 
@@ -126,6 +178,6 @@ def measure(code: LoadedCode, first: int, limit_s: float, jobs: int, progress: C
     for mode, finished in zip(_SHARES, run_forked(tasks, jobs), strict=True):
         if finished.exit_code:
             raise RuntimeError(f"the campaign in {mode} mode ended its process with exit code {finished.exit_code}")
-        for outcome, flags in finished.values:
-            reach.add(mode, outcome, flags)
+        for seed in finished.values:
+            reach.add(mode, seed)
     return reach

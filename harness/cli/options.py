@@ -212,13 +212,13 @@ BUDGET = Option("--budget", TIME, "Wall-clock limit for shrinking one failure.",
 RESUME = Option("--resume", FLAG, "Continue an interrupted test. Give the same options and store as before.")
 
 
-def branches_asked(branches: int | None, guide: str | None, default: int) -> int:
+def branches_asked(branches: int | None, guide: str | None) -> int:
     """Return the number of branches that --branches and --guide ask for. Raises InputError if they disagree."""
     if guide is None:
-        return default if branches is None else branches
+        return branches or 0
     if branches == 0:
         raise InputError(f"--guide {guide}: cannot be used with --branches 0; leave one of them out")
-    return branches or default or DEFAULT_BRANCHES
+    return branches or DEFAULT_BRANCHES
 
 
 @contextlib.contextmanager

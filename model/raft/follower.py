@@ -253,6 +253,11 @@ class FollowerRole(ReplicaCore):
 
     # --- snapshots ------------------------------------------------------------------------------------------------
 
+    @property
+    def is_fetching_snapshot(self) -> bool:
+        """Whether it has begun to download the leader's snapshot."""
+        return self._download is not None
+
     def _begin_download(self, snapshot_id: SnapshotId) -> None:
         if snapshot_id not in self.log.snapshots:
             self._download = (snapshot_id, [])

@@ -279,6 +279,11 @@ class Learner:
         """Always None: a follower cannot check sessions, so it serves the read."""
         return None
 
+    @property
+    def is_serving(self) -> bool:
+        """Whether its synchronisation with the leader has ended."""
+        return self._serving
+
     def describe(self) -> dict[str, Any]:
         """Return the learner's state as plain data."""
         return {"leader": self.leader_id, "epoch": self._epoch, "serving": self._serving}

@@ -3,7 +3,6 @@
 import importlib.util
 import json
 import os
-from collections import Counter
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -14,8 +13,11 @@ from benchmarks.mutants.__main__ import main
 from benchmarks.mutants.mutations import GUARD, REACHED, mutants_of, mutated, with_probes
 from benchmarks.mutants.patching import LoadedCode
 from benchmarks.mutants.processes import limit_cpu, run_forked
-from benchmarks.mutants.reach import Reach, label, listed_reasons, measure
+from benchmarks.mutants.reach import SETTINGS, label, listed_reasons, measure
 from benchmarks.mutants.search import Outcome, baselines, try_mutants
+from benchmarks.mutants.settings import FILE, modelled_settings, varied_settings
+from benchmarks.mutants.timers import timers_in
+from fencepost.harness.simulation.generated_cluster import with_generated_cluster
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.model.broker import partition_log
 
@@ -156,20 +158,36 @@ def test_a_guard_is_probed_inside_and_removed_without_its_condition() -> None:
     assert removed["half"]([5]) == 2
 
 
-def test_each_listed_guard_exists() -> None:
+def test_each_listed_guard_timer_and_setting_exists() -> None:
     listed, root = listed_reasons(), Path(__file__).parents[2]
-    mutants = (one for file in dict(listed.keys()) for one in mutants_of(file, (root / file).read_text("utf-8")))
-    assert listed.keys() - {(one.file, label(one)) for one in mutants if one.operator == GUARD} == set()
+    files = {table for table, _ in listed} - {SETTINGS}
+    mutants = (mutant for file in files for mutant in mutants_of(file, (root / file).read_text("utf-8")))
+    known = {(mutant.file, label(mutant)) for mutant in mutants if mutant.operator == GUARD}
+    known |= {(file, site.label) for file in files for site in timers_in(file)}
+    known |= {(SETTINGS, str(setting)) for setting in modelled_settings()}
+    assert listed.keys() - known == set()
 
 
-def test_the_share_of_branches_leaves_out_the_own_runs_of_their_seeds() -> None:
-    assert Reach([], {}, seeds=Counter(zk=3), cpu_s=8, unbranched_s={"zk": [1, 3]}).branch_share == 0.25
+def test_default_seeds_vary_each_setting_of_the_servers_files_or_it_has_a_reason() -> None:
+    specs = (RunSpec(seed, mode, draws_cluster=True) for mode in ("kraft", "zk") for seed in range(500))
+    varied = set().union(*(varied_settings(with_generated_cluster(spec)) for spec in specs))
+    constant = {str(setting) for setting in modelled_settings() if setting.level == FILE and setting not in varied}
+    listed = {name for table, name in listed_reasons() if table == SETTINGS and name.startswith(FILE)}
+    assert constant == listed, "give it values in harness/simulation/setting_ranges.py, or a reason in unreachable.toml"
+
+
+def test_a_call_without_a_delay_is_no_timer() -> None:
+    labels = {site.label for site in timers_in("model/broker/fetcher.py")}
+    assert "_on_response: timer self._fetch" in labels
+    assert "add: timer self._fetch" not in labels
 
 
 @pytest.mark.soak
 def test_reach_lists_only_the_guards_that_were_not_entered() -> None:
     reach = measure(LoadedCode({"model/broker/partition_log.py": partition_log}), 0, 0.01, 1, print)
     assert reach.seeds == {"kraft": 1, "zk": 1, "migration": 1}
-    assert 0 < len(reach.entered) < len(reach.guards)
+    assert 0 < len(reach.entered.keys() & reach.guards) < len(reach.guards)
+    assert reach.timers
+    assert reach.pairs
     shown = "\n".join(reach.lines())
     assert all((f":{one.line} " in shown) != (one in reach.entered) for one in reach.guards)

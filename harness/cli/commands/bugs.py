@@ -152,7 +152,7 @@ def hunt(options: HuntOptions) -> int:
         raise InputError(f"--mode {options.mode}: none of these bugs is of that mode")
     if options.kafka_version is not None:
         hunted = _of_release(hunted, options.kafka_version, options.mode or "kraft")
-    branches = shared.branches_asked(options.branches, options.guide, 0)
+    branches = shared.branches_asked(options.branches, options.guide)
     check_store(options.store)
     done: list[hunts.Hunted] = []
     with contextlib.suppress(KeyboardInterrupt), pools(options.dask, options.jobs) as make_pool, Progress() as watch:

@@ -52,7 +52,7 @@ class CampaignOptions(SearchOptions, SimulationOptions):
 @shared.RUNS.here(unset=f"{_SEEDS}; with --time-limit, as many as fit")
 @shared.UNTIL_FAILURE.here("With --bug, stop at the first that catches the bug.")
 @shared.SHRINK.here("With --bug, shrink only the failure that caught it.")
-@shared.BRANCHES.here(unset=f"{shared.DEFAULT_BRANCHES} for unusual seeds after the first 25; with --schedule, 0")
+@shared.BRANCHES.here(unset="0")
 @declared(shared.BUDGET, shared.FIRST_SEED, shared.JOBS, shared.DASK, shared.GUIDE, shared.KEEP, shared.TIME_LIMIT)
 @declared(shared.RESUME, *shared.SIMULATED_RUN)
 @reads(CampaignOptions)
@@ -77,9 +77,7 @@ def campaign(options: CampaignOptions) -> int:
     # The spec of the first seed, with notes and caveats for the user about the settings that were given.
     asked = build_spec(options.first, options)
     # A branch is a copy of a seed's run that goes on with further faults.
-    branches = shared.branches_asked(
-        options.branches, options.guide, shared.DEFAULT_BRANCHES if asked.spec.faults is None else 0
-    )
+    branches = shared.branches_asked(options.branches, options.guide)
     if branches and asked.spec.faults is not None:
         option = f"--guide {options.guide}" if options.guide else f"--branches {branches}"
         raise InputError(f"{option}: cannot be used with --schedule, because branches add faults of their own")

@@ -13,13 +13,15 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from fencepost.harness.search.branching.handovers import Handover, HandoverKind
+from fencepost.harness.search.branching.pairs import NearMiss
 from fencepost.harness.search.branching.tactics import Tactic
 from fencepost.harness.search.branching.trace import RunTrace
+from fencepost.harness.search.branching.work import Awaited, Work
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.core.events import SENT
 from fencepost.nemesis.core.fault_timing import log_uniform
-from fencepost.nemesis.core.faults import Fault
+from fencepost.nemesis.core.faults import Fault, Trigger
 from fencepost.nemesis.generators.bursts import (
     absence,
     attrition,
@@ -43,6 +45,7 @@ from fencepost.nemesis.generators.continuations import (
 from fencepost.nemesis.generators.generator import Context, Generator, mix
 from fencepost.nemesis.generators.registry import AT_COORDINATORS
 from fencepost.nemesis.generators.returns import comeback, oversleeping, relapse
+from fencepost.nemesis.generators.steps.choices import hold_at
 
 #: A handover takes at least this long before and after its event: the time of a few messages and fsyncs.
 _LEAST_US = 30_000
@@ -101,6 +104,24 @@ class Aim:
                 driver = {"role": "node", "id": handover.nodes[0]}
                 context = replace(context, group=replace(context.group, leader=driver))
         return UNAIMED[tactic](self._near(context, handover))
+
+    def holding_open(self, context: Context, work: Work, miss: NearMiss) -> list[Fault]:
+        """Return faults that keep the work from ending until after the arrival. They stop nothing that comes in.
+
+        They hold the messages with which it began or, if there are none, all that goes to the nodes that it waits for.
+        """
+        node = {"role": "node", "id": miss.node}
+        duration_us = miss.arrived_us - miss.began_us + log_uniform(self._rng, _LEAST_US // 8, _LEAST_US * 4)
+        if work.awaits is Awaited.DISK:
+            return [Fault("stalled-disk", duration_us, miss.began_us, target=node)]
+        others = work.awaits.name.lower()
+        faults: list[Fault] = []
+        for (_, (_, receivers)), moments in self._messages.items():
+            for time_us, point, sender, receiver in moments:
+                if (time_us, sender, receivers) == (miss.began_us, miss.node, others) and receiver is not None:
+                    trigger = Trigger(point, from_us=time_us, on=node, peers=(receiver,))
+                    faults.append(hold_at(context.after(*faults), trigger, duration_us))
+        return faults or [Fault("hold", duration_us, miss.began_us, target=node, others=others, direction="out")]
 
     def _near(self, context: Context, handover: Handover | None) -> Context:
         """Return the context for faults that begin at the handover or a little earlier, or else at any time."""

@@ -86,7 +86,7 @@ class Explorer:
     ) -> None:
         self._spec, self._common, self._run = spec, common, run
         self._rng = Stream(spec.seed, "branches")
-        self._planner = Planner(spec, trace, self._rng)
+        self._planner = Planner(spec, trace, self._rng, common)
         self._own = worths(trace).keys() - common
         self._explored = Explored(states=Counter(self._own))
 
@@ -113,7 +113,7 @@ class Explorer:
         if isinstance(trace, Suspicion):
             self._confirm(calm, trace)
         else:
-            self._spec, self._planner = calm, Planner(calm, trace, self._rng)
+            self._spec, self._planner = calm, Planner(calm, trace, self._rng, self._common)
 
     def _round(self, branches: int) -> None:
         later = branches // 3
@@ -128,7 +128,7 @@ class Explorer:
             return
         trunk = Trunk(rarest.plan.applied_to(self._spec))
         before = counts.tried
-        self._try_all(trunk, Planner(trunk.spec, rarest.trace, self._rng).plans(later))
+        self._try_all(trunk, Planner(trunk.spec, rarest.trace, self._rng, self._common | self._own).plans(later))
         counts.nested += counts.tried - before
         if not self._is_over:
             if not rarest.trace.outstanding:  # otherwise it is counted already

@@ -33,6 +33,8 @@ class HandoverKind(StrEnum):
     MIGRATION_STEP = "migration-step"
     MIGRATION_TAKEOVER = "migration-takeover"
     REBALANCE = "rebalance"
+    #: No role, but work of a server that a branch holds open.
+    OPEN_WORK = "open-work"
 
 
 class Handover(NamedTuple):

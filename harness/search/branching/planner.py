@@ -15,6 +15,7 @@ from fencepost.harness.search.branching import focus
 from fencepost.harness.search.branching.aim import START_US, UNAIMED, Aim
 from fencepost.harness.search.branching.handovers import PROTOCOLS, Handover, HandoverKind, weight_of
 from fencepost.harness.search.branching.plan import BranchPlan, earliest_us, later_faults
+from fencepost.harness.search.branching.rarity import state_ids
 from fencepost.harness.search.branching.tactics import Tactic
 from fencepost.harness.search.branching.trace import RunTrace
 from fencepost.harness.simulation.contention import Contention
@@ -36,6 +37,8 @@ _LEAST_SETTLE_US = 400_000
 _LEAD_US = 600_000
 #: In one in this many branches, the last crash or isolation remains, so that the deadlines are decided.
 _LASTING_ONE_IN = 6
+#: One in this many branches aims at a missing pair of work and an arrival (see `pairs`).
+_PAIR_ONE_IN = 3
 #: How often faults are generated for a branch, until some are of the kinds that `--faults` allows.
 _ATTEMPTS = 16
 #: The handovers that a branch can cause if the run has none of that kind.
@@ -54,9 +57,10 @@ class Planner:
 
     spec: the complete spec of the run.
     trace: the part of the run in which branches begin.
+    common: the states that the campaign has often seen.
     """
 
-    def __init__(self, spec: RunSpec, trace: RunTrace, rng: Stream) -> None:
+    def __init__(self, spec: RunSpec, trace: RunTrace, rng: Stream, common: frozenset[int] = frozenset()) -> None:
         self._spec, self._trace, self._rng = spec, trace, rng
         self._schedule = spec.schedule
         config = self._config = config_of(spec)
@@ -75,6 +79,12 @@ class Planner:
         self._to_us = max(self._from_us, min((timing.begin_us + 6 * timing.end_us) // 7, trace.to_us))
         self._handovers = self._handovers_by_kind()
         self._aim = Aim(spec, trace, rng, self._from_us, self._to_us)
+        #: The pairs that the campaign lacks, that this run has nearly reached, and at which no branch has aimed.
+        self._missing = [
+            pair
+            for pair, miss in trace.misses.items()
+            if self._from_us <= miss.began_us <= self._to_us and common.isdisjoint(state_ids([str(pair)]))
+        ]
 
     def can_aim_at(self, kind: HandoverKind) -> bool:
         """Return whether the run has such a handover while branches may begin."""
@@ -82,7 +92,7 @@ class Planner:
 
     def plans(self, number: int) -> list[BranchPlan]:
         """Return up to this many branches, in the order of their beginnings."""
-        plans = [self._plan() for _ in range(number)]
+        plans = [self._plan_for_pair() or self._plan() for _ in range(number)]
         return sorted(filter(None, plans), key=lambda plan: plan.begin_us)
 
     def next_plan(self, spec: RunSpec, at_us: int) -> BranchPlan | None:
@@ -111,6 +121,23 @@ class Planner:
         if self._is_whole_run and any(kind in VOTER_KINDS for kind in named_kinds(self._kinds)):
             by_kind.setdefault(HandoverKind.VOTER_SET, [])
         return by_kind
+
+    def _plan_for_pair(self) -> BranchPlan | None:
+        """In some branches, hold work open until what it has missed arrives. The run itself causes that."""
+        rng = self._rng
+        if not self._missing or not rng.chance(1, _PAIR_ONE_IN):
+            return None
+        # Choose the work first, so that work with many arrivals does not crowd out the rest.
+        work = rng.choice(list(dict.fromkeys(pair.work for pair in self._missing)))
+        pair = rng.choice([pair for pair in self._missing if pair.work == work])
+        self._missing.remove(pair)
+        miss = self._trace.misses[pair]
+        context = self._context(HandoverKind.PARTITION_LEADER, None)
+        plan = self._plan_with(self._spec, HandoverKind.OPEN_WORK, context, self._aim.holding_open(context, work, miss))
+        if plan is None:
+            return None
+        later = later_faults(self._schedule, self._trace.fired_us, miss.arrived_us)
+        return replace(plan, operations={}, left_out=later if self._is_whole_run else frozenset())
 
     def _plan(self) -> BranchPlan | None:
         for _ in range(_ATTEMPTS):

@@ -8,7 +8,7 @@ Workers finish in any order. If a seed used all results so far, it would depend 
 to `last_known_seed`, and waits for them: in a campaign from 0, seed 100 uses the seeds 0 to 25. A campaign thus has the
 same result with any number of workers.
 
-By default a campaign goes for breadth first, because plain seeds find common mistakes sooner. Its first seeds get no
+`--guide coverage` goes for breadth first, because plain seeds find common mistakes sooner. The first seeds get no
 branches, and show what is usual. A later seed gets them if its own run is as unusual as the most unusual of those.
 """
 
@@ -22,7 +22,7 @@ from typing import NamedTuple
 LAG, MOST_LAG = 16, 2048
 #: A state that this many seeds have reached is common.
 COMMON_SEEDS = 3
-#: A default campaign begins with this many plain seeds. One seed takes about a second, or three in a migration.
+#: Such a campaign begins with this many plain seeds. One seed takes about a second, or three in a migration.
 _PLAIN_SEEDS, _SEED_S = 25, 3
 #: About one in this many of the later seeds is unusual. As many get branches in turn, so that no cluster is left out.
 _ONE_IN = 13

@@ -11,6 +11,7 @@ from typing import Any
 from fencepost.harness.results.analysis.past import ROUTINE
 from fencepost.harness.results.analysis.states import states
 from fencepost.harness.search.branching.handovers import Handover, handovers
+from fencepost.harness.search.branching.pairs import NearMiss, Pair, PairTracer
 from fencepost.harness.search.branching.rarity import state_ids
 from fencepost.harness.simulation.execution import Execution
 from fencepost.histories.event import OBSERVE
@@ -30,10 +31,11 @@ class RunTrace:
     from_us, to_us: its first and last instant.
     epoch_fields: how many epochs each type of its messages carries.
     handovers, moments: those before the end of the fault phase (the heal). No fault can begin later.
-    states: the ids of the protocol states that it reached.
+    states: the ids of the protocol states that it reached, and of its pairs of work and an arrival.
     refusals: how often each fencing check refused something.
     fired_us: when each fault of the run fired, by its position in the schedule.
     outstanding: the work that a branch has left unfinished.
+    misses: the pairs that it has only just missed.
     """
 
     from_us: int
@@ -45,13 +47,14 @@ class RunTrace:
     refusals: Counter[str]
     fired_us: dict[int, int] = field(default_factory=dict)
     outstanding: frozenset[str] = frozenset()
+    misses: dict[Pair, NearMiss] = field(default_factory=dict)
 
     def between(self, from_us: int, to_us: int) -> list[Moment]:
         """Return the moments of this time, including both ends."""
         return [Moment(*moment) for moment in self.moments if from_us <= moment[0] <= to_us]
 
 
-class Tracer:
+class Tracer(PairTracer):
     """Watches a run from now on, without changing it.
 
     The simulator's scheduler calls `sent`, `arrived` and `ran` of its tracer, for each message and callback. Everything
@@ -59,6 +62,7 @@ class Tracer:
     """
 
     def __init__(self, execution: Execution) -> None:
+        super().__init__(range(execution.phases.faults_us, execution.phases.heal_us))
         self._execution, self._events = execution, execution.recorder.events
         self._first = len(self._events)
         self._refused = Counter(execution.refusals)
@@ -70,12 +74,6 @@ class Tracer:
     def sent(self, connection: Any, direction: int, item: tuple[int, Any]) -> None:
         # The message is `item[1]`, and a route is (sender, receiver).
         self._sent.append((self._scheduler.now_us, type(item[1]), connection.routes[direction]))
-
-    def ran(self, entry: list[Any]) -> None:
-        """No fault can wait for a callback."""
-
-    def arrived(self, connection: Any, direction: int, item: tuple[int, Any]) -> None:
-        """An arrival follows from the sending."""
 
     def finish(self) -> RunTrace:
         """Stop watching, and return what has happened."""
@@ -101,6 +99,7 @@ class Tracer:
             if event.node in servers and event.f not in ROUTINE
         ]
         messages = {message for _, message, _ in self._sent}
+        pairs = self.pairs
         return RunTrace(
             from_us=self._from_us,
             to_us=cluster.now_us,
@@ -109,7 +108,8 @@ class Tracer:
             ),
             handovers=handovers(observed),
             moments=moments,
-            states=state_ids(states(events)),
+            states=state_ids([*states(events), *map(str, pairs)]),
             refusals=execution.refusals - self._refused,
             fired_us=dict(execution.injector.fired_us),
+            misses={pair: self.misses[pair] for pair in sorted(self.misses.keys() - pairs, key=str)},
         )

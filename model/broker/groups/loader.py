@@ -276,6 +276,11 @@ class GroupLoader:
         count = self._image.partition_counts.get(topic_id, 0) or self._config.offsets_topic_num_partitions
         return group_partition(group_id, count)
 
+    @property
+    def shards(self) -> list[GroupPartition]:
+        """The partitions that are served or being loaded."""
+        return list(self._shards.values())
+
     def loaded_shard_of(self, group_id: str, is_share_group: bool = False) -> tuple[GroupPartition | None, str | None]:
         """Return (the group's partition, None) if it is served here as that type of group, else (None, error)."""
         shard = self._shards.get(self.partition_of(group_id))

@@ -76,7 +76,7 @@ def test_a_handover_has_the_successor_and_the_predecessor():
         Handover(HandoverKind.QUORUM_LEADER, 3, (101,)),
         Handover(HandoverKind.PARTITION_LEADER, 5, (2, 1), "orders-0"),
     ]
-    assert PROTOCOLS.keys() == set(HandoverKind)
+    assert PROTOCOLS.keys() == set(HandoverKind) - {HandoverKind.OPEN_WORK}
 
 
 def test_branches_that_pass_change_neither_the_digest_nor_the_claims(branched, tmp_path):
@@ -292,6 +292,7 @@ def test_a_branch_lasts_until_a_brief_crash_has_been_noticed():
 )
 def test_a_tactic_reaches_a_fencing_check_that_random_faults_seldom_do(kind, tactic, check, monkeypatch):
     monkeypatch.setattr(planner.Planner, "_kind_and_tactic", lambda _: (kind, tactic))
+    monkeypatch.setattr(planner.Planner, "_plan_for_pair", lambda _: None)
     mode = "zk" if check.startswith(("zookeeper.", "zk_")) else "kraft"
     spec = begin_search_run(RunSpec(0, mode, faults=[], duration_us=8_000_000, workload_kind="transactions")).spec
     plans, trunk = planner.Planner(spec, Trunk(spec).trace(), Stream(0, "plans")).plans(12), Trunk(spec)
@@ -444,8 +445,8 @@ def test_options_that_contradict_each_other_are_refused(options, tmp_path, monke
 @pytest.mark.parametrize(
     ("arguments", "branches"),
     [
-        ("campaign", 16),
-        ("campaign --mode migration", 16),
+        ("campaign", 0),
+        ("campaign --guide coverage", 16),
         ("campaign --branches 0", 0),
         ("campaign --schedule kip-101", 0),
         ("soak", 0),
@@ -454,7 +455,7 @@ def test_options_that_contradict_each_other_are_refused(options, tmp_path, monke
         ("bugs hunt KIP-497 --guide coverage --branches 5", 5),
     ],
 )
-def test_only_campaign_branches_by_default(arguments, branches, tmp_path, monkeypatch, capsys):
+def test_branches_must_be_asked_for(arguments, branches, tmp_path, monkeypatch, capsys):
     def refuse(_, items, deadline):
         raise FencepostError(f"asked for {next(items)[0].branches} branches")
 

@@ -1,0 +1,70 @@
+"""Finds the timers in the servers' source, and notes which of them fire.
+
+A *timer* is a call of a node's `schedule` whose delay is not the constant 0.
+"""
+
+import ast
+import sys
+from collections.abc import Callable, Iterator, Sequence
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from fencepost.harness.search.branching.pairs import PairTracer
+from fencepost.model.kernel.process import Process
+from fencepost.model.kernel.scheduler import Timer
+
+_ROOT = Path(__file__).parents[2]
+
+
+class TimerSite(NamedTuple):
+    """A place that sets a timer. label: "function: timer callback", which names it within its file."""
+
+    file: str
+    lines: range
+    label: str
+
+
+def timers_in(file: str) -> Iterator[TimerSite]:
+    """Yield the timers of a file such as `model/raft/leader.py`."""
+    for function in ast.walk(ast.parse((_ROOT / file).read_text(encoding="utf-8"))):
+        if not isinstance(function, ast.FunctionDef):
+            continue
+        for call in ast.walk(function):
+            match call:
+                case ast.Call(ast.Attribute(attr="schedule"), [delay, callback, *_]) if ast.unparse(delay) != "0":
+                    label = f"{function.name}: timer {ast.unparse(callback)}"
+                    yield TimerSite(file, range(call.lineno, call.end_lineno + 1), label)
+
+
+class TimerTracer(PairTracer):
+    """Adds the timers that have `fired` to the pairs of one run."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.fired: set[TimerSite] = set()
+        #: By its `id`, each entry with its place. Keeping the entry keeps its id unique.
+        self.waiting: dict[int, tuple[Timer, TimerSite]] = {}
+
+    def ran(self, entry: Timer) -> None:
+        super().ran(entry)
+        if id(entry) in self.waiting:
+            self.fired.add(self.waiting.pop(id(entry))[1])
+
+
+def report_timers(sites: Sequence[TimerSite], tracer: Callable[[], TimerTracer]) -> None:
+    """Make nodes tell the current tracer where they set each timer. It is not undone, so use a forked process."""
+    places = {
+        (f"fencepost.{site.file.removesuffix('.py').replace('/', '.')}", line): site
+        for site in sites
+        for line in site.lines
+    }
+    schedule = Process.schedule
+
+    def reporting(node: Process, *arguments: Any) -> Timer:
+        entry = schedule(node, *arguments)
+        caller = sys._getframe(1)
+        if site := places.get((caller.f_globals["__name__"], caller.f_lineno)):
+            tracer().waiting[id(entry)] = entry, site
+        return entry
+
+    Process.schedule = reporting
