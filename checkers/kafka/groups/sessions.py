@@ -62,6 +62,8 @@ class Sessions(ExchangeChecker, DeadlineChecker):
         #: member -> its deadline; -> (timer, timeout) for each timeout that it has asked for
         self._deadlines: dict[_Member, Deadline] = {}
         self._timeouts: dict[_Member, set[tuple[str, int]]] = {}
+        #: member -> its last request that was noted in `_timeouts`
+        self._noted: dict[_Member, ev.GroupRequest] = {}
         #: (coordinator, group, member id) -> its last accepted heartbeat
         self._heard: dict[tuple[int, str, str], ev.GroupRequest] = {}
 
@@ -78,12 +80,20 @@ class Sessions(ExchangeChecker, DeadlineChecker):
             self._heard[request.node, request.key, member] = request
         self._renew(response, request.key, (member,))
 
+    @handles()
+    def _on_settings(self, event: ev.SettingsReceived) -> None:
+        """A load gives a silent member a session with the group's new timeout."""
+        for (group, member), request in self._noted.items():
+            if event.key == f"group:{group}":
+                self._note_timeouts(member, request)
+
     def _note_timeouts(self, member: str, request: ev.GroupRequest) -> None:
         """Note the timeouts that a member has asked for, and extend its deadline to cover its longest session.
 
         The broker sets the session timeout of the consumer protocol, and retries a removal once in each interval.
         """
         place = request.key, member
+        self._noted[place] = request
         times_us = partial(self.state.settings.group_times_us, request.key)
         sessions_us = times_us(_SESSION, "group_consumer_session_timeout_us")
         if request.session_timeout_us:

@@ -27,14 +27,16 @@ class Session:
     """What a coordinator knows about a member and does not write.
 
     deadline_us: when the session expires. `timer` fires no later. heard_us: when it was last renewed.
+    timeout_us: that of its last renewal. A change of the group's setting applies from the next one.
     rebalance_timer: removes a member that does not revoke, join or sync in time.
     sequence: that of the member's newest request.
     """
 
-    __slots__ = ("deadline_us", "heard_us", "rebalance_timer", "sequence", "timer")
+    __slots__ = ("deadline_us", "heard_us", "rebalance_timer", "sequence", "timeout_us", "timer")
 
     def __init__(self) -> None:
         self.deadline_us = self.heard_us = 0
+        self.timeout_us = 0
         self.sequence = -1
         self.timer: Timer | None = None
         self.rebalance_timer: Timer | None = None

@@ -1,16 +1,22 @@
 """Default seeds change each dynamic setting that the model reads, to values that Kafka accepts."""
 
+import pytest
+
+from fencepost.harness.results.runs.run import run
 from fencepost.harness.simulation.changed_settings import SettingChanges
 from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.simulation.features import Feature, features_of
 from fencepost.harness.simulation.generated_cluster import with_generated_cluster
 from fencepost.harness.simulation.spec import RunSpec, config_of
 from fencepost.harness.simulation.timing import Phases
+from fencepost.harness.simulation.workload import new_topic
+from fencepost.histories.workload import Op
 from fencepost.model.broker.groups.settings import ONLY_OF_GROUPS, OVERRIDES
 from fencepost.model.configuration.known import MODELLED_OF_TOPICS
 from fencepost.model.configuration.shape import Shape
 from fencepost.model.controller.configuration_control import is_valid_config
 from fencepost.model.kernel.randomness import Stream
+from fencepost.nemesis.core.faults import Fault
 
 SCOPES = {"alter-config": "topic", "alter-broker-config": "broker", "alter-group-config": "group"}
 
@@ -48,3 +54,30 @@ def test_tombstones_expire_only_where_no_fault_keeps_a_replica_away():
     assert name in spec.properties
     assert {fault.kind for fault in spec.schedule} <= {"elect-leader", "reassign-partition", "reset"}
     assert name not in with_generated_cluster(RunSpec(seed, draws_cluster=True, draw_from="kill")).properties
+
+
+@pytest.mark.parametrize(
+    ("timeouts_ms", "restart_us", "used_ms"),
+    [((1500, 3000), 2_900_000, 3000), ((3000, 1200), 2_900_000, 1200), ((1500, 3000), 5_000_000, 1500)],
+)
+def test_a_silent_member_gets_a_changed_session_timeout_only_from_a_load(timeouts_ms, restart_us, used_ms):
+    change = Op("alter-group-config", client=1, key="billing", name="consumer.session.timeout.ms", retry=True)
+    operations = [
+        new_topic("orders", 1, 3, {}) | Op(at_us=500_000, client=1, retry=True),
+        change | Op(at_us=600_000, value=str(timeouts_ms[0])),
+        Op("subscribe", at_us=1_000_000, client=0, group="billing", topics=["orders"]),
+        change | Op(at_us=2_700_000, value=str(timeouts_ms[1])),
+    ]
+    faults = [
+        Fault("pause", 6_000_000, 2_600_000, target="node 1001"),
+        Fault("shutdown", 5_000_000, restart_us, target="leader __consumer_offsets-0"),
+    ]
+    spec = RunSpec(
+        1,
+        duration_us=9_000_000,
+        properties={"offsets.topic.num.partitions": "1"},
+        consumer_properties={"group.protocol": "consumer"},
+    )
+    result = run(spec.with_schedule(faults).with_operations(operations))
+    assert next(event.timeout_us for event in result.events if event.f == "group-member-expired") == used_ms * 1000
+    assert result.verdict == "valid"

@@ -225,7 +225,10 @@ class ConsumerMembership(ConsumerGroupStore):
         if session is None:
             session = group.sessions[member_id] = Session()
             session.sequence = group.current[member_id].sequence
+        if session.timer is None or timeout_us < session.timeout_us:
+            cancel(session.timer)
             session.timer = self._node.schedule(timeout_us, self._check_session, shard, group, member_id)
+        session.timeout_us = timeout_us
         session.deadline_us = self._node.now_us + timeout_us
         return session
 
@@ -243,9 +246,9 @@ class ConsumerMembership(ConsumerGroupStore):
         return self._settings.of(group.group_id).group_consumer_session_timeout_us
 
     def _check_session(self, shard: GroupPartition, group: ConsumerGroup, member_id: str) -> None:
-        session, timeout_us = group.sessions[member_id], self._session_timeout_us(group, member_id)
+        session = group.sessions[member_id]
         left_us = session.deadline_us - self._node.now_us
-        if left_us > 0 or not self._expire(shard, group, member_id, "session", session.heard_us, timeout_us):
+        if left_us > 0 or not self._expire(shard, group, member_id, "session", session.heard_us, session.timeout_us):
             delay_us = (
                 left_us if left_us > 0 else self._settings.of(group.group_id).group_consumer_heartbeat_interval_us
             )
