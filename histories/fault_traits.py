@@ -149,6 +149,7 @@ TRAITS: dict[str, Trait] = {
     "stale-metadata": Trait.MEETS_REQUESTS | Trait.SIMULATION_ONLY,
     "close-idle": Trait.MEETS_REQUESTS | Trait.SIMULATION_ONLY,
     "evict-fetch-sessions": Trait.MEETS_REQUESTS | Trait.SIMULATION_ONLY,
+    "refuse-login": Trait.MEETS_REQUESTS | Trait.SIMULATION_ONLY,
     "expire-login": Trait.MEETS_REQUESTS | Trait.SIMULATION_ONLY,
     # Dependencies
     "refuse-calls": Trait.MEETS_CALLS | Trait.SIMULATION_ONLY,

@@ -62,6 +62,8 @@ class Phrase(str):
 
 
 ALLOW = Phrase.of("--allow", "allow=")
+OAUTH = Phrase.of("--oauth", "oauth=True")
+TOKEN_LIFETIME = Phrase.of("--token-lifetime", "token_lifetime")
 CLIENT_CERTS = Phrase.of("--client-certs", "client_certs=True")
 DURATION = Phrase.of("--duration", "duration in @pytest.mark.fencepost")
 EXPECT = Phrase.of("--expect", "expect=")

@@ -28,7 +28,9 @@ _PURPOSES = {
     "Clients and their settings": "clients workload rate transaction-version producer-properties producer-property "
     "consumer-properties consumer-property client-library spring-profile",
     "A running cluster": "bootstrap-server command-config kill stop start pause unpause",
-    "Addresses and security": "host advertised-host port schema-registry-port tls client-certs user",
+    "Addresses and security": (
+        "host advertised-host port schema-registry-port tls client-certs user oauth token-lifetime"
+    ),
     "Output": "verbose json junit store records report explain patch reassignment",
 }
 

@@ -147,7 +147,7 @@ class Gateway:
         connection = self._connections[number] = ClientConnection(Session(number, host.index, broker_id), host, channel)
         callbacks = partial(self._on_response, connection), partial(self._drop, connection)
         connection.stream = host.network.open(host, broker_id, f"application {channel}", *callbacks)
-        connection.session.login.step = LoginStage.VERSIONS if self._context.users else LoginStage.DONE
+        connection.session.login.step = LoginStage.VERSIONS if self._context.vault.mechanisms else LoginStage.DONE
         self._faults.on_open(connection.session, connection.stream)
 
     def identify(self, number: int, principal: str, is_logged_in: bool) -> None:

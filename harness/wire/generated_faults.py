@@ -12,9 +12,17 @@ from fencepost.harness.wire.requests import APIS
 from fencepost.histories.fault_traits import Trait, kinds_with
 from fencepost.nemesis.core.faults import Fault
 from fencepost.nemesis.core.targets import RandomSource
-from fencepost.nemesis.kinds.protocol import CloseIdle, EvictFetchSessions, ExpireLogin, Fail, StaleMetadata
+from fencepost.nemesis.kinds.protocol import (
+    CloseIdle,
+    EvictFetchSessions,
+    ExpireLogin,
+    Fail,
+    RefuseLogin,
+    StaleMetadata,
+)
 
-PROTOCOL_KINDS = kinds_with(Trait.MEETS_REQUESTS)
+#: Those that are generated. Like a final error, a refused login may rightly end a program.
+PROTOCOL_KINDS = tuple(kind for kind in kinds_with(Trait.MEETS_REQUESTS) if kind != RefuseLogin.name)
 
 _THROTTLES_US = (1_000, 5_000, 50_000, 300_000, 1_000_000)
 _IDLE_TIMES_US = (20_000, 100_000, 600_000)

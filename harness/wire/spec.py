@@ -119,6 +119,8 @@ class WireSpec:
     users: dict[str, str] = field(default_factory=dict, repr=False)
     #: The schemas of the records, as in `KnownSchemas`.
     schemas: Mapping[str, PayloadSchema | str] = field(default_factory=dict)
+    #: Clients must log in, and can do so with OAUTHBEARER.
+    oauth: bool = False
 
     @property
     def release(self) -> Release:
@@ -134,6 +136,7 @@ class WireSpec:
             "limits": asdict(self.limits),
             "contents": self.contents and asdict(self.contents),
             "users": list(self.users),
+            "oauth": self.oauth,
             "schemas": {key: one if isinstance(one, str) else one.to_data() for key, one in self.schemas.items()},
         }
 
@@ -213,7 +216,9 @@ def wire_spec_from_data(data: Any, where: str) -> WireSpec:
         spec = WireSpec(spec_from_data(data["run"], where), topics, dict(data["properties"]), limits, contents, users)
         schemas = data.get("schemas", {}).items()
         spec = replace(
-            spec, schemas={key: one if isinstance(one, str) else PayloadSchema.from_data(one) for key, one in schemas}
+            spec,
+            oauth=bool(data.get("oauth")),
+            schemas={key: one if isinstance(one, str) else PayloadSchema.from_data(one) for key, one in schemas},
         )
         check_wire_spec(spec, where)
     except (AttributeError, KeyError, TypeError, ValueError):

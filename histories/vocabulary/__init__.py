@@ -12,6 +12,7 @@ from fencepost.histories.vocabulary.dependencies import *
 from fencepost.histories.vocabulary.drivers import *
 from fencepost.histories.vocabulary.faults import *
 from fencepost.histories.vocabulary.groups import *
+from fencepost.histories.vocabulary.logins import *
 from fencepost.histories.vocabulary.nodes import *
 from fencepost.histories.vocabulary.operations import *
 from fencepost.histories.vocabulary.real_operations import *

@@ -7,6 +7,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
+from fencepost.histories.vocabulary import TOKEN_ENDPOINT
 from fencepost.nemesis.core.targets import check_target, is_partition, is_topic
 
 #: The allowed values of the field `others`.
@@ -180,7 +181,12 @@ FIELDS: dict[str, Field] = {
         ("orders",),
     ),
     "peers": Field("a list of different node ids", _are_nodes, "hit only the requests from these hosts", ([1001],)),
-    "dependency": Field("the name of a dependency", _is_name, "as in `[dependency.NAME]`", ("db",)),
+    "dependency": Field(
+        "the name of a dependency",
+        lambda value: _is_name(value) or value == TOKEN_ENDPOINT,
+        f"as in `[dependency.NAME]`, or `{TOKEN_ENDPOINT}`",
+        ("db",),
+    ),
     "call": Field(
         "a whole number from 1",
         lambda value: _whole(value, 1),

@@ -146,6 +146,21 @@ class ExpireLogin(ProtocolKind):
 
     name = "expire-login"
     may = ("delay_us", "times")
-    unmet = "no client's session expired; clients have sessions only with --user"
+    unmet = "no client's session expired; clients have sessions only with --user or --oauth"
     description = "{nodes} let the logins of clients expire"
     lifetime_us = 2_000_000
+
+
+@kind
+class RefuseLogin(ProtocolKind):
+    """The brokers end the SASL sessions of clients at their next request, and refuse each new login.
+
+    Many clients do not retry after that, so random schedules do not have this fault.
+
+    Stands for: brokers that lack a new signing key of the tokens, or a password that has been replaced too early.
+    """
+
+    name = "refuse-login"
+    may = ("times", "peers")
+    unmet = "no client tried to log in; clients do that only with --user or --oauth"
+    description = "{nodes} refused logins"

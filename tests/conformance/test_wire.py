@@ -144,6 +144,16 @@ def test_the_stored_logins_are_those_of_kafka() -> None:
     compare(logins.EXCHANGES, logins.STORED, kraft_broker(VERSION, "SASL_PLAINTEXT", more))
 
 
+def test_the_stored_oauth_logins_are_those_of_kafka() -> None:
+    module = "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule"
+    more = {
+        "listener.security.protocol.map": "CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,SASL_PLAINTEXT:SASL_PLAINTEXT",
+        "sasl.enabled.mechanisms": "OAUTHBEARER",
+        "listener.name.sasl_plaintext.oauthbearer.sasl.jaas.config": f"{module} required;",
+    }
+    compare(logins.OAUTH_EXCHANGES, logins.OAUTH_STORED, kraft_broker(VERSION, "SASL_PLAINTEXT", more))
+
+
 def test_share_groups_answer_like_those_of_kafka() -> None:
     """Besides the stored exchanges, further generated sequences go to both brokers."""
     with kraft_broker(VERSION, "PLAINTEXT", share_groups.PROPERTIES) as port:

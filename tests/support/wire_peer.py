@@ -24,6 +24,7 @@ class SimulatedPeer(Peer):
         has_sasl: bool = False,
         version: str | None = None,
         more: Mapping[str, str] = KEEP,
+        has_oauth: bool = False,
     ) -> None:
         version = version or (VERSION if mode == "kraft" else None)
         super().__init__(name)
@@ -31,7 +32,7 @@ class SimulatedPeer(Peer):
         spec = wire_spec(1, brokers=1, properties=properties, mode=mode, kafka_version=version)
         if version is None:
             spec = without_release(spec)
-        self.cluster = WireCluster(replace(spec, users=logins.USERS if has_sasl else {}))
+        self.cluster = WireCluster(replace(spec, users=logins.USERS if has_sasl else {}, oauth=has_oauth))
         self.sent: list[bytes] = []
         self._connection = self.cluster.connect(1)
 

@@ -13,6 +13,7 @@ from collections.abc import Iterator, Mapping
 from itertools import chain
 
 from fencepost.checkers.kafka.application.groups import Standing
+from fencepost.checkers.kafka.application.logins import first_expiry_us
 from fencepost.checkers.kafka.application.progress import Progress, end_of
 from fencepost.checkers.kafka.application.requests import ApplicationReader
 from fencepost.checkers.kafka.guarantees.losses import Losses
@@ -102,6 +103,8 @@ def _other_limits(
     failed = {call.key for call in reader.failed_calls}
     never_failed = [name for name in reader.dependencies if name not in failed]
     yield "failures of dependency {} (--schedule dependency-down)", never_failed
+    if (first_expiry_us(reader.logins) or 0) > progress.now_us:
+        yield f"the expiry of {{}} ({flags.TOKEN_LIFETIME})", ["a token"]
     after_restart = [each.topic for each in reader.finish() if any(send.life for send in each.sends)]
     rewritten = [topic for topic in after_restart if topic in reader.facts.compacted and not reader.is_output(topic)]
     yield "what a new process wrote again to {}, which is compacted", rewritten

@@ -31,6 +31,7 @@ from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.notes import Note, NoteKind
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.application.groups import Standing, crash_rounds, standing_of, unfetched
+from fencepost.checkers.kafka.application.logins import blame_of, open_refusals
 from fencepost.checkers.kafka.application.loops import LateOutput, Loop
 from fencepost.checkers.kafka.application.readers import last_work_us, unread_outside_groups
 from fencepost.checkers.kafka.application.requests import ApplicationReader, Window
@@ -132,6 +133,8 @@ class Progress:
             self._check_readers()
         for instance in range(len(self.reader.facts.hosts)):
             self._check_producers(instance)
+            if self.has_ended and not self.stalls:
+                self._check_locked_out(instance)
         self._check_refused_record()
         if not self.stalls and (self.reader.facts.was_stopped or not self.has_ended):
             self._check_loops()
@@ -365,6 +368,9 @@ class Progress:
 
     def _blame(self, standing: Standing) -> Blame:
         since_us = self._stalled_since_us(standing)
+        refusals = open_refusals(self.reader, standing.group.instances)
+        if refusals and refusals[-1].time_us > max((step.time_us for step in standing.advances), default=0):
+            return blame_of(refusals[-1])
         if sum(send.sent.time_us > since_us for send in self.reader.refused_for_good()) > 1:
             why = "it keeps sending a record that has a final error"
             return Party.APPLICATION.blamed(why, "Give such a record up, or exit with the error")
@@ -438,6 +444,23 @@ class Progress:
         if unfinished is not None and (not groups or any(one.left for one in groups)):
             self._check_unfinished(unfinished, sends)
 
+    def _check_locked_out(self, instance: int) -> None:
+        """A producer that cannot log in sends nothing. Unless it has a known input, only its logins show that."""
+        facts = self.reader.facts
+        is_consumer = any(instance in standing.group.instances for standing in self.standings)
+        if is_consumer or facts.requests or not (sends := self._sends_of(instance)):
+            return
+        written_us = max((send.sent.time_us for send in sends if send.is_acknowledged), default=0)
+        refusals = [login for login in open_refusals(self.reader, [instance]) if login.time_us > written_us]
+        if not refusals:
+            return
+        since_us = max(self.healed_us, refusals[0].time_us)
+        if self.now_us - since_us >= self.limit_us:
+            self._hang(sends[-1], f"could not log in {self._waited(since_us)}", "its token was refused")
+        else:
+            why = blame_of(refusals[-1]).statement
+            self.gaps.append(f"the {sends[-1].producer} could not log in when the run ended. {why}")
+
     def _check_refused_record(self) -> None:
         """Report a record that is retried for ever. The time counts from the last input, which may resemble it."""
         fed_us = [send.sent.time_us for each in self.reader.finish() for send in each.sends if send.owner is None]
@@ -477,7 +500,9 @@ class Progress:
 
     def _hang(self, send: Send, what: str, evidence: str, advice: str = _SEND_AGAIN) -> None:
         what, last = f"The {send.producer} {what}", send.answer or send.sent
-        blame = Party.APPLICATION_OR_LIBRARY.blamed(evidence, advice)
+        refusals = [] if send.owner is None else open_refusals(self.reader, [send.owner])
+        is_locked_out = refusals and refusals[-1].time_us > send.sent.time_us
+        blame = blame_of(refusals[-1]) if is_locked_out else Party.APPLICATION_OR_LIBRARY.blamed(evidence, advice)
         damage = Damage(what, blame, last, send.events, send.sent.key, records=[reference(send, 0)])
         self.stalls.append((PRODUCER_PROGRESS, damage))
 

@@ -102,7 +102,8 @@ class ApplicationReader(Reader):
     failed_calls: the steps towards a dependency that a fault has cut off or delayed.
     errors: the completions of its writes, commits and transactions that have failed or lost their responses.
     commit_answers, calls: the completions of its commits, and all steps towards a dependency.
-    dependencies: those that it has called.
+    dependencies: those that it has called, apart from the token endpoint.
+    logins: those with OAuth.
     shared: partition -> share group -> what became of its records.
     """
 
@@ -123,6 +124,7 @@ class ApplicationReader(Reader):
         self.expired: dict[str, int] = {}
         self.commit_attempts: list[ev.AppCommit] = []
         self.failed_calls: list[ev.DependencyStep] = []
+        self.logins: list[ev.AppLogin] = []
         self.dependencies: dict[str, None] = {}
         self.errors: list[ev.AppRequest] = []
         self.commit_answers: list[ev.AppCommit] = []
@@ -278,9 +280,15 @@ class ApplicationReader(Reader):
             self.expired |= event.log_starts
 
     @handles()
+    def _on_login(self, event: ev.AppLogin) -> None:
+        if self.facts.first_event <= event.index < self.facts.last_event:
+            self.logins.append(event)
+
+    @handles()
     def _on_call(self, event: ev.DependencyConnect | ev.DependencyCall | ev.DependencyAnswer) -> None:
-        self.dependencies[event.key] = None
-        self.calls.append(event)
+        if event.key != ev.TOKEN_ENDPOINT:
+            self.dependencies[event.key] = None
+            self.calls.append(event)
         if event.cut:
             self.failed_calls.append(event)
         elif isinstance(event, ev.DependencyAnswer) and event.delay_us:

@@ -10,6 +10,7 @@ from the `Transcript`. In a case of the sweep, one role runs alone.
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, fields, replace
+from itertools import repeat
 from typing import Any
 
 from fencepost.checkers.core.details import Details
@@ -127,8 +128,9 @@ def perform(plan: Plan, run: Run, watch: ProgressListener) -> ApplicationResult:
     jobs = plan.jobs(run)
     run = run._replace(instances=len(jobs))
     with infrequent_gc(), hiding_secrets(plan.properties), plan.new_cluster(run, watch) as cluster:
-        plan = replace(plan, properties=cluster.security.client_properties() | dict(plan.properties))
-        jobs = [job | {"properties": plan.properties} for job in jobs]
+        for job, token_url in zip(jobs, cluster.dependencies.token_urls or repeat(None), strict=False):
+            job["properties"] = cluster.security.client_properties(token_url) | dict(plan.properties)
+        plan = replace(plan, properties=jobs[0]["properties"])
         watch.begin("running")
         if (variant := variant_of(run)) is not None and variant.role in _FEEDS:
             PastWriter(cluster.server).prepare(variant.role)

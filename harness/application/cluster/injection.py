@@ -27,7 +27,7 @@ from fencepost.harness.application.results.profile import timeouts_us_of
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.histories.errors import InputError
 from fencepost.histories.fault_traits import Trait, has_trait
-from fencepost.histories.vocabulary import Injected
+from fencepost.histories.vocabulary import TOKEN_ENDPOINT, Injected
 from fencepost.nemesis.core.faults import Fault, as_requested
 
 
@@ -74,7 +74,8 @@ def _add(execution: WireExecution, course: Course, faults: Sequence[PlannedFault
     for entry in added:
         # A fault for the calls to a dependency, such as a database, needs one that is configured.
         if has_trait(entry.kind, Trait.MEETS_CALLS):
-            require_dependency(entry.dependency, [each.name for each in course.deployment.dependencies])
+            names = [dependency.name for dependency in course.deployment.dependencies]
+            require_dependency(entry.dependency, [*names, TOKEN_ENDPOINT] if course.deployment.cluster.oauth else names)
     course.is_seeded |= any(entry.is_generated for entry in added)
     course.faults_from_us = course.faults_from_us or execution.cluster.now_us
     execution.inject([as_requested(entry) for entry in added])

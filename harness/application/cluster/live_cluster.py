@@ -79,6 +79,8 @@ class LiveCluster:
     users: a mapping from names to passwords, or texts as for `--user`. With any, clients must log in with SASL.
     tls: clients must use TLS, and trust `ca_file`.
     client_certs: they must also show `client_cert_file`.
+    oauth: clients must log in, and can do so with OAUTHBEARER and a token from `token_url`.
+    token_lifetime: that of those tokens, such as "30s". By default an hour.
     directory: the value of FENCEPOST_RUN_DIR for the commands.
     dependencies: a mapping from names to `HOST:PORT` or URLs. Faults hit the calls that go to `address_of` them.
     schema_registry: the URL of a real one, in place of the built-in one.
@@ -126,6 +128,8 @@ class LiveCluster:
         schema_registry: str | None = None,
         kafka_version: str | None = None,
         dead_letters: Iterable[str] = (),
+        oauth: bool = False,
+        token_lifetime: str | float | None = None,
     ) -> None:
         self._set_up(describe(locals()), seed, baseline, directory)
 
@@ -165,7 +169,7 @@ class LiveCluster:
             opened.callback(self.server.stop)
             opened.enter_context(hiding([*options.users.passwords.values(), *deployment.secrets, *inherited_secrets()]))
             hosts = options.host, options.advertised_host or options.host
-            self.security = Security(options.users, options.tls, options.client_certs, hosts)
+            self.security = Security(options.users, options.tls, options.client_certs, hosts, options.oauth)
             opened.callback(self.security.close)
             self._control = ControlPort(routes_of(self, self.server.locked))
             opened.callback(self._control.close)
@@ -218,6 +222,11 @@ class LiveCluster:
     def client_cert_file(self) -> str | None:
         """The path of a client's key and certificate, in PEM; None without `client_certs`."""
         return self.security.fields.get("client_cert_file")
+
+    @property
+    def token_url(self) -> str | None:
+        """The address of the token endpoint, where faults hit the calls of instance 0; None without `oauth`."""
+        return next(iter(self.dependencies.token_urls), None)
 
     @property
     def control_url(self) -> str:

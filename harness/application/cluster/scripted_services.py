@@ -172,6 +172,9 @@ class ScriptedServices(RunningServices):
         match step.action:
             case Action.FEED | Action.RUSH | Action.BURST | Action.PROLONG:
                 return self._feed(step)
+            case Action.OUTLIVE_TOKEN:
+                end_us = self._now_us + step.period_us
+                return (not step.amount_us or self._feed(step)) and self._until(lambda _: self._now_us >= end_us)
             case Action.AWAIT_WORK:
                 return self._until(lambda _: self._has_fetched, _PATIENCE_US)
             case Action.DRAIN:

@@ -24,7 +24,7 @@ from fencepost.harness.application.processes.instances import Supervisor
 from fencepost.harness.application.results.wrong_address import DATABASE_PORTS
 from fencepost.histories.event import Event
 from fencepost.histories.partition_names import topic_of
-from fencepost.histories.vocabulary import AppFetch, AppWait, DependencyConnect, Injected
+from fencepost.histories.vocabulary import TOKEN_ENDPOINT, AppFetch, AppWait, DependencyConnect, Injected
 
 #: How long an effect may follow the last other one. It is longer than the usual intervals of relays and of flushes.
 _LATE_US = 12_000_000
@@ -225,6 +225,7 @@ class Tracer:
             own = deployment.numbers_of(service.name)
             called = sorted(
                 {event.key for event in events if isinstance(event, DependencyConnect) and event.instance in own}
+                - {TOKEN_ENDPOINT}
             )
             opaque = [name for name in called if name in self._dependencies.calls.wanted]
             stores = [f"the dependency {name}{', which has no dump' if name in opaque else ''}" for name in called]

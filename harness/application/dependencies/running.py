@@ -17,17 +17,20 @@ from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.harness.application.dependencies.call_log import CallLog
 from fencepost.harness.application.dependencies.own_server import free_port, own_server
 from fencepost.harness.application.dependencies.proxy import DependencyProxies
+from fencepost.harness.application.dependencies.token_endpoint import TokenEndpoint
 from fencepost.harness.application.deployment.addresses import Address
 from fencepost.harness.application.deployment.course import Course
 from fencepost.harness.application.deployment.dependencies import Dependency
 from fencepost.harness.application.deployment.description import Deployment
 from fencepost.harness.application.processes.cluster_server import ClusterServer
 from fencepost.harness.application.processes.command import PORT, Command, placeholders_in
+from fencepost.harness.application.processes.output_tail import hiding
 from fencepost.harness.runtime.shell import Finished
 from fencepost.harness.wire.server import WireServer
+from fencepost.histories import flags
 from fencepost.histories.errors import InputError
 from fencepost.histories.suggestions import did_you_mean
-from fencepost.histories.vocabulary import DependencyCall, DependencyConnect
+from fencepost.histories.vocabulary import TOKEN_ENDPOINT, DependencyCall, DependencyConnect
 
 
 class RunningDependencies:
@@ -45,6 +48,7 @@ class RunningDependencies:
         self._dependencies: dict[str, Dependency] = {}
         self._proxied: dict[tuple[str, int], Address] = {}
         self._proxies: DependencyProxies | None = None
+        self._token_endpoint: TokenEndpoint | None = None
         self.calls = CallLog()
         self.databases: list[int] = []
         self._variables = variables
@@ -52,7 +56,13 @@ class RunningDependencies:
         #: By dependency, the placeholders of its own commands.
         self._values: dict[str, dict[str, str]] = {}
         with contextlib.ExitStack() as opened:
-            for dependency in map(_with_port, deployment.dependencies):
+            dependencies = list(deployment.dependencies)
+            if (issuer := server.execution.context.vault.issuer) is not None:
+                opened.enter_context(hiding([issuer.secret]))
+                self._token_endpoint = TokenEndpoint(deployment, issuer, server.time_ms)
+                opened.callback(self._token_endpoint.close)
+                dependencies.append(self._token_endpoint.dependency)
+            for dependency in map(_with_port, dependencies):
                 self._dependencies[dependency.name] = dependency
                 self.direct_variables |= dependency.variables(dependency.address)
                 known = {**variables, **self.direct_variables}
@@ -90,6 +100,13 @@ class RunningDependencies:
     def database_ports(self) -> list[int]:
         """The ports of the proxies of `databases`."""
         return [address.port for (name, _), address in self._proxied.items() if self._dependencies[name].is_known]
+
+    @property
+    def token_urls(self) -> list[str]:
+        """All addresses of the token endpoint: those of the instances, and then its own. Empty without OAuth."""
+        if self._token_endpoint is None:
+            return []
+        return [*(self.address_of(TOKEN_ENDPOINT, number) for number in self._instances), self._token_endpoint.url]
 
     def dump(self, name: str, most_bytes: int) -> Finished | None:
         """Run the command that prints what a dependency has stored. Return None if it has none."""
@@ -130,6 +147,8 @@ class RunningDependencies:
             for (name, _), places in self._proxies.places.items():
                 if left := ", ".join(places.not_hit()):
                     course.notes.append(f"these calls of a record's work to {name} lost no answer: {left} (--sweep)")
+        if self._token_endpoint is not None and (refusal := self._token_endpoint.last_refusal):
+            course.notes.append(f"the token endpoint refused a request: {refusal}")
         events = self._server.execution.recorder.events
         used = {
             one.key
@@ -142,7 +161,8 @@ class RunningDependencies:
                 course.gaps.append(
                     Gap(GapKind.ENVIRONMENT, f"{course.environment_gap}; start it, or correct its address")
                 )
-            elif name not in used and not course.failures:
+            # A client may make its own tokens.
+            elif name not in (*used, TOKEN_ENDPOINT) and not course.failures:
                 advice = f"it must take the address from {dependency.variable or f'{{{name}}}'}"
                 never = f"the application never called dependency {name} through its proxy"
                 course.gaps.append(Gap(GapKind.NOT_CHECKED, f"{never}; {advice}"))
@@ -150,6 +170,8 @@ class RunningDependencies:
 
 def require_dependency(name: str | None, known: Sequence[str]) -> None:
     """Raise InputError unless there is this dependency; with None, any."""
+    if name == TOKEN_ENDPOINT and name not in known:
+        raise InputError(f"the run has no token endpoint; add {flags.OAUTH}")
     if not known:
         raise InputError("the application has no dependency; add [dependency.NAME] with its address to fencepost.toml")
     if name is not None and name not in known:

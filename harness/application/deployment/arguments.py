@@ -168,7 +168,9 @@ def wire_spec_of(deployment: Deployment, seed: int) -> WireSpec:
     contents = ContentSpec(secrets.token_hex(16), expected.key, related, has_bodies=True, id_fields=expected.topic_keys)
     # Records without a schema registry's header do not name their schema, so the spec must have it.
     unframed = {one.subject: normalized(one.schema) for one in deployment.schemas if not one.is_framed}
-    return replace(spec, run=run, contents=contents, users=cluster.users.passwords, schemas=unframed)
+    return replace(
+        spec, run=run, contents=contents, users=cluster.users.passwords, oauth=cluster.oauth, schemas=unframed
+    )
 
 
 def check_combination(expected: Expectations, has_requests: bool) -> None:

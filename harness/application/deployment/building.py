@@ -139,6 +139,9 @@ class _Given:
         values, cluster = self.values, self._cluster
         if cluster.mode not in ("kraft", "zk"):
             raise InputError("the mode must be kraft or zk")
+        lifetime_us = _time_us(flags.TOKEN_LIFETIME, values.token_lifetime)
+        if lifetime_us is not None and (lifetime_us % 1_000_000 or not cluster.oauth):
+            raise InputError(f"{flags.TOKEN_LIFETIME}: give whole seconds, such as 30s, and use it with {flags.OAUTH}")
         from_file, remarks = reading.read_broker_file(values.server_properties, cluster.mode)
         return replace(
             cluster,
@@ -146,6 +149,7 @@ class _Given:
             properties=from_file | reading.as_texts(cluster.properties),
             bugs=tuple(reading.several(cluster.bugs)),
             users=read_users(cluster.users),
+            token_lifetime_us=lifetime_us,
             remarks=(*cluster.remarks, *remarks),
         )
 

@@ -69,6 +69,8 @@ class ClusterOptions:
     users: Users = field(default_factory=lambda: Users({}, ()))
     tls: bool = False
     client_certs: bool = False
+    oauth: bool = False
+    token_lifetime_us: int | None = None
     remarks: tuple[str, ...] = ()
 
     def listener(self, port: int) -> Listener:

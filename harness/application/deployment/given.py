@@ -32,6 +32,7 @@ class Arguments:
     expect: str | None = None
     allow: Iterable[str] | None = None
     accept: Sequence[str] | None = None
+    token_lifetime: str | float | None = None
     recover_within: str | float | None = None
     verify: str | None = None
     input_ids: str | None = None

@@ -23,7 +23,7 @@ _COMMANDS = re.compile(rf"setup|verify|(?:in|out)put-ids|(?:.+\.)?(?:{_OF_SERVIC
 _ENVIRONMENT = re.compile(r"(?:service\..+|setup-variables)\.environment(?:\..+)?")
 #: Stands for the placeholders of all dependencies.
 _DEPENDENCIES = "dependencies"
-_OF_RUN = ("run_dir", "schema_registry", _DEPENDENCIES)
+_OF_RUN = ("run_dir", "schema_registry", "token_url", _DEPENDENCIES)
 #: The values of the run that each key takes, if the run has them.
 _TAKEN = {
     rf"service\..+\.(?:{_OF_SERVICES})|{_ENVIRONMENT.pattern}": (*PLACEHOLDERS, _DEPENDENCIES),
@@ -102,7 +102,9 @@ def _of_run(path: tuple[str, ...], found: re.Match[str], dependencies: Collectio
     taken = next((names for keys, names in _TAKEN.items() if re.fullmatch(keys, key)), ())
     is_in_path = name == "port" and key.endswith(".url") and found.string.count("/", 0, found.start()) > 2
     if found[0] == f"{{{name}}}" and (_DEPENDENCIES if name in dependencies else name) in taken and not is_in_path:
-        may_lack = name in ("run_dir", "schema_registry") or (name == "port" and path[0] in ("command", "service"))
+        may_lack = name in ("run_dir", "schema_registry", "token_url") or (
+            name == "port" and path[0] in ("command", "service")
+        )
         return Placeholder(path, found[0], PLACEHOLDERS[name]) if may_lack else None
     # Other braces, such as those of awk or of a format string, are text.
     known += _OF_TEMPLATES if _TEMPLATES.fullmatch(key) else ()

@@ -31,6 +31,8 @@ class Action(StrEnum):
     BURST = "burst"
     #: Let them write exactly `amount_us` more, within `period_us`, even if the amount of input is fixed.
     PROLONG = "prolong"
+    #: Let `period_us` pass, in which they write `amount_us`. That period is the lifetime of the run's OAuth tokens.
+    OUTLIVE_TOKEN = "outlive-token"
     #: Wait until the service has fetched a record.
     AWAIT_WORK = "await-work"
     #: Wait until the groups have committed all input so far.
@@ -89,7 +91,9 @@ class Script(NamedTuple):
         return any(step.action is Action.JOIN for step in self.steps)
 
     def applied_to(self, deployment: Deployment) -> Deployment:
-        """Return the deployment with the restarts, and with time for the faults."""
+        """Return the deployment with the tokens' lifetime, the restarts, and time for the faults."""
+        if lifetime_us := next((step.period_us for step in self.steps if step.action is Action.OUTLIVE_TOKEN), 0):
+            deployment = replace(deployment, cluster=replace(deployment.cluster, token_lifetime_us=lifetime_us))
         if self.restart is Restart.NEVER:
             return deployment
         limit_us = deployment.expected.recover_within_us

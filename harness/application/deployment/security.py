@@ -13,7 +13,7 @@ from itertools import pairwise
 from fencepost.harness.application.processes.output_tail import printed_forms
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.harness.wire.gateway import LOGIN_REQUESTS
-from fencepost.harness.wire.security.mechanisms import PLAIN
+from fencepost.harness.wire.security.mechanisms import OAUTHBEARER, PLAIN
 from fencepost.harness.wire.security.tls import Authority
 from fencepost.histories import flags
 from fencepost.histories.errors import InputError
@@ -93,9 +93,9 @@ class Security:
     Raises InputError.
     """
 
-    def __init__(self, users: Users, tls: bool, client_certs: bool, hosts: Iterable[str]) -> None:
+    def __init__(self, users: Users, tls: bool, client_certs: bool, hosts: Iterable[str], oauth: bool) -> None:
         self.authority = authority = Authority(hosts, client_certs) if tls or client_certs else None
-        self.protocol = ("SASL_" if users.names else "") + ("PLAINTEXT" if authority is None else "SSL")
+        self.protocol = ("SASL_" if users.names or oauth else "") + ("PLAINTEXT" if authority is None else "SSL")
         files = {} if authority is None else {"ca_file": authority.ca_file, "trust_store": authority.trust_store}
         files |= {"client_cert_file": authority.client_file} if authority and authority.client_file else {}
         #: The same as `variables`, by the names that they have in JSON.
@@ -103,14 +103,23 @@ class Security:
         self.variables = {f"FENCEPOST_{name.upper()}": value for name, value in self.fields.items()}
         self._first_user = next(iter(users.passwords.items()), None)
 
-    def client_properties(self) -> dict[str, str]:
+    def client_properties(self, token_url: str | None) -> dict[str, str]:
         """Return the properties with which a client connects as the first user, by librdkafka's names."""
         found = {} if self.protocol == "PLAINTEXT" else {"security.protocol": self.protocol}
         if "ca_file" in self.fields:
             found["ssl.ca.location"] = self.fields["ca_file"]
         if "client_cert_file" in self.fields:
             found |= dict.fromkeys(("ssl.certificate.location", "ssl.key.location"), self.fields["client_cert_file"])
-        if self._first_user is not None:
+        if token_url is not None:
+            client_id, secret = self._first_user or ("driver", "any-secret-will-do")
+            found |= {
+                "sasl.mechanism": OAUTHBEARER,
+                "sasl.oauthbearer.method": "oidc",
+                "sasl.oauthbearer.token.endpoint.url": token_url,
+                "sasl.oauthbearer.client.id": client_id,
+                "sasl.oauthbearer.client.secret": secret,
+            }
+        elif self._first_user is not None:
             found |= {
                 "sasl.mechanism": PLAIN,
                 "sasl.username": self._first_user[0],

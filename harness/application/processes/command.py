@@ -19,6 +19,7 @@ GRACE_US = 30_000_000
 RUN_DIR = "FENCEPOST_RUN_DIR"
 PORT = "FENCEPOST_PORT"
 SCHEMA_REGISTRY = "FENCEPOST_SCHEMA_REGISTRY_URL"
+TOKEN_URL = "FENCEPOST_TOKEN_URL"
 #: The rest of such a variable's name, in lower case, is a placeholder too.
 DEPENDENCY = "FENCEPOST_DEPENDENCY_"
 #: The one address of an instance. A dependency of the same name takes these placeholders over.
@@ -32,6 +33,7 @@ PLACEHOLDERS = {
     "run_dir": RUN_DIR,
     "port": PORT,
     "schema_registry": SCHEMA_REGISTRY,
+    "token_url": TOKEN_URL,
 }
 #: With this trap, a shell that gets SIGTERM waits for its program, which can then end cleanly.
 _PATIENT_SHELL = "trap exit TERM; "

@@ -121,8 +121,8 @@ def _target(placeholder: str, values: Mapping[str, str]) -> tuple[str, int]:
     name = placeholder.strip("{}")
     if name == "port" and name in values:
         return LOOPBACK, int(values[name])
-    registry = re.fullmatch(r"http://([\w.-]+):(\d+)/?", values.get(name, ""))
-    host, port = registry.groups() if registry else (values.get(f"{name}_host"), values.get(f"{name}_port"))
+    url = re.fullmatch(r"http://([\w.-]+):(\d+)(?:/|/token)?", values.get(name, ""))
+    host, port = url.groups() if url else (values.get(f"{name}_host"), values.get(f"{name}_port"))
     with contextlib.suppress(OSError):
         if host and port:
             return socket.gethostbyname(host), int(port)

@@ -44,6 +44,8 @@ _DOUBTFUL_NAME = re.compile(r"pass|pwd|secret|token|key|credential|auth", re.IGN
 _SECRET_NAME = re.compile(r"(?:password|passwd|_pass|secret|token|(?:api|access|private|secret)_?key)$", re.IGNORECASE)
 #: Only its name can show that a shorter value is a secret.
 _SHORTEST_TOKEN = 8
+#: A JSON Web Token, whoever has made it. Its first two parts are JSON objects in base64.
+_TOKEN = re.compile(rb"eyJ[\w=-]{8,1000}+\.ey[\w=-]++(?:\.[\w-]*)?")
 _COLOUR = re.compile(r"\x1b\[[0-9;]*m")
 
 #: Makes a context in which the terminal may be written to.
@@ -139,7 +141,8 @@ class LinePipe:
 
 
 def without_passwords(data: bytes) -> bytes:
-    """Return output with stars for the secrets that are being hidden."""
+    """Return output with stars for the secrets that are being hidden, and for OAuth tokens."""
+    data = _TOKEN.sub(b"***", data)
     for password in sorted(PASSWORDS, key=len, reverse=True):
         data = data.replace(password.encode(), b"***")
     return data

@@ -21,6 +21,7 @@ from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOP
 from fencepost.histories.partition_names import topic_of
 from fencepost.histories.vocabulary import (
     OWN_CLIENT_ID,
+    TOKEN_ENDPOINT,
     AppAssignment,
     AppCommit,
     AppEndTransaction,
@@ -112,7 +113,7 @@ def profile_of(result: ApplicationResult) -> Profile:
         reading=tuple(sorted({request.key for request in requests if isinstance(request, AppFetch)})),
         groups=tuple(_working_groups(requests)),
         steps=_steps(requests) + _calls(events),
-        dependencies=tuple(sorted({one.key for one in events if isinstance(one, DependencyCall)})),
+        dependencies=tuple(sorted({one.key for one in events if isinstance(one, DependencyCall)} - {TOKEN_ENDPOINT})),
         has_fetch_sessions=has_fetch_sessions(result.course.processes.requests),
     )
 
@@ -132,7 +133,7 @@ def _steps(requests: Sequence[AppRequest]) -> Counter[tuple[str, int]]:
 
 def _calls(events: Sequence[Event]) -> Counter[tuple[str, int]]:
     """Count each instance's calls to servers beside Kafka, and their answers: in all, and under the server's name."""
-    steps = [one for one in events if isinstance(one, DependencyCall | DependencyAnswer)]
+    steps = [one for one in events if isinstance(one, DependencyCall | DependencyAnswer) and one.key != TOKEN_ENDPOINT]
     return Counter((POINTS[one.f] + subject, one.instance) for one in steps for subject in ("", f":{one.key}"))
 
 

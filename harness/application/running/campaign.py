@@ -44,7 +44,7 @@ _START_GAP_S, _ALL_STARTS_S = 2, 15
 #: The kinds of fault that only some applications meet.
 _NEEDS = {
     **dict.fromkeys(kinds_with(Trait.MEETS_CALLS), "a [dependency.NAME] in fencepost.toml"),
-    ExpireLogin.name: "clients that log in (--user)",
+    ExpireLogin.name: "clients that log in (--user or --oauth)",
     StaleMetadata.name: "a client that asks for metadata after a leader has changed",
     EvictFetchSessions.name: "a consumer that uses fetch sessions",
     CloseIdle.name: "a connection that is idle for a while",

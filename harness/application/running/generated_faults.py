@@ -27,7 +27,7 @@ from fencepost.nemesis.generators.selection import ALL, GENERAL, selected_kinds
 from fencepost.nemesis.generators.steps import CRASH, DISCONNECT, LAG, REQUEST, SILENCE
 from fencepost.nemesis.generators.swarm import Swarm, by_effect
 from fencepost.nemesis.kinds.dependencies import SlowCalls
-from fencepost.nemesis.kinds.protocol import EvictFetchSessions, Fail, StaleMetadata
+from fencepost.nemesis.kinds.protocol import EvictFetchSessions, Fail, RefuseLogin, StaleMetadata
 from fencepost.nemesis.schedule.reading import without_dangling
 from fencepost.nemesis.sequences.beyond import BEYOND
 
@@ -86,6 +86,8 @@ def application_kinds(selection: str, mode: str) -> tuple[str, ...]:
     for name in map(str.strip, selection.split(",")):
         if name in (BEYOND, *kinds_with(Trait.NEEDS_MESSAGE)):
             raise FaultError(f"{name} is for simulated clients only")
+        if name == RefuseLogin.name:
+            raise FaultError(f"{name} is not generated; put it into a schedule, or use --sweep")
         if name in (ALL, GENERAL):
             kinds += _ALL
         elif name in _CLIENT_KINDS:

@@ -53,6 +53,7 @@ class _SkippingCluster(DeployedCluster):
         real_rate_ns, clock_ns = self._clock.real_rate_ns, self._clock.monotonic_ns() - self._began_ns
         # Fencepost's own servers answer at once, and in one piece.
         own = [self.control_url, *([] if self.course.deployment.schema_registry else [self.schema_registry_url])]
+        own += self.dependencies.token_urls
         self.course.called_ports = self._clock.called_ports - {urlsplit(url).port for url in own}
         has_called = bool(self.dependencies.databases or self.course.called_ports)
         self.course.durations = self.course.durations or Durations(

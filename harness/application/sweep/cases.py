@@ -82,6 +82,8 @@ class Proof(Enum):
     BACKLOG = auto()
     #: The unusual record, such as a tombstone, was written.
     UNUSUAL_INPUT = auto()
+    #: The service worked after one of its OAuth tokens had expired.
+    EXPIRY = auto()
 
 
 class Likelihood(IntEnum):
@@ -101,6 +103,7 @@ class Area(StrEnum):
     RESTART = "a restart"
     REBALANCE = "a rebalance"
     CALL = "a failed call"
+    LOGIN = "an expired or refused login"
     BROKERS = "a fault of the brokers"
     BAD_RECORD = "a record that cannot be parsed"
     TOO_LARGE = "a large record"

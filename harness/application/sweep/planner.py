@@ -24,6 +24,7 @@ from fencepost.harness.application.running.series import Reference
 from fencepost.harness.application.sweep import (
     call_cases,
     input_cases,
+    login_cases,
     other_cases,
     request_cases,
     scenario_cases,
@@ -43,6 +44,7 @@ _ROWS = (
     call_cases.of_calls,
     other_cases.restart,
     other_cases.evictions,
+    login_cases.of_logins,
     other_cases.moves,
     input_cases.unusual_input,
     other_cases.of_brokers,

@@ -6,6 +6,7 @@ history must show: that a partition moved, came back or had a backlog, or that t
 
 from collections.abc import Sequence
 
+from fencepost.checkers.kafka.application.logins import first_expiry_us
 from fencepost.checkers.kafka.run.requested_faults import injected_faults
 from fencepost.harness.application.results.moves import Move, Moves
 from fencepost.harness.application.results.verdict import ApplicationResult
@@ -15,6 +16,7 @@ from fencepost.histories.vocabulary import (
     OWN_CLIENT_ID,
     AppCommit,
     AppFetch,
+    AppLogin,
     AppProduce,
     AppRequest,
     DependencyCall,
@@ -64,6 +66,10 @@ def why_not_reached(case: SweepCase, result: ApplicationResult) -> str | None:
     later = [event for event in work if event.time_us >= hit_us]
     if not later:
         return "the service had no work left by then"
+    if Proof.EXPIRY in case.proofs:
+        expiry_us = first_expiry_us(event for event in events if isinstance(event, AppLogin) and event.instance in own)
+        if expiry_us is None or later[-1].time_us < expiry_us:
+            return "no token expired during the service's work; its tokens must last 15 minutes or less"
     if Proof.NEW_PARTITION in case.proofs:
         old = {event.key for event in events if event.time_us < hit_us}
         if all(event.key in old for event in later if isinstance(event, AppFetch)):

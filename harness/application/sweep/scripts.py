@@ -109,3 +109,9 @@ def growing(has_backlog: bool, faults: Sequence[PlannedFault]) -> list[ScriptSte
     """
     early = [_STEADY] if has_backlog else []
     return [*_WARM_UP, ScriptStep(Action.INJECT, faults=faults), *early, _AWAIT_MOVE, ScriptStep(Action.HEAL), _STEADY]
+
+
+def outliving(tokens: int, lifetime_us: int, is_busy: bool, faults: Sequence[PlannedFault] = ()) -> list[ScriptStep]:
+    """Return the steps in which so many OAuth tokens expire, one after another."""
+    lifetime = ScriptStep(Action.OUTLIVE_TOKEN, 10 * _SECOND_US if is_busy else 0, period_us=lifetime_us)
+    return [*_WARM_UP, ScriptStep(Action.INJECT, faults=faults), *[lifetime] * tokens, _AWAIT_FAULTS, _STEADY]

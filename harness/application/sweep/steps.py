@@ -12,7 +12,14 @@ from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.application.sweep.cases import Phase, SweepCase
 from fencepost.histories.event import INVOKE
 from fencepost.histories.partition_names import topic_of
-from fencepost.histories.vocabulary import OWN_CLIENT_ID, AppAcknowledge, AppCommit, AppProduce, DependencyCall
+from fencepost.histories.vocabulary import (
+    OWN_CLIENT_ID,
+    TOKEN_ENDPOINT,
+    AppAcknowledge,
+    AppCommit,
+    AppProduce,
+    DependencyCall,
+)
 
 
 class ServiceStep(NamedTuple):
@@ -50,7 +57,7 @@ def steps_in(result: ApplicationResult) -> list[ServiceStep]:
 
 def _name_of(event: AppProduce | AppCommit | DependencyCall) -> str | None:
     if isinstance(event, DependencyCall):
-        return f"{event.key}:call"
+        return None if event.key == TOKEN_ENDPOINT else f"{event.key}:call"
     if event.type != INVOKE or event.client_id == OWN_CLIENT_ID or isinstance(event, AppAcknowledge):
         return None
     if isinstance(event, AppProduce):

@@ -62,6 +62,8 @@ class VirtualCluster(DeployedCluster):
             raise InputError("a feed with url cannot reach a service in virtual time; use real time")
         if deployment.schema_registry is not None:
             raise InputError("--schema-registry cannot be reached in virtual time; use real time")
+        if deployment.cluster.oauth:
+            raise InputError(f"{flags.OAUTH}: the token endpoint cannot be reached in virtual time; use real time")
         if deployment.cluster.tls or deployment.cluster.client_certs or deployment.cluster.users.names:
             raise InputError(
                 f"{flags.TLS}, {flags.CLIENT_CERTS} and {flags.USER} are not simulated in virtual time; use real time"

@@ -112,6 +112,8 @@ CLUSTER = (
     Option("--tls", FLAG, "Make clients use TLS. They must trust the file in FENCEPOST_CA_FILE."),
     Option("--client-certs", FLAG, "Use TLS, and demand the certificate in FENCEPOST_CLIENT_CERT_FILE."),
     shared.USER,
+    Option("--oauth", FLAG, "Make clients log in, and take OAUTHBEARER with tokens from FENCEPOST_TOKEN_URL."),
+    Option("--token-lifetime", TIME, "How long those tokens last.", "1h; 1m in a sweep's cases of expiry"),
     Option(
         "--host", Text("HOST"), "The address to listen on. Without --user, anyone may connect.", default="127.0.0.1"
     ),
@@ -174,9 +176,9 @@ _AS_GIVEN = (
     *("topics", "bugs", "pipelines", "allow", "store", "records", "host", "port", "advertised_host"),
     *("expect", "verify", "input_ids", "output_ids", "first_broker_id", "tls", "client_certs", "users"),
     *("key", "schema_registry", "instances", "setup", "restarts", "until_caught_up", "feeds", "dead_letters"),
-    *("schema_registry_port", "init", "effects"),
+    *("schema_registry_port", "init", "effects", "oauth"),
 )
-_TIMES = ("recover_within", "timeout", "duration", "grace_period")
+_TIMES = ("recover_within", "timeout", "duration", "grace_period", "token_lifetime")
 SCENARIO_LIST = "\b\nScenarios:\n" + "\n".join(
     textwrap.fill(f"{name:<22}{scenario.description}", 76, initial_indent="  ", subsequent_indent=" " * 24)
     for name, scenario in SCENARIOS.items()
@@ -415,6 +417,7 @@ def cluster(options: ApplicationOptions) -> int:
 
     from fencepost.harness.application.cluster.console import converse, refuse_crash
     from fencepost.harness.application.cluster.live_cluster import DeployedCluster
+    from fencepost.harness.application.processes.command import TOKEN_URL
     from fencepost.harness.application.running.plan import Run
     from fencepost.harness.application.running.scenario_runs import ScheduleOutcome, reported
     from fencepost.harness.cli.commands import application_output
@@ -447,11 +450,14 @@ def cluster(options: ApplicationOptions) -> int:
             addresses = {"bootstrap_servers": servers[0], "instances": servers, "control_url": live.control_url}
             if deployment.schema_registry is None:
                 addresses["schema_registry_url"] = live.schema_registry_url
+            if live.token_url is not None:
+                addresses["token_url"] = live.token_url
             say(json.dumps(addresses | live.security.fields))
         else:
             # The URL of a real registry may hold a secret.
             given = live.registry.variables if deployment.schema_registry else {}
-            variables = [f"{name}={value}" for name, value in live.variables.items() if name not in given]
+            shown = live.variables | ({TOKEN_URL: live.token_url} if live.token_url else {})
+            variables = [f"{name}={value}" for name, value in shown.items() if name not in given]
             say(*(f"KAFKA_BOOTSTRAP_SERVERS={one}" for one in servers), *variables)
             say("Type a fault, `help` or `quit`.")
         converse(live, Printer(sys.stderr if as_json else None))

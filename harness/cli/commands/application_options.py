@@ -25,6 +25,8 @@ class ApplicationOptions(SearchOptions, ClusterOptions):
     port: int
     tls: bool
     client_certs: bool
+    oauth: bool
+    token_lifetime: int | None = None
     users: "Users | tuple[()]"
     schema_registry: str | None = None
     schema_registry_port: int | None = None

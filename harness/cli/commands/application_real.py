@@ -24,6 +24,7 @@ def on_real_kafka(plan: Plan, options: ApplicationOptions) -> Plan:
         ("--bug", options.bugs),
         ("--user", options.users),
         ("--client-certs", options.client_certs),
+        ("--oauth", options.oauth),
         ("--sweep", options.sweep),
         ("--quick", options.quick),
     ):

@@ -40,6 +40,8 @@ _SENTENCES = {
     **{f: "a driver printed a line" for f, kind in ev.OBSERVATIONS.items() if issubclass(kind, ev.DriverLine)},
     "app-dependency-connect": "{who} connected to {key}",
     "app-dependency-call": "{who} called {key}",
+    "app-login": "{who} accepted the token of instance {instance}",
+    "app-login refused": "{who} refused the token of instance {instance}",
     "app-dependency-answer": "{key} answered {who}",
     "app-dependency-connect cut": "{who} could not connect to {key}",
     "app-dependency-call cut": "a call of {who} did not reach {key}",

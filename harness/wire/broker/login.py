@@ -9,7 +9,7 @@ from fencepost.harness.wire.broker.shared import LoginStage
 from fencepost.harness.wire.codec.schemas import RESPONSE, schema
 from fencepost.harness.wire.security.vault import API_VERSIONS, AUTHENTICATE, HANDSHAKE
 from fencepost.histories import flags
-from fencepost.nemesis.kinds.protocol import ExpireLogin
+from fencepost.nemesis.kinds.protocol import ExpireLogin, RefuseLogin
 
 ILLEGAL_SASL_STATE = "ILLEGAL_SASL_STATE"
 #: The default of connection.failed.authentication.delay.ms.
@@ -41,15 +41,17 @@ def admit(call: Call) -> None:
     elif api.key in (API_VERSIONS, AUTHENTICATE):
         refuse(call, f"it sent {api.title} where SaslHandshake was due")
     else:
-        refuse(call, "the client does not use SASL; set its security.protocol and credentials, or remove " + flags.USER)
+        option = flags.USER if call.context.vault.issuer is None else flags.OAUTH
+        refuse(call, "the client does not use SASL; set its security.protocol and credentials, or remove " + option)
 
 
-def refuse(call: Call, why: str, **response: object) -> None:
+def refuse(call: Call, why: str | None, **response: object) -> None:
     """End a login and its connection, after this response if there is one.
 
-    why: for the user.
+    why: for the user; None if that is noted already, or if a fault is the reason.
     """
-    call.context.refuse_client(why)
+    if why is not None:
+        call.context.refuse_client(why)
     call.frame.session.is_closed = True
     if response:
         call.node.schedule(_FAILURE_DELAY_US, call.run, _respond_and_close, response)
@@ -62,8 +64,11 @@ def _respond_and_close(call: Call, response: dict[str, object]) -> None:
     call.hang_up()
 
 
-def begin_session(call: Call) -> int:
-    """Note that a login has succeeded. Return its lifetime in microseconds, or 0 if it has none."""
+def begin_session(call: Call, token_left_us: int | None) -> int:
+    """Note that a login has succeeded. Return its lifetime in microseconds, or 0 if it has none.
+
+    token_left_us: the time until its OAuth token expires.
+    """
     session = call.frame.session
     login, faults = session.login, list(call.faults.hitting(session, ExpireLogin.name))
     if login.expires_us is not None:  # the client has logged in again, which is what the fault tests
@@ -71,6 +76,7 @@ def begin_session(call: Call) -> int:
             fault.meet()
     lifetimes_us = [fault.fault.delay_us or ExpireLogin.lifetime_us for fault in faults]
     lifetimes_us.append(1000 * int(call.context.properties["connections.max.reauth.ms"]))
+    lifetimes_us.append(token_left_us or 0)
     lifetime_us = min((max(1000, one) for one in lifetimes_us if one > 0), default=0)
     login.step, login.began_us = LoginStage.DONE, call.node.now_us
     login.expires_us = login.began_us + lifetime_us if lifetime_us else None
@@ -78,7 +84,7 @@ def begin_session(call: Call) -> int:
 
 
 def _has_expired(call: Call) -> bool:
-    """Whether the login's lifetime is over, or an `ExpireLogin` fault has begun since it and ends it unannounced."""
+    """Whether the login's lifetime is over, or a fault has begun since it and ends it unannounced."""
     session = call.frame.session
     login, faults = session.login, list(call.faults.hitting(session, ExpireLogin.name))
     is_late = login.expires_us is not None and call.node.now_us > login.expires_us
@@ -87,4 +93,5 @@ def _has_expired(call: Call) -> bool:
     ending = [fault for fault in faults if is_late or login.began_us < fault.began_us]
     for fault in ending:
         fault.meet()
-    return is_late or bool(ending)
+    is_revoked = any(login.began_us < fault.began_us for fault in call.hitting(RefuseLogin.name))
+    return is_late or bool(ending) or is_revoked

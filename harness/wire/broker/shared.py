@@ -47,7 +47,6 @@ class SharedContext:
     quota_entities: the model's (type, name) of each entity that has had a quota.
     unused_settings: those that were accepted and change nothing.
     gaps: why the run does not show what Kafka would have done; see `note_gap`.
-    users: those of the spec. Without any, there is no SASL.
     credentials: those of SCRAM, by user and mechanism.
     refused: why a connection was closed -> how often.
     shut_out: those reasons that are about TLS or a login.
@@ -72,10 +71,9 @@ class SharedContext:
         self.quota_entities: dict[tuple[str, str], None] = {}
         self.unused_settings = UnusedSettings()
         self.gaps: list[str] = []
-        self.users = tuple(spec.users)
-        self.credentials = {(user, one): Stored(MIN_ITERATIONS, FROM_PASSWORD) for user in self.users for one in SCRAM}
+        self.credentials = {(user, one): Stored(MIN_ITERATIONS, FROM_PASSWORD) for user in spec.users for one in SCRAM}
         self.max_frame_bytes = int(self.properties["socket.request.max.bytes"])
-        self.vault = Vault(spec.users, self.credentials, versions, self.max_frame_bytes)
+        self.vault = Vault(spec.users, self.credentials, versions, self.max_frame_bytes, spec.oauth)
         self.refused: Counter[str] = Counter()
         self.shut_out: dict[str, None] = {}
         self.unsupported: set[str] = set()
@@ -191,6 +189,7 @@ class Login:
     mechanism: that of the first login, once it has succeeded.
     began_us, expires_us: of the session.
     renewed_us: when the client last began to log in again.
+    is_token_refused: the client has been told so, and its next message ends the login.
     """
 
     step: LoginStage = LoginStage.DONE
@@ -199,6 +198,7 @@ class Login:
     began_us: int = 0
     expires_us: int | None = None
     renewed_us: int | None = None
+    is_token_refused: bool = False
 
 
 @dataclass(slots=True, eq=False)

@@ -14,7 +14,9 @@ from typing import NamedTuple
 PLAIN = "PLAIN"
 #: mechanism -> its hash function
 SCRAM = {"SCRAM-SHA-256": "sha256", "SCRAM-SHA-512": "sha512"}
+#: Those that take a password.
 MECHANISMS = (PLAIN, *SCRAM)
+OAUTHBEARER = "OAUTHBEARER"
 MIN_ITERATIONS, MAX_ITERATIONS = 4096, 16384
 
 _NAME, _NONCE = rb"(?:[^\0=,]|=2C|=3D)+", rb"[\x21-\x2b\x2d-\x7e]+"
@@ -32,6 +34,8 @@ class LoginOutcome(NamedTuple):
     message: Kafka's words for that, unless they are the general ones.
     is_complete: the client has proved that it is `user`.
     repeats_nonce: it has put its own nonce in front of the server's, which only some releases accept.
+    is_bad_token: the message has the form of OAUTHBEARER, but its token is not valid at any time.
+    expires_ms: when its token expires, since 1970. The broker compares that with its own clock.
     """
 
     user: str | None = None
@@ -39,6 +43,8 @@ class LoginOutcome(NamedTuple):
     message: str | None = None
     is_complete: bool = False
     repeats_nonce: bool = False
+    is_bad_token: bool = False
+    expires_ms: int | None = None
 
 
 class ScramCredential(NamedTuple):

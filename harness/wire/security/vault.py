@@ -16,12 +16,15 @@ from fencepost.harness.wire.codec.reader import Header, MalformedError, Reader
 from fencepost.harness.wire.codec.writer import request_frame
 from fencepost.harness.wire.security.mechanisms import (
     MECHANISMS,
+    OAUTHBEARER,
     PLAIN,
+    SCRAM,
     LoginOutcome,
     ScramCredential,
     ScramLogin,
     plain_outcome,
 )
+from fencepost.harness.wire.security.tokens import TokenIssuer
 
 HANDSHAKE, API_VERSIONS, AUTHENTICATE, ALTER_CREDENTIALS = 17, 18, 36, 51
 #: The serial number of the credentials that the passwords of the spec give.
@@ -82,6 +85,8 @@ class Vault:
     passwords: by user.
     credentials: (user, mechanism) -> the cluster's current credential.
     versions: those that are supported of each request, by its key.
+    issuer: None unless the brokers take OAUTHBEARER.
+    mechanisms: those that the brokers take. Without any, there is no SASL.
     """
 
     def __init__(
@@ -90,7 +95,11 @@ class Vault:
         credentials: Mapping[tuple[str, str], Stored],
         versions: Mapping[int, range],
         max_frame_bytes: int,
+        has_oauth: bool,
     ) -> None:
+        # With passwords, an unsigned token would be a way around them.
+        self.issuer = TokenIssuer(takes_unsigned=not passwords) if has_oauth else None
+        self.mechanisms = [*(MECHANISMS if passwords else ()), *([OAUTHBEARER] if has_oauth else ())]
         self._passwords, self._credentials = passwords, credentials
         self._versions, self._max_frame_bytes = versions, max_frame_bytes
         self._from_passwords: dict[tuple[str, str], ScramCredential] = {}
@@ -175,9 +184,9 @@ class Vault:
             return _cut(stream, _without_body(header))
 
     def _begin(self, stream: _Stream, mechanism: str, version: int) -> None:
-        stream.mechanism = mechanism if mechanism in MECHANISMS else ""
-        stream.scram = None if stream.mechanism in ("", PLAIN) else ScramLogin(mechanism, self._credential_of)
-        stream.is_bare = version == 0 and bool(self._passwords) and not stream.is_logged_in
+        stream.mechanism = mechanism if mechanism in self.mechanisms else ""
+        stream.scram = ScramLogin(mechanism, self._credential_of) if stream.mechanism in SCRAM else None
+        stream.is_bare = version == 0 and bool(self.mechanisms) and not stream.is_logged_in
 
     def _outcome(self, stream: _Stream, token: bytes) -> bytes:
         outcome, stream.answer = LoginOutcome(has_failed=True), b""
@@ -185,6 +194,8 @@ class Vault:
             outcome, stream.answer = stream.scram.step(token)
         elif stream.mechanism == PLAIN:
             outcome = plain_outcome(token, self._passwords)
+        elif stream.mechanism == OAUTHBEARER and self.issuer is not None:
+            outcome = self.issuer.outcome(token)
         was_bare = stream.is_bare
         if outcome.is_complete:
             stream.mechanism, stream.scram, stream.is_bare, stream.is_logged_in = "", None, False, True

@@ -3,6 +3,9 @@
 import base64
 import hashlib
 import hmac
+import json
+import math
+import re
 from pathlib import Path
 from typing import Any
 
@@ -213,3 +216,68 @@ def scram_credentials(peer: Peer) -> None:
 
 
 EXCHANGES = (plain_logins, bare_tokens, requests_out_of_turn, sessions, scram_credentials)
+
+# --- OAUTHBEARER, on a listener with Kafka's validator for unsigned tokens --------------------------------------------
+
+
+def unsigned_token(**claims: object) -> str:
+    parts = (json.dumps(part).encode() for part in ({"alg": "none"}, claims))
+    return "".join(base64.urlsafe_b64encode(part).decode().rstrip("=") + "." for part in parts)
+
+
+def bearer(token: str, identity: str = "", extensions: str = "") -> bytes:
+    return f"n,{identity and f'a={identity}'},\1auth=Bearer {token}\1{extensions}\1".encode()
+
+
+def _lasting(peer: Peer, lifetime_s: int, subject: str = "alice") -> str:
+    return unsigned_token(sub=subject, exp=peer.now_ms() / 1000 + lifetime_s)
+
+
+def _oauth(peer: Peer, message: bytes) -> None:
+    """Note the session's lifetime in steps of 5 s, and an error without the names that Kafka has in brackets."""
+    _handshake(peer, "OAUTHBEARER")
+    while message:
+        response = peer.silently("sasl_authenticate", 2, auth_bytes=message)
+        error = response["error_code"], re.sub(r" \(\w+\)", "", response["error_message"] or "")
+        lifetime_s = 5 * math.ceil(response["session_lifetime"] / 5000)
+        peer.lines.append(f"token: {error} {bytes(response['auth_bytes'])!r}, up to {lifetime_s} s")
+        message = b"\1" if response["auth_bytes"] else b""
+    _work(peer)
+
+
+def oauth_logins(peer: Peer) -> None:
+    for more in ({}, {"identity": "alice"}, {"extensions": "cluster=one\1"}):
+        _begin(peer, f"a token with {list(more)}")
+        _oauth(peer, bearer(_lasting(peer, 59), **more))
+    _oauth(peer, bearer(_lasting(peer, 59, "bob")))
+
+
+def oauth_refusals(peer: Peer) -> None:
+    for title, message in {
+        "an expired token": bearer(_lasting(peer, -1)),
+        "no expiry": bearer(unsigned_token(sub="alice")),
+        "no subject": bearer(_lasting(peer, 59, "")),
+        "an opaque token": bearer("opaque"),
+        "a signature": bearer(_lasting(peer, 59) + "abcd"),
+        "another identity": bearer(_lasting(peer, 59), "bob"),
+        "no token": b"n,,\1cluster=one\1\1",
+        "no header": b"nonsense",
+    }.items():
+        _begin(peer, title)
+        _oauth(peer, message)
+
+
+def oauth_expiry(peer: Peer) -> None:
+    for then in ("a request", "the same token", "a new token"):
+        _begin(peer, f"after the expiry, {then}")
+        _oauth(peer, first := bearer(_lasting(peer, 3)))
+        for _ in range(32):
+            peer.wait()
+        if then == "a request":
+            _work(peer)
+        else:
+            _oauth(peer, first if then == "the same token" else bearer(_lasting(peer, 59)))
+
+
+OAUTH_EXCHANGES = (oauth_logins, oauth_refusals, oauth_expiry)
+OAUTH_STORED = STORED.with_name("kafka-4.4.0-oauth.txt")

@@ -1,0 +1,79 @@
+"""The cases of a service that logs in with OAuth: its tokens expire, are refused, or cannot be renewed."""
+
+import math
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from functools import partial
+
+from fencepost.harness.application.deployment.script import Action
+from fencepost.harness.application.running.plan import Run
+from fencepost.harness.application.sweep import scripts
+from fencepost.harness.application.sweep.cases import Area, Likelihood, Proof, Row, SweepCase, in_manual
+from fencepost.harness.application.sweep.target import Target
+from fencepost.histories.durations import rough_duration
+from fencepost.histories.vocabulary import TOKEN_ENDPOINT, AppLogin, DependencyCall
+from fencepost.nemesis.core.events import APPLICATION, CALLING
+from fencepost.nemesis.core.faults import Fault, Trigger
+from fencepost.nemesis.kinds.dependencies import RefuseCalls
+from fencepost.nemesis.kinds.protocol import RefuseLogin
+
+_SECOND_US = 1_000_000
+_LIFETIME_US = 60 * _SECOND_US
+#: No case waits for a token that lasts longer.
+_LONGEST_LIFETIME_US = 900 * _SECOND_US
+
+
+@in_manual(
+    "login",
+    "With [OAuth](../applications/surroundings.md#oauth): a token expires (`expiry`), or three do while the service is "
+    "`busy` or `idle`. A login is refused, once or for long. The token endpoint is down for a token's lifetime.",
+)
+def of_logins(target: Target) -> Iterator[SweepCase]:
+    """Yield the cases of a service, if it has logged in with a token."""
+    own = target.deployment.numbers_of(target.name)
+    events = target.watched.events[target.watched.course.first_event :]
+    logins = [event for event in events if isinstance(event, AppLogin) and event.instance in own and not event.error]
+    if not logins:
+        return
+    calls = (event for event in events if isinstance(event, DependencyCall) and event.instance in own)
+    uses_endpoint = any(call.key == TOKEN_ENDPOINT for call in calls)
+    lifetime_us = _lifetime_us(target, logins, uses_endpoint)
+    lifetime = rough_duration(lifetime_us)
+    has_feed = bool(target.deployment.feeds)
+    hosts = tuple(target.hosts())
+    case = partial(SweepCase, row=Row(target.name, "login"), area=Area.LOGIN, can_provoke=False)
+
+    def outliving(tokens: int, is_busy: bool = has_feed, faults: Sequence[Fault] = ()) -> Run:
+        steps = scripts.outliving(tokens, lifetime_us, is_busy, faults)
+        if has_feed:
+            return target.run(steps)
+        return target.run([step for step in steps if step.action is Action.OUTLIVE_TOKEN], faults)
+
+    expiry = partial(case, proofs=(Proof.EXPIRY,), is_required=target.deployment.runs_until_stopped)
+    what = f"its token expires after {lifetime}"
+    yield expiry(column="expiry", what=what, run=outliving(1), likelihood=Likelihood.HIGH)
+    what = f"three tokens of {lifetime} expire while it is"
+    yield expiry(column="expiries-busy", what=f"{what} busy", run=outliving(3), is_slow=True)
+    if has_feed:
+        yield expiry(column="expiries-idle", what=f"{what} idle", run=outliving(3, is_busy=False), is_slow=True)
+
+    at_work = Trigger(f"{APPLICATION}working", peers=hosts)
+    refusal = Fault(RefuseLogin.name, target.long_us, at_point=at_work, peers=list(hosts))
+    yield case(column="refused-once", what="a login is refused", run=target.run_at_work([replace(refusal, times=1)]))
+    what = f"its logins are refused for {rough_duration(target.long_us)}"
+    yield case(column="refused-long", what=what, run=target.run_at_work([refusal]), is_slow=True)
+
+    if uses_endpoint:
+        # It begins with a renewal, so it outlasts the old token. Without a feed, the first call is that of the start.
+        renewal = Trigger(f"{CALLING}:{TOKEN_ENDPOINT}", 1 if has_feed else 2, peers=hosts)
+        outage = Fault(RefuseCalls.name, lifetime_us, at_point=renewal, target="peer", dependency=TOKEN_ENDPOINT)
+        what = f"the token endpoint is down for {lifetime}"
+        yield case(column="endpoint-down", what=what, run=outliving(2, faults=[outage]), is_slow=True)
+
+
+def _lifetime_us(target: Target, logins: Sequence[AppLogin], uses_endpoint: bool) -> int:
+    """A service that makes its own tokens also chooses their lifetime."""
+    if uses_endpoint:
+        return min(target.deployment.cluster.token_lifetime_us or _LIFETIME_US, _LONGEST_LIFETIME_US)
+    own_us = math.ceil(max(login.left_us or 0 for login in logins) / _SECOND_US) * _SECOND_US
+    return own_us if own_us <= _LONGEST_LIFETIME_US else _LIFETIME_US
