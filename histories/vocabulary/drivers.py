@@ -47,10 +47,12 @@ class DriverError(DriverLine, f="app-driver-error"):
 
 
 class DriverCall(DriverLine, f="app-driver-call"):
-    """A driver is calling its library. An endless call need not return."""
+    """A driver is calling its library. An endless call need not return. A close may have a timeout."""
 
     method: str
     is_endless: bool
+    is_close: bool = False
+    timeout_ms: int | None = None
 
 
 class DriverReturn(DriverLine, f="app-driver-return"):
@@ -94,10 +96,11 @@ class DriverCommit(DriverLine, f="app-driver-commit"):
 
 
 class DriverRebalance(DriverLine, f="app-driver-rebalance"):
-    """The consumer has reported that it got or lost partitions."""
+    """The consumer has reported that it got or gave up partitions. Lost ones had no orderly revocation."""
 
     partitions: Sequence[str]
     is_assigned: bool
+    is_lost: bool = False
 
 
 class DriverBegin(DriverLine, f="app-driver-begin"):

@@ -21,6 +21,8 @@ from fencepost.checkers.core.observations import NEVER
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.application.known_bugs import Suspect
 from fencepost.checkers.kafka.checker import BaseChecker, Target, View
+from fencepost.checkers.kafka.client_library.assignments import compare_assignments
+from fencepost.checkers.kafka.client_library.closing import compare_closes, has_closed_under_fault
 from fencepost.checkers.kafka.client_library.consumer import compare_consumers
 from fencepost.checkers.kafka.client_library.facts import OUTPUT, PRODUCED, TOPICS, partitions_of
 from fencepost.checkers.kafka.client_library.giving_up import abort_of, compare_endurance, error_kind
@@ -103,9 +105,12 @@ class ClientLibrary(BaseChecker):
 
     def _demand_guarantees(self, role: Role) -> None:
         """Leave the role's claim open unless each guarantee that applies was compared."""
+        if self._facts.must_close and not has_closed_under_fault(self._reports, role):
+            self.gap(f"the {role} was not closed after the fault had begun", GapKind.FAULT_MISSED)
         for rule, guarantee in GUARANTEES.items():
             # Only some runs have a fault that is short enough to demand a retry.
             is_due = rule is RECOVERS[role] or not (self._facts.is_case or rule is RETRIES[role])
+            is_due &= guarantee.usage is None
             if guarantee.role is role and is_due and self._applies(rule) and not self.checks_of(rule):
                 what = f"{rule.name} was not checked ({role}: {guarantee.title})"
                 self.gap(f"{what}, because the driver reported nothing for it")
@@ -160,6 +165,9 @@ class ClientLibrary(BaseChecker):
             comparison = (compare_producer if role is Role.PRODUCER else compare_consumers)(reports)
         self._leave_out_wrong_settings(role, comparison)
         compare_endurance(reports, role, comparison)
+        compare_closes(reports, role, comparison)
+        if role is Role.CONSUMER:
+            compare_assignments(reports, comparison)
         for gap in comparison.gaps:
             self.gap(gap)
         for rule in filter(self._applies, comparison.compared):

@@ -12,6 +12,8 @@ committed since the consumer got the partition, or last returned one of its reco
 
 Example: a consumer returns offsets 7, 8 and 7 of fed-0. That is right if it was told 7 as the committed offset, and
 has not started there before.
+
+A commit also skips a record if it passes one that no fetch has brought yet.
 """
 
 from bisect import bisect_left
@@ -20,6 +22,7 @@ from dataclasses import dataclass, field
 
 from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.rule import Rule
+from fencepost.checkers.kafka.application.groups import fetch_position
 from fencepost.checkers.kafka.client_library import rules
 from fencepost.checkers.kafka.client_library.facts import FED, GROUPS, OUTPUT, PRODUCED, partitions_of
 from fencepost.checkers.kafka.client_library.reports import Comparison, Identity, Instance, Reports
@@ -115,6 +118,22 @@ class _Partition:
             words = f"offset {after.offset} of {self.key}, but no consumer ever returned offset {missing}"
             self._add(rules.SKIPPED, words, after, *commits[:1], symptom="never-returned")
 
+    def check_commits(self) -> None:
+        """Check each commit against the fetches. The driver's lines could come later than a request."""
+        for offset, commit in self._commits:
+            reads = (read for read in self._partition.reads if read.answer.index < commit.index)
+            fetched = (fetch_position([read]) for read in reads)
+            returned = (record.offset + 1 for record in self._returned.values() if record.index < commit.index)
+            passed = self._first_from(max([self._first_offset, *fetched, *returned]))
+            if passed is not None and passed < offset:
+                what = (
+                    f"At {seconds(commit.time_us)} the group committed offset {offset} of {self.key}, although no "
+                    f"consumer had fetched offset {passed}. After a restart or a rebalance, that record is skipped"
+                )
+                damage = Damage(what, NO_BLAME, commit, key=self.key, details=Details(symptom=("commit-ahead",)))
+                self.damage.setdefault(rules.SKIPPED, [damage])
+                return
+
     def _first_from(self, offset: int) -> int | None:
         """Return the offset of the first committed record at or above this one."""
         place = bisect_left(self._offsets, offset)
@@ -207,6 +226,7 @@ def compare_consumers(reports: Reports) -> Comparison:
         partition = _Partition(reports, key)
         returned = sum(map(partition.follow, instances))
         partition.check_group()
+        partition.check_commits()
         result.compared.update(dict.fromkeys((rules.RETURNED, rules.SKIPPED, rules.REPEATED), returned))
         for rule, (first, *more) in partition.damage.items():
             again = f". It happened {count(len(more), 'more time')} in {key}" if more else ""

@@ -20,6 +20,8 @@ GROUPS = {Role.CONSUMER: "consumers", Role.PIPELINE: "pipeline"}
 WORK_TOPICS = {Role.PRODUCER: PRODUCED, Role.CONSUMER: FED, Role.PIPELINE: INPUT}
 #: The shortest and the longest timeout in a driver's job. Both are a producer's.
 REQUEST_TIMEOUT_MS, TRANSACTION_TIMEOUT_MS = 3000, 10_000
+#: A consumer's session.timeout.ms, which is the least that brokers allow, and its max.poll.interval.ms.
+SESSION_TIMEOUT_MS = 6000
 
 
 def partitions_of(topic: str) -> list[str]:
@@ -44,6 +46,9 @@ class ClientFacts:
     retriable: the retriable errors among the run's faults, each as `REQUEST:ERROR`.
     patient: the instances whose settings and calls leave the library enough time and retries for a short fault.
     documented: the retriable errors that the library documents as fatal, each as `REQUEST` or `REQUEST:ERROR`.
+    calls: each `Usage` that the driver knows.
+    must_close: the case is about a close during its fault.
+    has_own_timeouts: the user's properties may replace those of the job.
     """
 
     library: str = ""
@@ -61,6 +66,9 @@ class ClientFacts:
     retriable: Sequence[str] = ()
     patient: Sequence[int] = ()
     documented: Sequence[str] = ()
+    calls: Sequence[str] = ()
+    must_close: bool = False
+    has_own_timeouts: bool = False
 
     @classmethod
     def of(cls, header: Header) -> Self:
@@ -82,12 +90,14 @@ class ClientFacts:
 
     def why_not_applicable(self, rule: Rule) -> str | None:
         """Return why a guarantee is not applicable, if it is not."""
-        role, _, needs = GUARANTEES[rule]
+        role, _, needs, usage = GUARANTEES[rule]
         missing = next((feature for feature in (*ROLE_NEEDS[role], *needs) if feature in self.unsupported), None)
         if missing is not None:
             return f"no {missing.replace('_', ' ')}"
         if role not in self.roles:
             return "role not chosen"
+        if usage is not None and usage not in self.calls:
+            return f"the driver does not list {usage}"
         if rule is FAILS_OVER[role] and not self.can_fail_over:
             return "needs every broker"
         return "documented as fatal" if rule is RETRIES[role] and self.documented_error else None

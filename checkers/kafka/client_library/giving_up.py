@@ -94,12 +94,9 @@ def _compare_retries(reports: Reports, number: int, result: Comparison) -> None:
         names = single or ", ".join(dict.fromkeys(map(condition_name, causes)))
         condition = "one retriable error" if single else "a short retriable condition"
         what = f"{instance.role} {how} after {condition} ({names}): {error.message}"
-        if reports.wire.facts.environment_gap:
-            result.gaps.append(f"the {what}, but {reports.wire.facts.environment_gap}")
-        else:
-            details = Details(symptom=(error.f, *filter(None, [single]), error_kind(error.message)))
-            damage = Damage(f"The {what}", NO_BLAME, error, [one.index for one in causes], details=details)
-            result.findings.append((rule, damage))
+        details = Details(symptom=(error.f, *filter(None, [single]), error_kind(error.message)))
+        damage = Damage(f"The {what}", NO_BLAME, error, [one.index for one in causes], details=details)
+        result.add_if_on_time(reports, rule, damage)
         return
 
 

@@ -26,6 +26,7 @@ from fencepost.histories.vocabulary import (
     AppAssignment,
     AppCommit,
     AppFetchOffsets,
+    AppJoin,
     AppRequest,
     DriverAlive,
     DriverBegin,
@@ -66,6 +67,13 @@ class Comparison:
     compared: Counter[Rule] = field(default_factory=Counter)
     gaps: list[str] = field(default_factory=list)
 
+    def add_if_on_time(self, reports: "Reports", rule: Rule, damage: Damage) -> None:
+        """Add a finding that depends on timing. It is only a gap if the machine was too slow."""
+        if why := reports.wire.facts.environment_gap:
+            self.gaps.append(f"{damage.what[0].lower()}{damage.what[1:]}, but {why}")
+        else:
+            self.findings.append((rule, damage))
+
 
 @dataclass(slots=True, eq=False)
 class Call:
@@ -89,6 +97,7 @@ class Instance:
 
     calls: with its sends, in their order.
     reading: what decides where its consumer is, in order.
+    joins: the requests to join its group, and their completions.
     alive_us: when it has shown that it is alive.
     errors: those that its library has reported.
     internal_error: the first programming error inside its library.
@@ -99,6 +108,7 @@ class Instance:
     role: Role
     calls: list[Call] = field(default_factory=list)
     reading: list[DriverLine | AppRequest] = field(default_factory=list)
+    joins: list[AppJoin] = field(default_factory=list)
     alive_us: list[int] = field(default_factory=list)
     errors: list[DriverError | DriverReturn | DriverSendResult] = field(default_factory=list)
     internal_error: DriverError | None = None
@@ -176,6 +186,8 @@ class Reports:
             self.instances[self.wire.facts.hosts.index(event.node)].end_process(event)
         elif isinstance(event, AppRequest) and self.wire.is_own(event):
             self.instances[event.instance].has_requests = True
+            if isinstance(event, AppJoin):
+                self.instances[event.instance].joins.append(event)
             if event.type == OK and isinstance(event, AppAssignment | AppFetchOffsets | AppCommit):
                 self.instances[event.instance].reading.append(event)
 

@@ -27,15 +27,29 @@ class Feature(StrEnum):
     GROUP_METADATA = "group_metadata"
 
 
+class Usage(StrEnum):
+    """A further way to call a library. A driver lists those that it knows as `calls`, and a job asks for some."""
+
+    SINGLE_READS = "single-reads"
+    BATCH_READS = "batch-reads"
+    AUTO_STORE = "auto-store"
+    END_EVENTS = "end-events"
+    COMMIT_ON_REVOKE = "commit-on-revoke"
+    ON_LOST = "on-lost"
+    CLOSE = "close"
+
+
 class Guarantee(NamedTuple):
     """A row of the table.
 
     needs: the features that it needs besides those of its role.
+    usage: what the driver must list for it. Only some runs then test it.
     """
 
     role: Role
     title: str
     needs: tuple[Feature, ...] = ()
+    usage: Usage | None = None
 
 
 ROLE_NEEDS = {
@@ -59,6 +73,7 @@ RETURNED = _rule(
 SKIPPED = _rule("NoSkippedRecord", "Neither a consumer nor its group passes a record without returning it.")
 REPEATED = _rule("NoRepeatedRecord", "A consumer goes back only to the offset that its group has committed.")
 COMMIT = _rule("CommitAccepted", "A commit succeeds only if the coordinator has accepted it.")
+KEPT = _rule("AssignmentKept", "A consumer loses its assignment only after a fault or a timeout.", "KIP-429")
 VISIBLE = _rule("CommittedVisible", "All records of a transaction whose commit has succeeded are committed.", "KIP-98")
 INVISIBLE = _rule("AbortedInvisible", "No record of a transaction whose abort has succeeded is committed.", "KIP-98")
 ONCE = _rule("CopiedOnce", "A pipeline commits one output for each input whose offset it commits.", "KIP-447")
@@ -87,6 +102,7 @@ SURVIVES = {
     )
     for role in Role
 }
+CLOSES = {role: _rule(f"{role.title()}Closes", f"Closing a {role} ends within its timeout.") for role in Role}
 
 
 def _progress(role: Role) -> dict[Rule, Guarantee]:
@@ -95,6 +111,7 @@ def _progress(role: Role) -> dict[Rule, Guarantee]:
         FAILS_OVER[role]: Guarantee(role, "goes on while a broker is down"),
         RETRIES[role]: Guarantee(role, "outlasts a retriable error"),
         SURVIVES[role]: Guarantee(role, "does not break down"),
+        CLOSES[role]: Guarantee(role, "closes in time", usage=Usage.CLOSE),
     }
 
 
@@ -108,6 +125,7 @@ GUARANTEES: dict[Rule, Guarantee] = {
     SKIPPED: Guarantee(Role.CONSUMER, "skips none"),
     REPEATED: Guarantee(Role.CONSUMER, "goes back only to a commit"),
     COMMIT: Guarantee(Role.CONSUMER, "a successful commit was accepted", (Feature.COMMIT_RESULTS,)),
+    KEPT: Guarantee(Role.CONSUMER, "keeps its assignment", usage=Usage.ON_LOST),
     **_progress(Role.CONSUMER),
     VISIBLE: Guarantee(Role.PIPELINE, "a commit makes all visible"),
     INVISIBLE: Guarantee(Role.PIPELINE, "an abort makes nothing visible"),

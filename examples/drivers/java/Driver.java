@@ -17,6 +17,8 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executors;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.Consumer;
+import java.util.stream.Stream;
 import org.apache.kafka.clients.consumer.ConsumerGroupMetadata;
 import org.apache.kafka.clients.consumer.ConsumerRebalanceListener;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
@@ -46,9 +48,9 @@ public class Driver {
 
     static class Job {
         String role, output;
-        List<String> inputs;
+        List<String> inputs, calls;
         boolean cooperative, defaults;
-        long close_after_ms;
+        long close_after_ms, close_timeout_ms, unused_ms;
         JsonObject producer, consumer;
         Map<String, String> properties;
         List<Step> steps;
@@ -72,7 +74,8 @@ public class Driver {
         Properties build = new Properties();
         build.load(KafkaProducer.class.getResourceAsStream("/kafka/kafka-version.properties"));
         say("startup_complete", "library", "kafka-clients", "version", build.get("version"),
-            "oldest_version", "3.0.2", "polling", List.of("one-by-one"));
+            "oldest_version", "3.0.2", "polling", List.of("one-by-one"),
+            "calls", List.of("auto-store", "commit-on-revoke", "on-lost", "close"));
         Thread.setDefaultUncaughtExceptionHandler((thread, error) -> {
             sayIfDefect(error);
             error.printStackTrace();
@@ -80,8 +83,9 @@ public class Driver {
         var timer = Executors.newSingleThreadScheduledExecutor();
         timer.scheduleWithFixedDelay(() -> say("alive"), 1, 1, TimeUnit.SECONDS);
         try {
-            if (JOB.role.equals("producer")) produce(newProducer());
-            if (JOB.role.equals("pipeline")) pipeline(newProducer());
+            if (JOB.unused_ms > 0) closeUnused(newProducer());
+            while (JOB.role.equals("producer")) produce(newProducer());
+            while (JOB.role.equals("pipeline")) pipeline(newProducer());
             while (JOB.role.equals("consumer")) consume(newConsumer());
         } finally {
             timer.shutdown();
@@ -111,8 +115,8 @@ public class Driver {
     }
 
     /** Reports a call that may block, and its end. */
-    static void call(String method, Runnable action) {
-        say("call", "method", method);
+    static void call(String method, Runnable action, Object... fields) {
+        say("call", Stream.concat(Stream.of("method", method), Stream.of(fields)).toArray());
         try {
             action.run();
         } catch (RuntimeException error) {
@@ -123,9 +127,9 @@ public class Driver {
         say("return", "method", method);
     }
 
-    static boolean succeeds(String method, Runnable action) {
+    static boolean succeeds(String method, Runnable action, Object... fields) {
         try {
-            call(method, action);
+            call(method, action, fields);
             return true;
         } catch (KafkaException error) {
             return false;
@@ -145,6 +149,18 @@ public class Driver {
                 if (!String.valueOf(error.getMessage()).startsWith("Timeout expired after")) throw error;
             }
         }
+    }
+
+    static void close(Consumer<Duration> closing) {
+        succeeds("close", () -> closing.accept(Duration.ofMillis(JOB.close_timeout_ms)),
+            "closes", true, "timeout_ms", JOB.close_timeout_ms);
+    }
+
+    /** Returns when to close a new client. The next one gets twice as long. */
+    static long closingTime() {
+        long end = JOB.close_after_ms == 0 ? Long.MAX_VALUE : System.currentTimeMillis() + JOB.close_after_ms;
+        JOB.close_after_ms *= 2;
+        return end;
     }
 
     static String newName() {
@@ -185,6 +201,14 @@ public class Driver {
                 .formatted(isPlain ? "plain.PlainLoginModule" : "scram.ScramLoginModule",
                     quoted(user), quoted((String) config.remove("sasl.password"))));
         }
+        if (config.get("sasl.oauthbearer.token.endpoint.url") instanceof String url) {
+            String oauth = "org.apache.kafka.common.security.oauthbearer.OAuthBearerLogin";
+            System.setProperty("org.apache.kafka.sasl.oauthbearer.allowed.urls", url);
+            config.put("sasl.login.callback.handler.class", oauth + "CallbackHandler");
+            config.put("sasl.jaas.config", "%sModule required clientId=%s clientSecret=%s;".formatted(oauth,
+                quoted((String) config.remove("sasl.oauthbearer.client.id")),
+                quoted((String) config.remove("sasl.oauthbearer.client.secret"))));
+        }
         return config;
     }
 
@@ -205,6 +229,11 @@ public class Driver {
 
             public void onPartitionsRevoked(Collection<TopicPartition> partitions) {
                 say("partitions_revoked", "partitions", partitions.stream().map(one -> place(one, -1)).toList());
+                if (JOB.calls.contains("commit-on-revoke")) succeeds("commitSync", consumer::commitSync);
+            }
+
+            public void onPartitionsLost(Collection<TopicPartition> partitions) {
+                say("partitions_lost", "partitions", partitions.stream().map(one -> place(one, -1)).toList());
             }
         });
         return consumer;
@@ -226,8 +255,14 @@ public class Driver {
 
     // The roles
 
+    static void closeUnused(KafkaProducer<String, String> producer) throws InterruptedException {
+        Thread.sleep(JOB.unused_ms);
+        succeeds("close", producer::close, "closes", true);
+    }
+
     static void produce(KafkaProducer<String, String> producer) throws InterruptedException {
-        while (true) {
+        long end = closingTime();
+        while (System.currentTimeMillis() < end) {
             Step step = nextStep();
             for (NewRecord one : step.records) {
                 String key = newName(), value = key + ".".repeat(one.size);
@@ -249,12 +284,12 @@ public class Driver {
             if (step.wait) call("flush", producer::flush);
             Thread.sleep(step.pause_ms);
         }
+        close(producer::close);
     }
 
     static void consume(KafkaConsumer<String, String> consumer) throws InterruptedException {
         boolean commits = !JOB.consumer.get("enable.auto.commit").getAsBoolean();
-        long end = JOB.close_after_ms == 0 ? Long.MAX_VALUE : System.currentTimeMillis() + JOB.close_after_ms;
-        JOB.close_after_ms *= 2;
+        long end = closingTime();
         while (System.currentTimeMillis() < end) {
             Step step = nextStep();
             if (step.cancel_ms > 0) {
@@ -268,7 +303,7 @@ public class Driver {
             if (commits && step.commit && !records.isEmpty()) commit(consumer, offsetsAfter(records), step);
             Thread.sleep(step.pause_ms);
         }
-        succeeds("close", consumer::close);
+        close(consumer::close);
     }
 
     static void commit(KafkaConsumer<String, String> consumer, Map<TopicPartition, OffsetAndMetadata> offsets,
@@ -291,12 +326,16 @@ public class Driver {
         try {
             patiently("initTransactions", producer::initTransactions);
             var consumer = newConsumer();
-            while (true) {
+            long end = closingTime();
+            while (System.currentTimeMillis() < end) {
                 var records = poll(consumer);
                 if (!records.isEmpty()) copy(producer, records, consumer.groupMetadata());
             }
+            close(producer::close);
+            close(consumer::close);
         } catch (KafkaException | IllegalStateException error) {
             sayIfDefect(error);
+            if (JOB.close_after_ms > 0) close(producer::close);
             say("fatal_error", "message", error.toString());
             System.exit(75);
         }

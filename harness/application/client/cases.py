@@ -5,15 +5,17 @@ responses of an application's sweep. But a library treats every error in its own
 one of each class.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from dataclasses import replace
 from typing import NamedTuple
 
 from fencepost.checkers.kafka.client_library.facts import ClientFacts
 from fencepost.checkers.kafka.client_library.rules import Role
 from fencepost.harness.application.client.other_cases import WARM, other_cases
+from fencepost.harness.application.client.protocol import Library
 from fencepost.harness.application.client.target import LONG_US, MOVE, SHORT_US, STALE, STAY_DOWN, RoleTarget
-from fencepost.harness.application.client.variants import AUTO, CLOSING, COOPERATIVE, ON_CLOSE, Polling
+from fencepost.harness.application.client.usage_cases import usage_cases
+from fencepost.harness.application.client.variants import AUTO, CLOSING, COOPERATIVE, ON_CLOSE
 from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.application.sweep.cases import RETRIABLE_LONG, Area, Likelihood, SweepCase
 from fencepost.harness.application.sweep.request_cases import WORK, Failures, likeliest_of_each_class
@@ -31,16 +33,13 @@ _MOVED, _ELECTED, _STALE, _SHORT = "moved", "elected", "stale", "retriable-short
 _TO_LEADERS = ("Produce", "Fetch", "ListOffsets", _VALIDATION)
 #: The columns of a request's further rows.
 _FEW = (_SHORT, RETRIABLE_LONG, _MOVED, "lost", "unlisted")
-#: A consumer is closed while it waits for one of these, or retries it.
-_AWAITED = (
-    "FindCoordinator",
-    "JoinGroup",
-    "SyncGroup",
-    "ConsumerGroupHeartbeat",
-    "OffsetFetch",
-    "ListOffsets",
-    "Fetch",
-)
+_OF_JOINING = ("FindCoordinator", "JoinGroup", "SyncGroup", "ConsumerGroupHeartbeat", "OffsetFetch", "ListOffsets")
+#: A client is closed while it waits for one of these, or retries it.
+_AWAITED = {
+    Role.PRODUCER: ("InitProducerId", "Produce"),
+    Role.CONSUMER: (*_OF_JOINING, "Fetch", "OffsetCommit"),
+    Role.PIPELINE: ("Produce", "EndTxn"),
+}
 #: An error is so late that further requests are in flight, and yet no timeout of the driver expires.
 _SLOW_US = 1_500_000
 #: A request of a client's start -> the request and the error after which a working client sends it again.
@@ -71,15 +70,16 @@ class _Step(NamedTuple):
     columns: tuple[str, ...] = _FEW
 
 
-def cases_of(watched: ApplicationResult, polling: Sequence[Polling]) -> list[SweepCase]:
+def cases_of(watched: ApplicationResult, library: Library) -> list[SweepCase]:
     """Return the cases for what a driver has sent in its run without faults, row by row."""
     cases, consumed = list[SweepCase](), set[str]()
     for instance, role in enumerate(map(Role, ClientFacts.of(watched.run.header).roles)):
-        target = RoleTarget(role, instance, watched, polling)
+        target = RoleTarget(role, instance, watched, library)
         # A pipeline's consumer is an ordinary one. But its producer has a coordinator of its own.
         requests = {title: one for title, one in _requests_of(target).items() if title not in consumed}
         cases += [case for step in _steps(target, requests) for case in _cases_of_step(target, step)]
         cases += other_cases(target)
+        cases += usage_cases(target, requests)
         if role is Role.CONSUMER:
             consumed = requests.keys() - {"FindCoordinator"}
     return cases
@@ -110,7 +110,7 @@ def _steps(target: RoleTarget, requests: dict[str, Request]) -> Iterator[_Step]:
         yield _Step(request)
         if title == "OffsetCommit":
             yield _Step(request, AUTO)
-        if title in _AWAITED and target.role is Role.CONSUMER:
+        if title in _AWAITED[target.role] and target.can_close:
             yield _Step(request, CLOSING, columns=(RETRIABLE_LONG, "late"))
         if title == "SyncGroup" and target.role is Role.CONSUMER:
             yield _Step(request, COOPERATIVE)

@@ -15,7 +15,15 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from fencepost.checkers.kafka.client_library.facts import INPUT, OUTPUT, TOPICS, ClientFacts
-from fencepost.checkers.kafka.client_library.rules import FAILS_OVER, GUARANTEES, RECOVERS, RETRIES, SURVIVES
+from fencepost.checkers.kafka.client_library.rules import (
+    CLOSES,
+    FAILS_OVER,
+    GUARANTEES,
+    KEPT,
+    RECOVERS,
+    RETRIES,
+    SURVIVES,
+)
 from fencepost.harness.application.client.transcript import CLOSED, Exchange
 from fencepost.harness.results.analysis.causes import Step
 from fencepost.harness.results.analysis.past import Past
@@ -52,8 +60,8 @@ _ROUTINE = ("ApiVersions", "Heartbeat", "ConsumerGroupHeartbeat", "GetTelemetryS
 _OF_TRANSACTIONS = ("InitProducerId", "AddPartitionsToTxn", "TxnOffsetCommit", "EndTxn")
 #: The rules that are violated if the library makes no progress after a fault.
 _STALLS = {rule.name for rule in (*RECOVERS.values(), *FAILS_OVER.values())}
-#: Those that are violated if it gives up on a retriable error, or crashes.
-_GIVE_UPS = {rule.name for rule in (*RETRIES.values(), *SURVIVES.values())}
+#: Those that are violated if it gives up on a retriable error, crashes, closes late or loses its assignment.
+_GIVE_UPS = {rule.name for rule in (*RETRIES.values(), *SURVIVES.values(), *CLOSES.values(), KEPT)}
 _ROLES = {rule.name: guarantee.role for rule, guarantee in GUARANTEES.items()}
 
 

@@ -14,10 +14,11 @@ from fencepost.checkers.kafka.client_library.facts import (
     PARTITIONS,
     PRODUCED,
     REQUEST_TIMEOUT_MS,
+    SESSION_TIMEOUT_MS,
     TRANSACTION_TIMEOUT_MS,
 )
-from fencepost.checkers.kafka.client_library.rules import ROLE_NEEDS, Feature, Role
-from fencepost.harness.application.client.variants import Polling, Variant
+from fencepost.checkers.kafka.client_library.rules import ROLE_NEEDS, Feature, Role, Usage
+from fencepost.harness.application.client.variants import READING, Polling, Variant
 from fencepost.model.kernel.randomness import Stream
 
 Job = dict[str, Any]
@@ -39,9 +40,9 @@ _CONSUMER = {
     "auto.offset.reset": "earliest",
     "isolation.level": "read_committed",
     "auto.commit.interval.ms": 1000,
-    "session.timeout.ms": 6000,
+    "session.timeout.ms": SESSION_TIMEOUT_MS,
     "heartbeat.interval.ms": 1000,
-    "max.poll.interval.ms": 6000,
+    "max.poll.interval.ms": SESSION_TIMEOUT_MS,
     "request.timeout.ms": 7000,
     "reconnect.backoff.max.ms": 1000,
 }
@@ -63,14 +64,22 @@ _POLLING: dict[Polling, dict[str, object]] = {
     Polling.RESUMING: {"resume": True},
 }
 _CLOSE_AFTER_MS, _DELIVERY_MS = 7000, 5000
+_CLOSE_TIMEOUT_MS = 1000
+_UNUSED_MS = 2000
+_SHORT_PAUSE_MS = 20
 
 
 def jobs_of(
-    seed: int, unsupported: Collection[str], properties: Mapping[str, str], is_plain: bool = False
+    seed: int,
+    unsupported: Collection[str],
+    properties: Mapping[str, str],
+    is_plain: bool = False,
+    calls: Collection[Usage] = (),
 ) -> list[Job]:
     """Return the job of each instance. A second member of a group causes rebalances; they also end some stalls.
 
     is_plain: no group has one, and no job has unusual habits. That is for the sweep and the run that tries the driver.
+    calls: those that the driver knows.
     """
     rng = Stream(seed, "driver jobs")
     members = {
@@ -86,10 +95,13 @@ def jobs_of(
         if not any(feature in unsupported for feature in ROLE_NEEDS[role]):
             jobs += [_job(Stream(seed, f"{role} {member}"), role, member) | shared for member in range(members[role])]
     habits = Stream(seed, "driver habits")
-    return jobs if is_plain or habits.chance(1, 2) else [_with_habits(habits, job) for job in jobs]
+    if not (is_plain or habits.chance(1, 2)):
+        jobs = [_with_habits(habits, job) for job in jobs]
+    usage = Stream(seed, "driver calls")
+    return jobs if is_plain or usage.chance(1, 2) else [_with_random_calls(usage, job, calls) for job in jobs]
 
 
-def jobs_of_case(seed: int, properties: Mapping[str, str], variant: Variant) -> list[Job]:
+def jobs_of_case(seed: int, properties: Mapping[str, str], variant: Variant, calls: Collection[Usage]) -> list[Job]:
     """Return the plain jobs of a short run. The library has all the time to retry, unless its records are to expire."""
     plain = next(job for job in jobs_of(seed, (), properties, is_plain=True) if job["role"] == variant.role)
     if variant.is_cooperative is not None:
@@ -109,14 +121,43 @@ def jobs_of_case(seed: int, properties: Mapping[str, str], variant: Variant) -> 
         if variant.polling is not None:
             job["consumer"] |= {"max.poll.records": 2} if variant.polling is Polling.ONE_BY_ONE else {}
             job["steps"] = [step | _POLLING[variant.polling] for step in job["steps"]]
-    return jobs
+        if variant.commits_often:
+            job["steps"] = [step | {"commit": True, "pause_ms": _SHORT_PAUSE_MS} for step in job["steps"]]
+        if variant.closes:  # a flush would keep it waiting until the fault has ended
+            job["steps"] = [step | {"wait": False} for step in job["steps"]]
+        if variant.starts_unused:
+            job |= {"unused_ms": _UNUSED_MS, "close_after_ms": 0}
+    return [_reading_with(job, [usage for usage in variant.calls if usage in calls]) for job in jobs]
+
+
+def _with_random_calls(rng: Stream, job: Job, known: Collection[Usage]) -> Job:
+    if job["role"] == Role.CONSUMER:
+        return _reading_with(job, [usage for usage in READING if rng.chance(1, 2) and usage in known])
+    closes = rng.chance(1, 2) and Usage.CLOSE in known
+    return job | {"close_after_ms": rng.between(4000, 12_000)} if closes else job
+
+
+def _reading_with(job: Job, calls: list[Usage]) -> Job:
+    """Return the job with those of these calls that fit it and each other."""
+    # A commit in the background could pass a stored record before the driver has printed it.
+    unfit = {Usage.AUTO_STORE: job["consumer"]["enable.auto.commit"], Usage.SINGLE_READS: Usage.BATCH_READS in calls}
+    calls = [usage for usage in calls if not unfit.get(usage)]
+    steps = [dict(step) for step in job["steps"]]
+    for number, step in enumerate(steps):
+        if Usage.SINGLE_READS in calls:
+            step["pause_ms"] = _SHORT_PAUSE_MS
+        # The other commits name their offsets, so that they can be compared.
+        if Usage.AUTO_STORE in calls and number % 3:
+            step.setdefault("commit_with", "position")
+    return job | {"calls": calls, "steps": steps}
 
 
 def is_patient(job: Job) -> bool:
     """Return whether a job leaves its library enough time and retries to outlast a short fault."""
     has_own_limits = any(word in name for name in job["properties"] for word in ("timeout", "retr", "block"))
     is_cut_short = any("deadline_ms" in step or "cancel_ms" in step for step in job["steps"])
-    return not (job["defaults"] or has_own_limits or is_cut_short)
+    fails_open_sends = job["role"] != Role.CONSUMER and job["close_after_ms"]
+    return not (job["defaults"] or has_own_limits or is_cut_short or fails_open_sends)
 
 
 def _with_habits(rng: Stream, job: Job) -> Job:
@@ -159,6 +200,9 @@ def _job(rng: Stream, role: Role, member: int) -> Job:
             "max.partition.fetch.bytes": rng.choice((32_768, 1_048_576)),
         },
         "defaults": False,
+        "calls": [],
+        "close_timeout_ms": _CLOSE_TIMEOUT_MS,
+        "unused_ms": 0,
         "close_after_ms": rng.between(4000, 12_000) if is_second_consumer else 0,
         "steps": _producer_steps(rng) if role is Role.PRODUCER else _reading_steps(rng, role),
     }

@@ -4,9 +4,17 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from fencepost.checkers.kafka.client_library.rules import Feature, Role
-from fencepost.harness.application.client.target import LONG_US, MOVE, SHORT_US, STALE, STAY_DOWN, RoleTarget
+from fencepost.harness.application.client.target import (
+    LONG_US,
+    MOVE,
+    PAUSE,
+    SHORT_US,
+    SILENCE,
+    STALE,
+    STAY_DOWN,
+    RoleTarget,
+)
 from fencepost.harness.application.client.variants import (
-    CLOSING,
     COOPERATIVE,
     DOWN_LONG,
     EAGER,
@@ -25,7 +33,6 @@ from fencepost.nemesis.kinds.retention import Retention
 
 #: By this occurrence of its work, a role has used each partition.
 WARM = 8
-_PAUSE = Fault("pause", LONG_US)
 
 
 def other_cases(target: RoleTarget) -> Iterator[SweepCase]:
@@ -36,7 +43,7 @@ def other_cases(target: RoleTarget) -> Iterator[SweepCase]:
     yield from _of_instances(target)
 
 
-def _at_work(target: RoleTarget, cell: str, what: str, *faults: Fault, is_likely: bool = False) -> SweepCase:
+def at_work(target: RoleTarget, cell: str, what: str, *faults: Fault, is_likely: bool = False) -> SweepCase:
     """Return a case whose faults begin together, between two requests."""
     title, column = cell.split("/")
     likelihood = Likelihood.HIGH if is_likely else Likelihood.MEDIUM
@@ -46,67 +53,64 @@ def _at_work(target: RoleTarget, cell: str, what: str, *faults: Fault, is_likely
 
 
 def _of_brokers(target: RoleTarget) -> Iterator[SweepCase]:
-    brokers = target.watched.run.header.brokers
-    down = [Fault("kill", LONG_US, target=f"node {broker}") for broker in brokers]
-    yield _at_work(target, f"brokers/{DOWN_LONG}", "all brokers are down", *down, is_likely=True)
+    down = target.all_down(LONG_US)
+    yield at_work(target, f"brokers/{DOWN_LONG}", "all brokers are down", *down, is_likely=True)
     if target.role is Role.CONSUMER:
-        yield _at_work(target, f"brokers:{CLOSING}/{DOWN_LONG}", "it is closed while all brokers are down", *down)
         # No failed commit tells it that its coordinator is gone.
         idle = Trigger(f"{APPLICATION}committed", delay_us=10_000)
-        yield _at_work(
+        yield at_work(
             target,
             f"brokers:{IDLE}/{DOWN_LONG}",
             "all brokers go down after a commit",
             *(triggered(kill, idle) for kill in down),
             is_likely=True,
         )
-    silent = Fault("hold", LONG_US, target="peer", others="brokers")
-    yield _at_work(target, f"connections/{SILENT_LONG}", "its open connections deliver nothing", silent)
+    yield at_work(target, f"connections/{SILENT_LONG}", "its open connections deliver nothing", SILENCE)
     reset = Fault("reset", target="peer", others="brokers")
-    yield _at_work(target, "connections/reset", "all its connections are reset", reset)
-    yield from _of_open_requests(target, silent, reset)
+    yield at_work(target, "connections/reset", "all its connections are reset", reset)
+    yield from _of_open_requests(target, reset)
     if target.role is Role.CONSUMER:
         error = replace(cases_by_title("Fetch")[0].fault(6_000_000), name="error", delay_us=500_000)
         expiry = Fault(Retention.name, at_point=Trigger(FAULT_BEGAN, after="error", delay_us=5_000_000))
-        yield _at_work(target, "log/expired", "retention passes it while its fetches fail", error, expiry)
-    yield _at_work(
+        yield at_work(target, "log/expired", "retention passes it while its fetches fail", error, expiry)
+    yield at_work(
         target, "connections/idle", "idle connections are closed", Fault(CloseIdle.name, SHORT_US, delay="300ms")
     )
-    yield _at_work(target, "connections/throttled", "it is throttled", Fault(Throttle.name, SHORT_US, delay="300ms"))
+    yield at_work(target, "connections/throttled", "it is throttled", Fault(Throttle.name, SHORT_US, delay="300ms"))
     if target.role is Role.CONSUMER and has_fetch_sessions(target.tallies):
         eviction = Fault(EvictFetchSessions.name, SHORT_US)
-        yield _at_work(target, "fetch-session/evicted", "its fetch sessions are evicted", eviction)
+        yield at_work(target, "fetch-session/evicted", "its fetch sessions are evicted", eviction)
 
 
-def _of_open_requests(target: RoleTarget, silent: Fault, reset: Fault) -> Iterator[SweepCase]:
+def _of_open_requests(target: RoleTarget, reset: Fault) -> Iterator[SweepCase]:
     """Requests pile up, and then the client cannot know which have taken effect. A producer's retry may fail too."""
     what = "its connections break with several requests open"
     later = Trigger(FAULT_BEGAN, after="held", delay_us=1_500_000)
     error = replace(cases_by_title("Produce")[0].fault(LONG_US), at_point=later, times=1)
     for column, direction in (("requests-lost", "out"), ("responses-lost", "in")):
-        held = replace(silent, name="held", direction=direction, duration_us=1_600_000)
+        held = replace(SILENCE, name="held", direction=direction, duration_us=1_600_000)
         faults = held, replace(reset, at_point=later, target="struck held")
-        yield _at_work(target, f"connections/{column}", what, *faults, is_likely=True)
+        yield at_work(target, f"connections/{column}", what, *faults, is_likely=True)
         if target.role is Role.PRODUCER:
-            yield _at_work(target, f"connections:again/{column}", f"{what}, and a retry fails", *faults, error)
+            yield at_work(target, f"connections:again/{column}", f"{what}, and a retry fails", *faults, error)
 
 
 def _of_one_broker(target: RoleTarget) -> Iterator[SweepCase]:
     for name, server in target.servers.items():
         leaving = replace(STAY_DOWN, kind=MOVE.kind, target=server)
-        yield _at_work(target, f"{name}/leaves", f"its {name} shuts down and stays down", leaving, is_likely=True)
-        yield _at_work(target, f"{name}/{PAUSED_LONG}", f"its {name} is paused", replace(_PAUSE, target=server))
-    yield _at_work(target, "leader/stale", "a leader moves, and all metadata is stale", STALE, MOVE)
+        yield at_work(target, f"{name}/leaves", f"its {name} shuts down and stays down", leaving, is_likely=True)
+        yield at_work(target, f"{name}/{PAUSED_LONG}", f"its {name} is paused", replace(PAUSE, target=server))
+    yield at_work(target, "leader/stale", "a leader moves, and all metadata is stale", STALE, MOVE)
     if target.role is not Role.PIPELINE:
         elections = target.elections(Trigger(target.work_point, WARM))
-        yield _at_work(target, "leader/elected", "its partitions get other leaders", *elections, is_likely=True)
+        yield at_work(target, "leader/elected", "its partitions get other leaders", *elections, is_likely=True)
         for broker in target.watched.run.header.brokers:  # the client chooses whom it asks
             what = f"the leaders move, and the metadata of broker {broker} is stale"
-            yield _at_work(target, f"leader/stale-{broker}", what, replace(STALE, target=f"node {broker}"), *elections)
+            yield at_work(target, f"leader/stale-{broker}", what, replace(STALE, target=f"node {broker}"), *elections)
     period_us = 3_000_000
     duration_us = period_us * len(target.watched.run.header.brokers)
     rolling = Fault("rolling-restart", duration_us, others="brokers", period_us=period_us)
-    yield _at_work(target, "brokers/rolling-restart", "the brokers restart in turn", rolling, is_likely=True)
+    yield at_work(target, "brokers/rolling-restart", "the brokers restart in turn", rolling, is_likely=True)
 
 
 def _of_instances(target: RoleTarget) -> Iterator[SweepCase]:
@@ -117,13 +121,13 @@ def _of_instances(target: RoleTarget) -> Iterator[SweepCase]:
     ):
         titles += [f"group:{EAGER}", f"group:{COOPERATIVE}"]
     point = f"{ANSWERED}:Produce" if target.role is Role.PIPELINE else target.work_point
-    pause = replace(_PAUSE, target="peer", at_point=Trigger(point, WARM))
+    pause = replace(PAUSE, target="peer", at_point=Trigger(point, WARM))
     kill = replace(KILL, target="peer", at_point=pause.at_point)
     for title in titles:
-        yield _at_work(target, f"{title}/{PAUSED_LONG}", "it is paused beyond its timeouts", pause, is_likely=True)
+        yield at_work(target, f"{title}/{PAUSED_LONG}", "it is paused beyond its timeouts", pause, is_likely=True)
         if target.role is not Role.PRODUCER:
-            yield _at_work(target, f"{title}/killed", "it is killed and started again", kill)
+            yield at_work(target, f"{title}/killed", "it is killed and started again", kill)
     if target.role is Role.CONSUMER:
-        for polling in target.polling:  # the pause leaves a backlog
+        for polling in target.library.polling:  # the pause leaves a backlog
             what = "it is paused beyond its timeouts"
-            yield _at_work(target, f"instance:{polling}/{PAUSED_LONG}", what, pause, is_likely=True)
+            yield at_work(target, f"instance:{polling}/{PAUSED_LONG}", what, pause, is_likely=True)

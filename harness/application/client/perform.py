@@ -17,7 +17,7 @@ from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.kafka.client_library.checker import ClientLibrary
 from fencepost.checkers.kafka.client_library.facts import FED, INPUT, OUTPUT, PARTITIONS, PRODUCED, TOPICS, ClientFacts
-from fencepost.checkers.kafka.client_library.rules import GUARANTEES, SURVIVES, Role
+from fencepost.checkers.kafka.client_library.rules import GUARANTEES, SURVIVES, Role, Usage
 from fencepost.harness.application.client.conductor import UNTIL_HEALED_US, Conductor
 from fencepost.harness.application.client.driver import environments, hiding_secrets, secrets_in
 from fencepost.harness.application.client.evidence import ViolationSteps
@@ -78,8 +78,14 @@ class ClientPlan(Plan):
     def jobs(self, run: Run) -> list[Job]:
         """Return the job of each instance that runs. A shrunk run keeps only those in `run.only`."""
         if (variant := variant_of(run)) is not None:
-            return jobs_of_case(run.seed, self.properties, variant)
-        jobs = jobs_of(run.seed, self.library.unsupported, self.properties, is_plain=run.name == NO_FAULTS)
+            return jobs_of_case(run.seed, self.properties, variant, self.library.calls)
+        jobs = jobs_of(
+            run.seed,
+            self.library.unsupported,
+            self.properties,
+            is_plain=run.name == NO_FAULTS,
+            calls=self.library.calls,
+        )
         jobs = [job for job in jobs if job["role"] in self.roles]
         return [jobs[index] for index in run.only if index < len(jobs)] or jobs
 
@@ -136,9 +142,10 @@ def perform(plan: Plan, run: Run, watch: ProgressListener) -> ApplicationResult:
             PastWriter(cluster.server).prepare(variant.role)
         cluster.end_setup()
         cluster.inject(*map(_until_healed, run.faults))
-        transcript, waste = _conduct(plan, run, jobs, cluster, watch)
+        transcript, waste, used_methods = _conduct(plan, run, jobs, cluster, watch)
         cluster.stop(watch)
-    return _explained(cluster.result(watch), transcript, waste)
+    uncalled = [method for method in plan.library.methods if method not in used_methods]
+    return _explained(cluster.result(watch), transcript, waste, uncalled)
 
 
 def _until_healed(fault: PlannedFault) -> PlannedFault:
@@ -153,7 +160,8 @@ def _facts(library: Library, run: Run, jobs: Sequence[Job]) -> ClientFacts:
     errors = [fault for fault in run.faults if isinstance(fault, Fault) and fault.kind == Fail.name]
     classes = {f"{fault.request}:{fault.error}": _class_of(str(fault.request), str(fault.error)) for fault in errors}
     retriable = [name for name, own in classes.items() if own is ErrorClass.RETRIABLE]
-    is_case = variant_of(run) is not None
+    variant = variant_of(run)
+    is_case = variant is not None
     is_single = is_case and len(run.faults) == len(retriable) == errors[0].times == 1 if errors else False
     return ClientFacts(
         library=library.name,
@@ -168,6 +176,9 @@ def _facts(library: Library, run: Run, jobs: Sequence[Job]) -> ClientFacts:
         retriable=retriable,
         patient=[instance for instance, job in enumerate(jobs) if is_patient(job)],
         documented=library.documented,
+        calls=[usage.value for usage in library.calls],
+        must_close=Usage.CLOSE in library.calls and variant is not None and variant.closes_under_fault,
+        has_own_timeouts=any(word in name for name in jobs[0]["properties"] for word in ("timeout", "interval")),
     )
 
 
@@ -178,7 +189,7 @@ def _class_of(request: str, error: str) -> ErrorClass | None:
 
 def _conduct(
     plan: ClientPlan, run: Run, jobs: list[Job], cluster: LiveCluster, watch: ProgressListener
-) -> tuple[Transcript, list[Waste]]:
+) -> tuple[Transcript, list[Waste], set[str]]:
     """Start the drivers and their input, and poll the conductor until the run is over or out of time."""
     server, roles = cluster.server, [job["role"] for job in jobs]
     with server.locked() as execution:
@@ -216,10 +227,12 @@ def _conduct(
             "the run was ended early, because the machine was too slow to keep time; lower --jobs"
         )
         cluster.course.gaps.append(Gap(GapKind.ENVIRONMENT, cluster.course.environment_gap))
-    return transcript, [*storms_in(transcript.exchanges, roles), *cpu.busy_loops(roles)]
+    return transcript, [*storms_in(transcript.exchanges, roles), *cpu.busy_loops(roles)], translator.used_methods
 
 
-def _explained(checked: ApplicationResult, transcript: Transcript, waste: Sequence[Waste]) -> ClientResult:
+def _explained(
+    checked: ApplicationResult, transcript: Transcript, waste: Sequence[Waste], uncalled: list[str]
+) -> ClientResult:
     """Return the result with the requests behind each violation, and with the table of the library's guarantees."""
     result = ClientResult(*(getattr(checked, one.name) for one in fields(checked)))
     result.exchanges = transcript.exchanges
@@ -228,7 +241,7 @@ def _explained(checked: ApplicationResult, transcript: Transcript, waste: Sequen
         evidence = ViolationSteps(result.run.header, result.events, transcript.exchanges)
         for violation in own:
             violation |= evidence.fields(violation)
-    result.data["extra"] = outcomes_of(result.run) | sightings_of(result, waste)
+    result.data["extra"] = outcomes_of(result.run) | sightings_of(result, waste) | {"uncalled": uncalled}
     result.data |= Table([result.data["extra"]]).to_data() | result.sightings.to_data()
     # What a library logs under faults says little, unless the driver has failed.
     failures = [gap.message for gap in result.run.gaps if gap.kind == GapKind.COMMAND_FAILED]

@@ -11,7 +11,7 @@ from collections.abc import Callable, Sequence
 from enum import StrEnum
 from typing import Any, NamedTuple
 
-from fencepost.checkers.kafka.client_library.rules import Feature
+from fencepost.checkers.kafka.client_library.rules import Feature, Usage
 from fencepost.harness.application.client.variants import Polling
 from fencepost.harness.application.processes.output_tail import last_lines
 from fencepost.harness.wire.contents import ContentSpec
@@ -34,6 +34,8 @@ class Library(NamedTuple):
     oldest_version: the oldest that the driver supports, if it says.
     documented: the retriable errors that the library documents as fatal.
     polling: the unusual ways in which the driver can poll.
+    calls: the further ways in which it can call the library.
+    methods: the library's public methods, each as `CLASS.METHOD`, if the driver reports their use.
     """
 
     name: str
@@ -42,6 +44,8 @@ class Library(NamedTuple):
     oldest_version: str | None = None
     documented: tuple[str, ...] = ()
     polling: tuple[Polling, ...] = ()
+    calls: tuple[Usage, ...] = ()
+    methods: tuple[str, ...] = ()
 
     @property
     def is_too_old(self) -> bool:
@@ -111,6 +115,7 @@ class Line:
     def library(self) -> Library:
         unsupported = self._choices("unsupported", Feature, "feature")
         polling = self._choices("polling", Polling, "way to poll")
+        calls = self._choices("calls", Usage, "way to call a library")
         return Library(
             name=self.text("library"),
             version=self.text("version"),
@@ -118,6 +123,8 @@ class Line:
             oldest_version=self.get("oldest_version", str, None) and self.text("oldest_version"),
             documented=tuple(self.texts("documented_fatal", [])),
             polling=tuple(one for one in Polling if one in polling),
+            calls=tuple(usage for usage in Usage if usage in calls),
+            methods=tuple(self.texts("methods", [])),
         )
 
     def _choices(self, field: str, known: type[StrEnum], noun: str) -> list[str]:
@@ -132,11 +139,14 @@ class Translator:
     """Makes the events of one run.
 
     secrets: texts that an error message must not bring into the history.
+    used_methods: those that the driver has reported. They are no events.
     """
 
     def __init__(self, contents: ContentSpec, secrets: Sequence[str] = ()) -> None:
         self._contents, self._secrets = contents, secrets
-        self._readers: dict[str, Callable[[Line], Report]] = {
+        self.used_methods: set[str] = set()
+        self._readers: dict[str, Callable[[Line], Report | None]] = {
+            "method_used": lambda line: self.used_methods.add(line.text("method")),
             "startup_complete": lambda _: Report(events.DriverStart.F, {}),
             "alive": lambda _: Report(events.DriverAlive.F, {}),
             "call": self._call,
@@ -151,6 +161,7 @@ class Translator:
             "offsets_committed": self._commit,
             "partitions_assigned": self._rebalance,
             "partitions_revoked": self._rebalance,
+            "partitions_lost": self._rebalance,
             "transaction_begun": self._begin,
             "transaction_committed": self._end,
             "transaction_aborted": self._end,
@@ -178,6 +189,10 @@ class Translator:
 
     def _call(self, line: Line) -> Report:
         value = {"method": line.text("method"), "is_endless": line.get("endless", bool, False)}
+        if line.get("closes", bool, False):
+            value |= {"is_close": True, "timeout_ms": line.get("timeout_ms", int, None)}
+            if (value["timeout_ms"] or 0) < 0:
+                raise ProtocolError("call has a negative timeout_ms; leave it out if there is no limit")
         return Report(events.DriverCall.F, value)
 
     def _return(self, line: Line) -> Report:
@@ -215,6 +230,8 @@ class Translator:
     def _rebalance(self, line: Line) -> Report:
         partitions = [one.partition() for one in line.items("partitions")]
         value = {"partitions": partitions, "is_assigned": line.name == "partitions_assigned"}
+        if line.name == "partitions_lost":
+            value["is_lost"] = True
         return Report(events.DriverRebalance.F, value)
 
     def _begin(self, line: Line) -> Report:

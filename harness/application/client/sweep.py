@@ -92,7 +92,7 @@ def with_sweep(
 ) -> SweepingSubject:
     """Return the subject with the cases that these texts of `--case` name, or with all. Raises InputError."""
     assert isinstance(subject.plan, ClientPlan)
-    cases = cases_of(watched, subject.plan.library.polling)
+    cases = cases_of(watched, subject.plan.library)
     require_matches(patterns, cases, "library", "client")
     # A whole name means one case, although its parts may be in others too.
     parts = set(patterns) - {case.name for case in cases}

@@ -76,11 +76,17 @@ class Table:
         known = [run for run in runs if "library" in run]
         self._library = known[0]["library"] if known else None
         self._documented = list(dict.fromkeys(run["documented"] for run in known if run.get("documented")))
+        uncalled = [set(run["uncalled"]) for run in known if "uncalled" in run]
+        self._uncalled = sorted(set.intersection(*uncalled)) if uncalled else []
         self.rows = [_row(rule, known) for rule in GUARANTEES]
 
     def to_data(self) -> dict[str, Any]:
         """Return the fields of `--json`."""
-        return {"library": self._library, "guarantees": [row._asdict() for row in self.rows]}
+        return {
+            "library": self._library,
+            "guarantees": [row._asdict() for row in self.rows],
+            "uncalled_methods": self._uncalled,
+        }
 
     def add_rows(self, screen: Screen) -> None:
         """Add the library, a line for each role, and why some guarantees do not apply. With --verbose, add all."""
@@ -97,6 +103,9 @@ class Table:
                 for row in rows:
                     about = f"    {row.guarantee:<{title_width}}  {row.rule:<{rule_width}}  "
                     screen.heading(about, (row.words, _STYLES[row.result]), hang=6)
+        by_class = groupby((method.rpartition(".") for method in self._uncalled), lambda parts: parts[0])
+        lines = [f"{owner}: {', '.join(name for _, _, name in methods)}" for owner, methods in by_class]
+        screen.listed("not called", lines, Rank.VERBOSE)
         if self._documented:
             screen.caveats("tolerated", [f"documented as fatal: {', '.join(self._documented)}"])
         if reasons := dict.fromkeys(row.reason for row in self.rows if row.reason):

@@ -11,9 +11,10 @@ from fencepost.checkers.kafka.client_library.facts import (
     ClientFacts,
     partitions_of,
 )
-from fencepost.checkers.kafka.client_library.rules import Role
+from fencepost.checkers.kafka.client_library.rules import Role, Usage
 from fencepost.harness.application.client.conductor import UNTIL_HEALED_US
-from fencepost.harness.application.client.variants import PREFIX, Polling
+from fencepost.harness.application.client.protocol import Library
+from fencepost.harness.application.client.variants import PREFIX
 from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.application.running.plan import Run
 from fencepost.harness.application.sweep.cases import Row, SweepCase
@@ -29,6 +30,8 @@ from fencepost.nemesis.kinds.protocol import StaleMetadata
 SHORT_US, LONG_US = 2_000_000, 1000 * TRANSACTION_TIMEOUT_MS + 2_000_000
 #: A broker hands its partitions over, and soon returns.
 MOVE = Fault("shutdown", duration="1s", target="here")
+PAUSE = Fault("pause", LONG_US)
+SILENCE = Fault("hold", LONG_US, target="peer", others="brokers")
 STALE = Fault(StaleMetadata.name, 2 * SHORT_US)
 #: The conductor brings it back once the library has gone on without it.
 STAY_DOWN = Fault("kill", UNTIL_HEALED_US, target="here")
@@ -39,13 +42,12 @@ class RoleTarget:
     """A role, and what is known about it.
 
     instance: its number in `watched`, the run without faults.
-    polling: the unusual ways in which the driver can poll.
     """
 
     role: Role
     instance: int
     watched: ApplicationResult
-    polling: Sequence[Polling]
+    library: Library
 
     @property
     def facts(self) -> ClientFacts:
@@ -59,6 +61,15 @@ class RoleTarget:
             for sender, one in self.watched.course.processes.requests.items()
             if sender.instance == self.instance
         }
+
+    @property
+    def can_close(self) -> bool:
+        """Whether its driver closes it when the job says so. Every driver closes a consumer."""
+        return self.role is Role.CONSUMER or Usage.CLOSE in self.library.calls
+
+    def all_down(self, duration_us: int) -> list[Fault]:
+        """Return the faults that kill every broker."""
+        return [Fault("kill", duration_us, target=f"node {broker}") for broker in self.watched.run.header.brokers]
 
     @property
     def hosts(self) -> list[int]:

@@ -3,7 +3,7 @@
 from enum import StrEnum
 from typing import NamedTuple
 
-from fencepost.checkers.kafka.client_library.rules import Role
+from fencepost.checkers.kafka.client_library.rules import Role, Usage
 from fencepost.harness.application.running.plan import Run
 from fencepost.harness.application.sweep.cases import SLOW_COLUMNS
 from fencepost.harness.results.report.writing import SHRUNK
@@ -14,6 +14,14 @@ PREFIX = "sweep/"
 ON_CLOSE = "LeaveGroup"
 #: The parts of a row's title that change the job.
 AUTO, CLOSING, IDLE, EAGER, COOPERATIVE = "auto", "closing", "idle", "eager", "cooperative"
+#: The first producer is closed before its first record.
+UNUSED = "unused"
+#: All of the driver's `READING` at once.
+TOGETHER = "together"
+#: The ways to call a consumer that a job can ask for.
+READING = (Usage.SINGLE_READS, Usage.BATCH_READS, Usage.AUTO_STORE, Usage.END_EVENTS, Usage.COMMIT_ON_REVOKE)
+#: The column in which a member returns, while the other commits all the time.
+REJOINED = "rejoined"
 DOWN_LONG = "down-long"
 SILENT_LONG = "silent-long"
 PAUSED_LONG = "paused-long"
@@ -34,7 +42,8 @@ class Variant(NamedTuple):
 
     members: the number of instances.
     is_cooperative: None leaves it to the seed.
-    closes: a consumer is closed from time to time.
+    closes: its clients are closed from time to time.
+    calls: those that it uses if the driver knows them.
     expires: a producer's records time out during the fault.
     """
 
@@ -44,8 +53,12 @@ class Variant(NamedTuple):
     has_auto_commit: bool
     commits_seldom: bool
     closes: bool
+    closes_under_fault: bool
     expires: bool
     polling: Polling | None
+    calls: tuple[Usage, ...]
+    commits_often: bool
+    starts_unused: bool
 
 
 def variant_of(run: Run) -> Variant | None:
@@ -62,6 +75,10 @@ def variant_of(run: Run) -> Variant | None:
         has_auto_commit=bool(parts & {AUTO, CLOSING, Polling.ONE_BY_ONE}),
         commits_seldom=IDLE in parts,
         closes=bool(parts & {ON_CLOSE, CLOSING}),
+        closes_under_fault=CLOSING in parts,
         expires=column in _EXPIRING,
         polling=next((one for one in Polling if one in parts), None),
+        calls=tuple(usage for usage in READING if parts & {usage, TOGETHER}),
+        commits_often=column == REJOINED,
+        starts_unused=UNUSED in parts,
     )

@@ -28,7 +28,8 @@ def _of_records(line: lines.DriverLine) -> str | None:
             offsets = joined([f"offset {offset} of {key}" for key, offset in line.offsets.items()] or ["nothing"])
             return f"the commit of {offsets} {'succeeded' if line.success else 'failed'}"
         case lines.DriverRebalance():
-            return f"the consumer {'got' if line.is_assigned else 'lost'} {joined(line.partitions or ['no partition'])}"
+            verb = "got" if line.is_assigned else "lost" if line.is_lost else "gave up"
+            return f"the consumer {verb} {joined(line.partitions or ['no partition'])}"
         case lines.DriverBegin():
             return f"transaction {line.transaction} of {count(len(line.ids), 'record')} began"
         case lines.DriverEnd():

@@ -11,6 +11,7 @@ from typing import Any
 
 import aiokafka
 from aiokafka import AIOKafkaConsumer, AIOKafkaProducer
+from aiokafka.abc import AbstractTokenProvider
 from aiokafka.errors import KafkaError
 
 from .job import (
@@ -29,17 +30,30 @@ from .job import (
     say_partitions,
     say_record,
 )
+from .methods import Watched, public_methods
 
 
 class _Listener(aiokafka.ConsumerRebalanceListener):  # type: ignore[misc]
     assignments = 0
+    #: The consumer that commits when partitions are revoked, if any.
+    committer: Any = None
 
     def on_partitions_assigned(self, assigned: Any) -> None:
         self.assignments += 1
         say_partitions("partitions_assigned", assigned)
 
-    def on_partitions_revoked(self, revoked: Any) -> None:
+    async def on_partitions_revoked(self, revoked: Any) -> None:
         say_partitions("partitions_revoked", revoked)
+        if self.committer is not None and revoked:
+            await _commit(self.committer, {}, {"commit_with": "position"})
+
+
+class _TokenProvider(AbstractTokenProvider):  # type: ignore[misc]
+    def __init__(self, job: Job) -> None:
+        self._job = job
+
+    async def token(self) -> str:
+        return await asyncio.to_thread(self._job.new_token)
 
 
 def main() -> None:
@@ -53,9 +67,17 @@ def main() -> None:
         oldest_version="0.8.0",
         unsupported=["group_metadata"],
         polling=POLLING,
+        calls=["single-reads", "auto-store", "commit-on-revoke", "close"],
+        methods=_methods() if job.role == "describe" else [],
     )
     if job.role != "describe":
         asyncio.run(_work(job))
+
+
+def _methods() -> list[str]:
+    from aiokafka.admin import AIOKafkaAdminClient
+
+    return public_methods(AIOKafkaProducer, AIOKafkaConsumer, AIOKafkaAdminClient)
 
 
 async def _work(job: Job) -> None:
@@ -77,9 +99,12 @@ async def _started(job: Job, kind: Any, settings: dict[str, Any], listener: _Lis
         arguments["ssl_context"] = ssl.create_default_context(cafile=authority)
         if certificate is not None:
             arguments["ssl_context"].load_cert_chain(certificate, key)
+    if job.has_oauth:
+        arguments["sasl_oauth_token_provider"] = _TokenProvider(job)
     while True:
-        client = kind(**arguments)
+        client = Watched(kind(**arguments))
         if listener is not None:
+            listener.committer = client if "commit-on-revoke" in job.calls else None
             client.subscribe(job.inputs, listener=listener)
         with contextlib.suppress(KafkaError), calling("start"):
             await client.start()
@@ -90,13 +115,23 @@ async def _started(job: Job, kind: Any, settings: dict[str, Any], listener: _Lis
 
 async def _stop(client: Any) -> None:
     # `stop` may pass on the cancellation of one of the client's own tasks.
-    with contextlib.suppress(KafkaError), calling("stop"), contextlib.suppress(asyncio.CancelledError):
+    with contextlib.suppress(KafkaError), calling("stop", closes=True), contextlib.suppress(asyncio.CancelledError):
         await client.stop()
 
 
 async def _produce(job: Job) -> None:
-    producer = await _started(job, AIOKafkaProducer, job.producer)
-    for step in job.steps:
+    if job.unused_s:
+        producer = await _started(job, AIOKafkaProducer, job.producer)
+        await asyncio.sleep(job.unused_s)
+        await _stop(producer)
+    while True:
+        producer = await _started(job, AIOKafkaProducer, job.producer)
+        await _send(job, producer)
+        await _stop(producer)
+
+
+async def _send(job: Job, producer: Any) -> None:
+    for step in job.steps_until_close():
         for key, value, partition in job.new_records(step):
             try:
                 future = await producer.send(job.output, value, key.encode(), partition)
@@ -128,12 +163,17 @@ async def _unless_cancelled(call: Any, cancel_s: float | None) -> Any:
 
 
 async def _poll(
-    consumer: Any, cancel_s: float | None = None, timeout_ms: int = POLL_MS
+    consumer: Any, cancel_s: float | None = None, timeout_ms: int = POLL_MS, is_single: bool = False
 ) -> tuple[list[Any], dict[Any, int]]:
     """Return the records, and the offsets to commit after them."""
     try:
-        with calling("getmany"):
-            polled = await _unless_cancelled(consumer.getmany(timeout_ms=timeout_ms), cancel_s) or {}
+        if is_single:
+            with calling("getone"):
+                record = await _unless_cancelled(consumer.getone(), cancel_s or timeout_ms / 1000)
+            polled = {} if record is None else {aiokafka.TopicPartition(record.topic, record.partition): [record]}
+        else:
+            with calling("getmany"):
+                polled = await _unless_cancelled(consumer.getmany(timeout_ms=timeout_ms), cancel_s) or {}
     except KafkaError:
         await asyncio.sleep(RETRY_S)
         return [], {}
@@ -148,7 +188,9 @@ async def _consume(job: Job) -> None:
             if step.get("resume"):
                 with calling("resume"):
                     consumer.resume(*consumer.assignment())
-            records, offsets = await _poll(consumer, limit_s(step, "cancel_ms"), step.get("poll_ms", POLL_MS))
+            records, offsets = await _poll(
+                consumer, limit_s(step, "cancel_ms"), step.get("poll_ms", POLL_MS), "single-reads" in job.calls
+            )
             for one in records:
                 say_record(one.topic, one.partition, one.offset, one.key, one.value)
             if records and step["commit"] and not job.has_auto_commit:
@@ -167,11 +209,16 @@ async def _commit(consumer: Any, offsets: dict[Any, int], step: dict[str, Any]) 
 
 
 async def _pipeline(job: Job) -> None:
+    while True:
+        await _copy_until_close(job)
+
+
+async def _copy_until_close(job: Job) -> None:
     """Without group metadata, only a new producer makes the committed offsets stable after a rebalance."""
     producer, listener = await _started(job, AIOKafkaProducer, job.producer), _Listener()
     consumer = await _started(job, AIOKafkaConsumer, job.consumer, listener)
     try:
-        while True:
+        for _ in job.until_close():
             records, offsets = await _poll(consumer)
             if listener.assignments > 1:
                 raise KafkaError("the consumer has joined again")
@@ -181,7 +228,11 @@ async def _pipeline(job: Job) -> None:
     except AssertionError as error:
         give_up(error.__context__ if isinstance(error.__context__, KafkaError) else error)
     except KafkaError as error:
+        if job.closes:
+            await _stop(producer)
         give_up(error)
+    await _stop(producer)
+    await _stop(consumer)
 
 
 async def _copy(job: Job, producer: Any, records: list[Any], offsets: dict[Any, int]) -> None:

@@ -10,7 +10,7 @@ from functools import partial
 from typing import Any
 
 import confluent_kafka
-from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
+from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
 
 from .job import (
     ATTEMPTS,
@@ -28,6 +28,7 @@ from .job import (
     say_record,
     stay_alive,
 )
+from .methods import Watched, public_methods
 
 #: A fatal error of a producer is raised from inside `poll`, which some versions of Python report as a SystemError.
 _ERRORS = (KafkaException, SystemError)
@@ -44,10 +45,25 @@ def main() -> None:
     except KafkaException as error:
         sys.exit(error.args[0].str())
     version = f"{confluent_kafka.__version__} (librdkafka {confluent_kafka.libversion()[0]})"
-    say("startup_complete", library="confluent-kafka", version=version, oldest_version="2.0.2", polling=POLLING)
+    say(
+        "startup_complete",
+        library="confluent-kafka",
+        version=version,
+        oldest_version="2.0.2",
+        polling=POLLING,
+        calls=["batch-reads", "auto-store", "end-events", "commit-on-revoke", "on-lost", "close"],
+        methods=_methods() if job.role == "describe" else [],
+    )
     if job.role != "describe":
         stay_alive()
         {"producer": _produce, "consumer": _consume, "pipeline": _pipeline}[job.role](job)
+
+
+def _methods() -> list[str]:
+    from confluent_kafka.admin import AdminClient
+
+    newer = filter(None, [getattr(confluent_kafka, "ShareConsumer", None)])
+    return public_methods(Producer, Consumer, *newer, AdminClient)
 
 
 def _config(job: Job, settings: dict[str, Any]) -> dict[str, Any]:
@@ -60,9 +76,38 @@ def _config(job: Job, settings: dict[str, Any]) -> dict[str, Any]:
     }
 
 
+def _new_producer(job: Job) -> Any:
+    return Watched(Producer(_config(job, job.producer)))
+
+
+def _close_producer(job: Job, producer: Any) -> None:
+    """Only the flush has a timeout. Older versions have no `close`, and a producer ends with its last reference."""
+    with contextlib.suppress(*_ERRORS), calling("flush", closes=True, timeout_ms=job.close_timeout_ms):
+        producer.flush(job.close_timeout_ms / 1000)
+    with contextlib.suppress(*_ERRORS), calling("purge"):
+        producer.purge()
+    while True:  # a fatal error can interrupt the reports of the purged records
+        with contextlib.suppress(*_ERRORS), calling("flush"):
+            producer.flush()
+            break
+    if hasattr(Producer, "close"):
+        with contextlib.suppress(*_ERRORS), calling("close", closes=True):
+            producer.close()
+
+
 def _produce(job: Job) -> None:
-    producer = Producer(_config(job, job.producer))
-    for step in job.steps:
+    if job.unused_s:
+        producer = _new_producer(job)
+        time.sleep(job.unused_s)
+        _close_producer(job, producer)
+    while True:
+        producer = _new_producer(job)
+        _send(job, producer)
+        _close_producer(job, producer)
+
+
+def _send(job: Job, producer: Any) -> None:
+    for step in job.steps_until_close():
         for key, value, partition in job.new_records(step):
             try:
                 producer.produce(job.output, value, key.encode(), partition, on_delivery=partial(_answered, key))
@@ -95,7 +140,12 @@ class _Member:
 
     def __init__(self, job: Job, on_record: Callable[[Any, Any], None] = lambda *_: None) -> None:
         strategy = {"partition.assignment.strategy": "cooperative-sticky"} if job.is_cooperative else {}
-        config = _config(job, {**job.consumer, **strategy, "enable.auto.offset.store": False})
+        usage = {
+            "enable.auto.offset.store": "auto-store" in job.calls,
+            "enable.partition.eof": "end-events" in job.calls,
+        }
+        config = _config(job, {**job.consumer, **strategy, **usage})
+        self._calls = job.calls
         config.pop("request.timeout.ms", None)
         self._most_records = int(config.pop("max.poll.records", _MOST_RECORDS))
         if config.get("group.protocol") == "consumer":
@@ -103,42 +153,70 @@ class _Member:
                 config.pop(name, None)
         self.records: list[Any] = []
         self._on_record = on_record
-        self.consumer = Consumer(config)
+        self.consumer = Watched(Consumer(config))
         self.consumer.subscribe(
             job.inputs,
             on_assign=lambda _, partitions: say_partitions("partitions_assigned", partitions),
             on_revoke=self._on_revoke,
+            on_lost=lambda _, partitions: self._drop("partitions_lost", partitions),
         )
 
     def _on_revoke(self, _: Any, partitions: list[Any]) -> None:
-        say_partitions("partitions_revoked", partitions)
+        self._drop("partitions_revoked", partitions)
+        if "commit-on-revoke" in self._calls:
+            _commit(self.consumer, [], {"commit_with": "position"})
+
+    def _drop(self, line: str, partitions: list[Any]) -> None:
+        say_partitions(line, partitions)
         revoked = {(one.topic, one.partition) for one in partitions}
         self.records = [one for one in self.records if (one.topic(), one.partition()) not in revoked]
 
     def poll(self, timeout_ms: int = POLL_MS) -> list[Any]:
         """Read the records that are ready, and return the offsets to commit after them."""
         self.records = []
-        with contextlib.suppress(*_ERRORS), calling("poll"):
-            while len(self.records) < self._most_records:
-                record = self.consumer.poll(0 if self.records else timeout_ms / 1000)
-                if record is None:
-                    break
-                if record.error():
-                    raise KafkaException(record.error())
-                self.records.append(record)
-                self._on_record(self.consumer, record)
+        with contextlib.suppress(*_ERRORS):
+            if "batch-reads" in self._calls:
+                with calling("consume"):
+                    self._take(self.consumer.consume(self._most_records, timeout_ms / 1000))
+            else:
+                with calling("poll"):
+                    self._poll_each(timeout_ms)
         ends = {(one.topic(), one.partition()): one.offset() + 1 for one in self.records}
         return [TopicPartition(*where, end) for where, end in ends.items()]
 
+    def _poll_each(self, timeout_ms: int) -> None:
+        while len(self.records) < self._most_records:
+            if (message := self.consumer.poll(0 if self.records else timeout_ms / 1000)) is None:
+                break
+            self._take([message])
 
-def _report(consumer: Any, record: Any) -> None:
+    def _take(self, messages: list[Any]) -> None:
+        """Keep all records of a batch, and then raise its first error. The end of a partition is none."""
+        for message in messages:
+            if not message.error():
+                self.records.append(message)
+                self._on_record(self.consumer, message)
+        for message in messages:
+            if message.error() and message.error().code() != KafkaError._PARTITION_EOF:
+                raise KafkaException(message.error())
+
+    def close(self) -> None:
+        with contextlib.suppress(*_ERRORS), calling("close", closes=True):
+            self.consumer.close()
+
+
+def _report(job: Job, consumer: Any, record: Any) -> None:
     say_record(record.topic(), record.partition(), record.offset(), record.key(), record.value())
-    consumer.store_offsets(record)
+    if "auto-store" not in job.calls:
+        try:
+            consumer.store_offsets(record)
+        except KafkaException as error:  # its partition has been revoked
+            say("error", message=repr(error))
 
 
 def _consume(job: Job) -> None:
     while True:
-        member = _Member(job, _report)
+        member = _Member(job, partial(_report, job))
         for step in job.steps_until_close():
             if step.get("resume"):
                 with contextlib.suppress(*_ERRORS), calling("resume"):
@@ -147,8 +225,7 @@ def _consume(job: Job) -> None:
             if offsets and step["commit"] and not job.has_auto_commit:
                 _commit(member.consumer, offsets, step)
             time.sleep(step["pause_ms"] / 1000)
-        with contextlib.suppress(*_ERRORS), calling("close"):
-            member.consumer.close()
+        member.close()
 
 
 def _commit(consumer: Any, offsets: list[Any], step: dict[str, Any]) -> None:
@@ -176,15 +253,20 @@ def _patiently(producer: Any, method: str, *arguments: Any, deadline_s: float | 
 
 
 def _pipeline(job: Job) -> None:
-    producer = Producer(_config(job, job.producer))
-    try:
-        _patiently(producer, "init_transactions")
-        member = _Member(job)
-        while True:
-            if offsets := member.poll():
-                _copy(job, producer, member.records, offsets, member.consumer.consumer_group_metadata())
-    except _ERRORS as error:
-        give_up(error)
+    while True:
+        producer = _new_producer(job)
+        try:
+            _patiently(producer, "init_transactions")
+            member = _Member(job)
+            for _ in job.until_close():
+                if offsets := member.poll():
+                    _copy(job, producer, member.records, offsets, member.consumer.consumer_group_metadata())
+        except _ERRORS as error:
+            if job.closes:
+                _close_producer(job, producer)
+            give_up(error)
+        _close_producer(job, producer)
+        member.close()
 
 
 def _copy(job: Job, producer: Any, records: list[Any], offsets: list[Any], metadata: Any) -> None:

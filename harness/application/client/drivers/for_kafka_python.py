@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import importlib
 import inspect
 import time
 from functools import partial
@@ -31,13 +32,19 @@ from .job import (
     say_record,
     stay_alive,
 )
+from .methods import Watched, public_methods
 
 _HAS_GROUP_METADATA = hasattr(KafkaConsumer, "group_metadata")
 _HAS_COMMIT_TIMEOUT = "timeout_ms" in inspect.signature(KafkaConsumer.commit).parameters
+_HAS_CLOSE_TIMEOUT = "timeout_ms" in inspect.signature(KafkaConsumer.close).parameters
+#: From version 3 on, a listener runs in the thread of the network, and must not block.
+_COMMIT_IN_LISTENER = {"commit_with": "async" if int(kafka.__version__.split(".")[0]) >= 3 else "position"}
 
 
 class _Listener(kafka.ConsumerRebalanceListener):  # type: ignore[misc]
     assignments = 0
+    #: The consumer that commits when partitions are revoked, if any.
+    committer: Any = None
 
     def on_partitions_assigned(self, assigned: Any) -> None:
         self.assignments += 1
@@ -45,6 +52,11 @@ class _Listener(kafka.ConsumerRebalanceListener):  # type: ignore[misc]
 
     def on_partitions_revoked(self, revoked: Any) -> None:
         say_partitions("partitions_revoked", revoked)
+        if self.committer is not None:
+            _commit(self.committer, {}, _COMMIT_IN_LISTENER)
+
+    def on_partitions_lost(self, lost: Any) -> None:
+        say_partitions("partitions_lost", lost)
 
 
 def main() -> None:
@@ -57,6 +69,9 @@ def main() -> None:
         "group_metadata": _HAS_GROUP_METADATA,
     }
     unsupported = [name for name, is_offered in offers.items() if not is_offered]
+    calls = ["single-reads", "auto-store", "commit-on-revoke", "close"]
+    if hasattr(kafka.ConsumerRebalanceListener, "on_partitions_lost"):
+        calls.append("on-lost")
     say(
         "startup_complete",
         library="kafka-python",
@@ -64,28 +79,66 @@ def main() -> None:
         oldest_version="2.0.2",
         unsupported=unsupported,
         polling=POLLING,
+        calls=calls,
+        methods=public_methods(KafkaProducer, KafkaConsumer, kafka.KafkaAdminClient),
     )
     if job.role != "describe":
         stay_alive()
         {"producer": _produce, "consumer": _consume, "pipeline": _pipeline}[job.role](job)
 
 
+def _token_provider(job: Job) -> Any:
+    for module in ("kafka.oauth", "kafka.sasl.oauth", "kafka.net.sasl.oauth"):  # it has moved twice
+        with contextlib.suppress(ImportError):
+            base = importlib.import_module(module).AbstractTokenProvider
+    return type("TokenProvider", (base,), {"token": lambda _: job.new_token()})()
+
+
 def _new(job: Job, kind: Any, settings: dict[str, Any]) -> Any:
+    if job.has_oauth:
+        settings = {**settings, "sasl.oauth.token.provider": _token_provider(job)}
     while True:
         with contextlib.suppress(KafkaError), calling(kind.__name__):
-            return kind(**job.arguments(settings, kind.DEFAULT_CONFIG))
+            return Watched(kind(**job.arguments(settings, kind.DEFAULT_CONFIG)))
         time.sleep(RETRY_S)
 
 
 def _new_consumer(job: Job, listener: _Listener) -> Any:
     consumer = _new(job, KafkaConsumer, {**job.consumer, "consumer.timeout.ms": POLL_MS})
+    if "commit-on-revoke" in job.calls:
+        listener.committer = consumer
     consumer.subscribe(job.inputs, listener=listener)
     return consumer
 
 
+def _close_producer(producer: Any, timeout_ms: int | None) -> bool:
+    """Return whether it has closed. After a timeout it goes on sending."""
+    with contextlib.suppress(KafkaError), calling("close", closes=True, timeout_ms=timeout_ms):
+        producer.close(timeout_ms and timeout_ms / 1000)
+        return True
+    return False
+
+
+def _close_consumer(job: Job, consumer: Any) -> None:
+    limit = {"timeout_ms": job.close_timeout_ms} if _HAS_CLOSE_TIMEOUT else {}
+    with contextlib.suppress(KafkaError), calling("close", closes=True, **limit):
+        consumer.close(**limit)
+
+
 def _produce(job: Job) -> None:
-    producer = _new(job, KafkaProducer, job.producer)
-    for step in job.steps:
+    if job.unused_s:
+        producer = _new(job, KafkaProducer, job.producer)
+        time.sleep(job.unused_s)
+        _close_producer(producer, None)
+    while True:
+        producer = _new(job, KafkaProducer, job.producer)
+        _send(job, producer)
+        while not _close_producer(producer, job.close_timeout_ms):
+            time.sleep(RETRY_S)
+
+
+def _send(job: Job, producer: Any) -> None:
+    for step in job.steps_until_close():
         for key, value, partition in job.new_records(step):
             try:
                 future = producer.send(job.output, value, key.encode(), partition=partition)
@@ -124,14 +177,13 @@ def _consume(job: Job) -> None:
             if step.get("resume"):
                 with calling("resume"):
                     consumer.resume(*consumer.assignment())
-            records, offsets = _poll(consumer, poll_ms(step), step.get("iterate", False))
+            records, offsets = _poll(consumer, poll_ms(step), step.get("iterate", "single-reads" in job.calls))
             for one in records:
                 say_record(one.topic, one.partition, one.offset, one.key, one.value)
             if records and step["commit"] and not job.has_auto_commit:
                 _commit(consumer, offsets, step)
             time.sleep(step["pause_ms"] / 1000)
-        with contextlib.suppress(KafkaError), calling("close"):
-            consumer.close()
+        _close_consumer(job, consumer)
 
 
 def _commit(consumer: Any, offsets: dict[Any, Any], step: dict[str, Any]) -> None:
@@ -146,17 +198,23 @@ def _commit(consumer: Any, offsets: dict[Any, Any], step: dict[str, Any]) -> Non
 
 
 def _pipeline(job: Job) -> None:
-    producer, listener = _new(job, KafkaProducer, job.producer), _Listener()
-    try:
-        with calling("init_transactions"):
-            producer.init_transactions()
-        consumer = _new_consumer(job, listener)
-        while True:
-            records, offsets = _poll(consumer)
-            if records:
-                _copy(job, producer, records, offsets, _member(job, consumer, listener))
-    except KafkaError as error:
-        give_up(error)
+    while True:
+        producer = _new(job, KafkaProducer, job.producer)
+        listener = _Listener()
+        try:
+            with calling("init_transactions"):
+                producer.init_transactions()
+            consumer = _new_consumer(job, listener)
+            for _ in job.until_close():
+                records, offsets = _poll(consumer)
+                if records:
+                    _copy(job, producer, records, offsets, _member(job, consumer, listener))
+        except KafkaError as error:
+            if job.closes:
+                _close_producer(producer, job.close_timeout_ms)
+            give_up(error)
+        _close_producer(producer, job.close_timeout_ms)
+        _close_consumer(job, consumer)
 
 
 def _member(job: Job, consumer: Any, listener: _Listener) -> Any:

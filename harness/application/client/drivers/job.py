@@ -38,6 +38,7 @@ _TUNING = (
     "max.partition.fetch.bytes",
     "auto.commit.interval.ms",
 )
+_OAUTH = "sasl.oauthbearer."
 #: The endings of the arguments whose values stay text, even if they look like numbers.
 _TEXTS = ("_id", "_rack", "_username", "_password", "file")
 
@@ -79,9 +80,9 @@ def stay_alive() -> None:
 
 
 @contextlib.contextmanager
-def calling(method: str) -> Iterator[None]:
+def calling(method: str, **fields: object) -> Iterator[None]:
     """Report a call that may block, and its end."""
-    say("call", method=method)
+    say("call", method=method, **fields)
     try:
         yield
     except Exception as error:
@@ -97,7 +98,7 @@ def say_record(topic: str, partition: int, offset: int, key: bytes | None, value
 
 
 def say_partitions(name: str, partitions: Iterable[Any]) -> None:
-    """Report `partitions_assigned` or `partitions_revoked`."""
+    """Report `partitions_assigned`, `partitions_revoked` or `partitions_lost`."""
     say(name, partitions=[{"topic": one.topic, "partition": one.partition} for one in partitions])
 
 
@@ -128,7 +129,7 @@ def say_ended(transaction: str, is_committed: bool) -> None:
 
 
 def give_up(error: Exception) -> NoReturn:
-    """End a pipeline at once, because closing its clients may block. Fencepost starts it again."""
+    """End a pipeline at once. Fencepost starts it again."""
     say_if_defect(error)
     say("fatal_error", message=repr(error))
     os._exit(75)  # EX_TEMPFAIL
@@ -139,6 +140,8 @@ class Job:
 
     steps: endless.
     producer, consumer: the settings, by Kafka's names.
+    calls: the further ways in which it must call the library.
+    unused_s: unless it is 0, the first producer sends nothing, and is closed after this time.
     """
 
     def __init__(self) -> None:
@@ -151,6 +154,10 @@ class Job:
         self.consumer: dict[str, Any] = data["consumer"]
         self.properties: dict[str, str] = data["properties"]
         self.is_cooperative: bool = data["cooperative"]
+        self.calls: list[str] = data["calls"]
+        self.closes = bool(data["close_after_ms"])
+        self.close_timeout_ms: int = data["close_timeout_ms"]
+        self.unused_s: float = data["unused_ms"] / 1000
         self.has_auto_commit: bool = self.consumer["enable.auto.commit"]
         if data.get("defaults"):
             for name in _TUNING:
@@ -162,11 +169,30 @@ class Job:
         process = int(os.environ.get("FENCEPOST_INSTANCE", 0)) * 10_000_000 + int(time.time() * 1000) % 10_000_000
         self._names = (f"{process}-{number}" for number in itertools.count(1))
 
-    def steps_until_close(self) -> Iterator[dict[str, Any]]:
-        """Yield the steps of one consumer. The next gets twice as long, so that one outlasts any rebalance."""
+    def until_close(self) -> Iterator[None]:
+        """Yield while one client is to work. The next gets twice as long, so that one outlasts any rebalance."""
         end_s = time.monotonic() + self._close_after_s
         self._close_after_s *= 2
-        return itertools.takewhile(lambda _: time.monotonic() < end_s, self.steps)
+        while time.monotonic() < end_s:
+            yield
+
+    def steps_until_close(self) -> Iterator[dict[str, Any]]:
+        """Yield the steps of one client."""
+        return (next(self.steps) for _ in self.until_close())
+
+    @property
+    def has_oauth(self) -> bool:
+        return f"{_OAUTH}token.endpoint.url" in self.properties
+
+    def new_token(self) -> str:
+        """Ask the token endpoint. Raises OSError."""
+        from urllib.parse import urlencode
+        from urllib.request import urlopen  # a slow import, which most jobs do not need
+
+        form = {f"client_{name}": self.properties[f"{_OAUTH}client.{name}"] for name in ("id", "secret")}
+        body = urlencode({"grant_type": "client_credentials", **form}).encode()
+        with urlopen(self.properties[f"{_OAUTH}token.endpoint.url"], body) as response:
+            return str(json.load(response)["access_token"])
 
     def new_records(self, step: Mapping[str, Any]) -> Iterator[tuple[str, bytes, int]]:
         """Yield the key, the value and the partition of each record of a step, and report that it is sent."""
@@ -193,7 +219,7 @@ class Job:
         """Exit if one of the user's properties is not among the arguments of the constructors."""
         known = set(arguments)
         for name in self.properties:
-            if _argument(name) not in known:
+            if _argument(name) not in known and not name.startswith(_OAUTH):
                 sys.exit(f"{name}: the library has no argument {_argument(name)}")
 
 

@@ -98,7 +98,7 @@ VIOLATIONS = [
     (committed().kill().say("start").join("fed-0").returns(0), ["NoRepeatedRecord"], "had committed offset 2"),
     (committed().returns(2, 0), ["NoRepeatedRecord"], "had committed offset 2"),
     (reassigned(committed()).returns(1), ["NoRepeatedRecord"], "had committed offset 2"),
-    (reassigned(committed(4)).returns(2), ["NoRepeatedRecord"], "had committed offset 4"),
+    (reassigned(committed(4)).returns(2), ["NoRepeatedRecord", "NoSkippedRecord"], "had committed offset 4"),
     (consumer().returns(0, 1).told(1).returns(1, 1), ["NoRepeatedRecord"], "after offset 1"),
     (commit_line(consumer().returns(0, 1).commit(1, of="fed-0"), 2), ["CommitAccepted"], "offset 2 of fed-0"),
     (pipeline().copy("ab", "t", "aborted"), ["CommittedVisible"], "2 of its 2 records are not committed"),
@@ -131,6 +131,7 @@ def test_a_violation_is_found(run: DriverRun, rules: list[str], words: str) -> N
 
 def test_every_rule_has_a_violation_above() -> None:
     own = GUARANTEES.keys() - {*RETRIES.values(), *SURVIVES.values()}  # see test_giving_up.py
+    own -= {rule for rule, guarantee in GUARANTEES.items() if guarantee.usage}  # see test_usage.py
     assert {name for _, names, _ in VIOLATIONS for name in names} == {rule.name for rule in own}
 
 

@@ -7,13 +7,14 @@ import shlex
 import shutil
 import subprocess
 import sys
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 from command_line import Command, in_process
 from locations import ROOT
 
-from fencepost.checkers.kafka.client_library.rules import GUARANTEES
+from fencepost.checkers.kafka.client_library.rules import GUARANTEES, Role
 from fencepost.checkers.kafka.run.requested_faults import NO_FAULT_INJECTED
 from fencepost.harness.application.client import conductor, perform
 from fencepost.harness.application.client.driver import describe, shipped_driver
@@ -22,6 +23,7 @@ from fencepost.harness.application.deployment import building
 from fencepost.harness.application.deployment.planned_faults import planned_faults
 from fencepost.harness.application.results import load
 from fencepost.harness.application.running.plan import Run
+from fencepost.harness.application.running.series import NO_FAULTS
 from fencepost.harness.application.running.skipped_waits import why_not_skipped, with_skipped_waits
 from fencepost.harness.cli.commands.client import LIBRARIES
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS
@@ -31,6 +33,7 @@ pytest.importorskip("aiokafka")
 STARTS = """echo '{"name": "startup_complete", "library": "fake", "version": "1"}'; """
 ONLY_DESCRIBES = STARTS + 'case $FENCEPOST_JOB in *\\"describe\\"*) exit;; esac; '
 EXAMPLES = ROOT / "examples" / "drivers"
+BUILDS = re.findall(r"\| `(.+)` \| `(.+)` \|", (EXAMPLES / "README.md").read_text())
 
 
 @pytest.fixture(autouse=True)
@@ -46,11 +49,10 @@ def fencepost(monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
 
 
 def results_without_sweep(data: dict) -> set[str]:
-    return {row["result"] for row in data["guarantees"] if not row["rule"].endswith("Retries")}
+    return {row["result"] for row in data["guarantees"] if not row["rule"].endswith(("Retries", "Closes", "Kept"))}
 
 
-def result_of(library: str, *faults: object, seed: int = 2, skips_waits: bool = True, **cluster: object):
-    words = shipped_driver(library, None)
+def plan_of(words: list[str], skips_waits: bool = True, **cluster: object):
     plan = perform.ClientPlan(
         building.describe({"command": words, **perform.CLUSTER, **cluster}),
         perform.perform,
@@ -58,6 +60,11 @@ def result_of(library: str, *faults: object, seed: int = 2, skips_waits: bool = 
     )
     if skips_waits and why_not_skipped(plan.deployment) is None:
         plan = with_skipped_waits(plan)
+    return plan
+
+
+def result_of(library: str, *faults: object, seed: int = 2, skips_waits: bool = True, **cluster: object):
+    plan = plan_of(shipped_driver(library, None), skips_waits, **cluster)
     result = plan.run(Run("test", seed, planned_faults(faults)), NO_PROGRESS)
     plan.store(result, "test")
     return result
@@ -127,7 +134,7 @@ def test_a_run_checks_every_guarantee_and_its_history_gives_the_same_verdict(
     result = result_of("aiokafka", reset | {"others": "clients"})
     assert result.verdict == "valid", result.words()
     assert results_without_sweep(result.data) == {"held"}
-    assert "producer 7 of 8 guarantees held" in " ".join(result.words().split())
+    assert "producer 7 of 9 guarantees held" in " ".join(result.words().split())
     assert [fencepost(command, result.data["run_directory"])[0] for command in ("check", "replay")] == [0, 0]
 
 
@@ -159,7 +166,7 @@ def test_the_hang_of_kafka_python_is_shown_with_its_requests(fencepost: Command)
 
 
 @pytest.mark.conformance
-@pytest.mark.parametrize("row", re.findall(r"\| `(.+)` \| `(.+)` \|", (EXAMPLES / "README.md").read_text()))
+@pytest.mark.parametrize("row", BUILDS)
 def test_an_example_driver_builds_as_its_page_says(
     row: tuple[str, str], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -169,3 +176,26 @@ def test_an_example_driver_builds_as_its_page_says(
     monkeypatch.chdir(shutil.copytree(EXAMPLES, tmp_path / "drivers"))
     subprocess.run(build, shell=True, check=True)
     assert describe(shlex.split(command)[3:], {}).version[0].isdigit()
+
+
+def assert_renews_its_tokens(words: list[str]) -> None:
+    plan = plan_of(words, oauth=True, token_lifetime="8s")
+    result = replace(plan, roles=[Role.PRODUCER]).run(Run(NO_FAULTS, 1), NO_PROGRESS)
+    assert result.verdict == "valid", result.words()
+    expiries_us = [event.time_us + event.left_us for event in result.events if event.f == "app-login"]
+    assert max(expiries_us) - min(expiries_us) > 4_000_000
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize("library", LIBRARIES)
+def test_a_shipped_driver_logs_in_with_oauth(library: str) -> None:
+    assert_renews_its_tokens(shipped_driver(library, None))
+
+
+@pytest.mark.conformance
+@pytest.mark.skipif(shutil.which("mvn") is None, reason="mvn is not installed")
+def test_the_java_driver_logs_in_with_oauth(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    build, command = next(row for row in BUILDS if row[0].startswith("mvn"))
+    monkeypatch.chdir(shutil.copytree(EXAMPLES, tmp_path / "drivers"))
+    subprocess.run(build, shell=True, check=True)
+    assert_renews_its_tokens(shlex.split(command)[3:])

@@ -17,7 +17,7 @@ PLACE = {"topic": "fed", "partition": 1, "offset": 4}
 LINES = [
     {"name": "startup_complete", "library": "a", "version": "1"},
     {"name": "alive"},
-    {"name": "call", "method": "poll"},
+    {"name": "call", "method": "close", "closes": True, "timeout_ms": 1000},
     {"name": "return", "method": "poll"},
     {"name": "error", "message": "m"},
     {"name": "internal_error", "message": "m"},
@@ -29,6 +29,7 @@ LINES = [
     {"name": "offsets_committed", "offsets": [PLACE], "success": True},
     {"name": "partitions_assigned", "partitions": [PLACE]},
     {"name": "partitions_revoked", "partitions": []},
+    {"name": "partitions_lost", "partitions": [PLACE]},
     {"name": "transaction_begun", "transaction": "t", "keys": ["k"]},
     {"name": "transaction_committed", "transaction": "t"},
     {"name": "transaction_aborted", "transaction": "t"},
@@ -44,7 +45,7 @@ def report(line: object):
 def test_each_line_is_documented_and_has_the_fields_of_its_event(line: dict) -> None:
     f, value, _ = report(line)
     assert f != "app-driver-nonsense"
-    optional = set() if line["name"] == "internal_error" else {"is_internal"}
+    optional = set() if line["name"] in ("internal_error", "partitions_lost") else {"is_internal", "is_lost"}
     assert {"instance", *value} == {field.name for field in OBSERVATIONS[f].FIELDS.values()} - optional
     assert f"`{line['name']}`" in PAGE
 

@@ -160,3 +160,21 @@ def test_every_case_can_be_shrunk(fencepost: Command, monkeypatch: pytest.Monkey
     assert {case.row.service for case in cases} == {"producer", "consumer", "pipeline"}
     for case in cases:
         assert_can_be_shrunk(case)
+
+
+@pytest.mark.soak
+def test_other_calls_are_made_and_the_rest_is_listed(fencepost: Command) -> None:
+    options = ("--virtual-time", "--role", "consumer", "--verbose", "--case", "consumer/calls:together/elected")
+    code, out, _ = fencepost("client", "aiokafka", *options)
+    uncalled = out.partition("AIOKafkaConsumer:")[2].partition("AIOKafkaProducer:")[0]
+    assert (code, "seek_to_end" in uncalled, "getone" in uncalled) == (0, True, False), out
+
+
+def test_a_producer_is_closed_only_if_its_driver_lists_that(fencepost: Command) -> None:
+    case = ("--case", "producer/connections:closing/throttled")
+    assert fencepost(*PRODUCER, "aiokafka", *case)[0] == 0
+    shutil.copytree(Path(driver.shipped_driver("aiokafka", None)[1]).parent, "drivers")
+    source = Path("drivers/for_aiokafka.py")
+    source.write_text(source.read_text().replace(" calls=[", " ignored=["))
+    code, _, err = fencepost(*PRODUCER, *case, "--", sys.executable, "drivers/run.py", "aiokafka")
+    assert (code, "--case" in err) == (254, True)

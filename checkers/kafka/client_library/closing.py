@@ -1,0 +1,78 @@
+"""Checks that closing a client ends in time, whatever state the cluster is in.
+
+*ProducerCloses*, *ConsumerCloses*, *PipelineCloses.* A close may take its timeout and 3 s more. Without a timeout, a
+producer that has no open send gets 10 s, the longest timeout of its job. Any other close must only return after the
+faults. Only the seconds in which the driver printed `alive` count, so a busy machine does not break the rule.
+"""
+
+from fencepost.checkers.core.details import Details
+from fencepost.checkers.kafka.application.progress import end_of
+from fencepost.checkers.kafka.client_library.facts import TRANSACTION_TIMEOUT_MS
+from fencepost.checkers.kafka.client_library.reports import Call, Comparison, Instance, Reports
+from fencepost.checkers.kafka.client_library.rules import CLOSES, Role
+from fencepost.checkers.kafka.guarantees.damage import NO_BLAME, Damage
+from fencepost.histories.durations import rough_duration, seconds
+from fencepost.histories.vocabulary import DriverCall, DriverReturn, DriverSend
+
+_SECOND_US = 1_000_000
+_MARGIN_US = 3 * _SECOND_US
+
+
+def closes_of(instance: Instance) -> list[tuple[DriverCall, Call]]:
+    """Return the calls that close a client, each after its first line."""
+    return [(call.begin, call) for call in instance.calls if isinstance(call.begin, DriverCall) and call.begin.is_close]
+
+
+def has_closed_under_fault(reports: Reports, role: Role) -> bool:
+    """Return whether a close began after a fault had. A client that the fault blocks can be closed only afterwards."""
+    faults = [fault.event for fault in reports.wire.faults.values()]
+    begins = [begin for instance in reports.of_role(role) for begin, _ in closes_of(instance)]
+    return any(fault.index < begin.index for fault in faults for begin in begins)
+
+
+def compare_closes(reports: Reports, role: Role, result: Comparison) -> None:
+    """Add a finding for the first late close of each instance."""
+    for instance in reports.of_role(role):
+        for begin, call in closes_of(instance):
+            end_us = reports.facts.checked_us if call.end is None else call.end.time_us
+            limit_us = _limit_us(reports, instance, begin)
+            if limit_us is None or _was_paused(reports, begin, end_us):
+                continue
+            running_us = _SECOND_US * sum(begin.time_us < alive_us <= end_us for alive_us in instance.alive_us)
+            is_late = min(running_us, end_us - begin.time_us) > limit_us + _MARGIN_US + _callbacks_us(
+                instance, begin, end_us
+            )
+            if is_late or isinstance(call.end, DriverReturn):
+                result.compared[CLOSES[role]] += 1
+            if is_late:
+                given = "nothing to send" if begin.timeout_ms is None else f"a timeout of {rough_duration(limit_us)}"
+                how = "took" if isinstance(call.end, DriverReturn) else "had not returned after"
+                what = (
+                    f"At {seconds(begin.time_us)} the {role} called {begin.method} with {given}. "
+                    f"It {how} {rough_duration(end_us - begin.time_us)}"
+                )
+                damage = Damage(what, NO_BLAME, begin, details=Details(symptom=(begin.method,)))
+                result.add_if_on_time(reports, CLOSES[role], damage)
+                break
+
+
+def _limit_us(reports: Reports, instance: Instance, close: DriverCall) -> int | None:
+    if close.timeout_ms is not None:
+        return 1000 * close.timeout_ms
+    sends = (call for call in instance.calls if isinstance(call.begin, DriverSend) and call.begin.index < close.index)
+    is_idle = instance.role is Role.PRODUCER and all(send.end and send.end.index < close.index for send in sends)
+    return 1000 * TRANSACTION_TIMEOUT_MS if is_idle and not reports.facts.has_own_timeouts else None
+
+
+def _callbacks_us(instance: Instance, close: DriverCall, end_us: int) -> int:
+    """A commit in a callback is the driver's own call, and has its own timeout."""
+    inner = (call for call in instance.calls if close.index < call.begin.index and call.begin.time_us < end_us)
+    return sum(min(end_us, call.end.time_us if call.end else end_us) - call.begin.time_us for call in inner)
+
+
+def _was_paused(reports: Reports, close: DriverCall, end_us: int) -> bool:
+    """A timer may make up for its missed lines after a pause."""
+    wire = reports.wire
+    host = wire.facts.hosts[close.instance]
+    pauses = (fault for fault in wire.faults.values() if fault.event.f == "pause" and fault.event.node == host)
+    return any(pause.event.time_us <= end_us and close.time_us <= end_of(pause, wire) for pause in pauses)
