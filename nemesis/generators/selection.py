@@ -23,6 +23,7 @@ from fencepost.nemesis.core.targets import RandomSource
 from fencepost.nemesis.generators import registry
 from fencepost.nemesis.generators.generator import in_time
 from fencepost.nemesis.generators.groups import migration
+from fencepost.nemesis.generators.steps.exchanges import with_broken_returns
 from fencepost.nemesis.generators.swarm import Swarm, coordinator_groups, server_groups
 from fencepost.nemesis.kinds import KINDS
 from fencepost.nemesis.kinds.kind import CLIENT_PLANES
@@ -213,6 +214,8 @@ def _generate_mix(rng: RandomSource, timing: FaultTiming, mix: str, seed: int, p
         faults += _generate_remaining(rng, timing)
     elif plan.quiet_us is not None and rng.chance(1, registry.LASTING_ONE_IN):
         faults = with_lasting_fault(faults, timing.end_us // 2)
+    if plan.use == registry.GENERAL_SEED and rng.chance(registry.BROKEN_RETURNS_PERCENT, 100):
+        faults = with_broken_returns(rng, faults)
     return faults
 
 

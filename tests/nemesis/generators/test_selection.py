@@ -31,7 +31,7 @@ TIMINGS = {
 def generated(mode: str, selection: str, seeds: int = len(SEEDS)) -> list[list[Fault]]:
     return [
         generate_schedule(lambda name, seed=seed: Stream(seed, name), TIMINGS[mode], selection, seed)
-        for seed in SEEDS[:seeds]
+        for seed in range(seeds)
     ]
 
 
@@ -69,8 +69,8 @@ def test_schedules_are_generated_for_any_timeouts(quorum: str, scales: tuple[int
 
 @pytest.mark.parametrize("mode", ["kraft", "zk"])
 def test_some_seeds_remove_a_server_or_one_of_each_role_permanently(mode: str) -> None:
-    remaining = [[fault for fault in faults if fault.remains] for faults in generated(mode, "all")]
-    assert 0 < sum(map(bool, remaining)) < len(SEEDS) // 3
+    remaining = [[fault for fault in faults if fault.remains] for faults in generated(mode, "all", 200)]
+    assert 0 < sum(map(bool, remaining)) < len(remaining) // 3
     roles = {
         tuple(fault.target["role"] for fault in sorted(faults, key=lambda fault: fault.target["role"]))
         for faults in remaining
@@ -89,6 +89,7 @@ def test_general_reaches_most_kinds_and_leaves_each_off_in_some_seeds(mode: str)
     using = Counter(kind for faults in generated(mode, "general") for kind in {fault.kind for fault in faults})
     assert set(using) <= set(kinds_of(mode))
     assert len(using) > len(kinds_of(mode)) * 3 // 4
+    del using["pause"]  # a tiny one also names a node for later faults
     assert max(using.values()) <= len(SEEDS) * 19 // 20  # A seed has up to three series, each with its own subset.
 
 
