@@ -163,7 +163,7 @@ class Leader:
             return
         handler.epoch_acknowledged = acknowledgement
         if self.phase != DISCOVERY:
-            self._synchronise(handler, acknowledgement.last_zxid)
+            self._synchronise(handler, acknowledgement)
         elif acknowledgement.current_epoch is not None:
             self._acknowledge_epoch(handler.server)
 
@@ -176,13 +176,15 @@ class Leader:
             self.peer.storage.enter_epoch(self.epoch, self._entered)
             for handler in list(self._handlers.values()):
                 if handler.epoch_acknowledged is not None:
-                    self._synchronise(handler, handler.epoch_acknowledged.last_zxid)
+                    self._synchronise(handler, handler.epoch_acknowledged)
 
     # --- synchronisation ----------------------------------------------------------------------------------------------
 
-    def _synchronise(self, handler: LearnerHandler, last_zxid: int) -> None:
+    def _synchronise(self, handler: LearnerHandler, learner: zab.AckEpoch) -> None:
         """Send a learner the leader's history, and forward all new proposals to it."""
-        handler.reply.push(plan_synchronisation(self.peer.storage, self.peer.tree, last_zxid))
+        handler.reply.push(
+            plan_synchronisation(self.peer.storage, self.peer.tree, learner.last_zxid, learner.base_zxid)
+        )
         for outstanding in self._outstanding.values():
             handler.reply.push(zab.Proposal(outstanding.transaction))
         handler.forwarding = True

@@ -161,14 +161,14 @@ class Learner:
             self.peer.look_for_leader()
         elif epoch == storage.accepted_epoch:
             self._epoch = epoch
-            self._send(zab.AckEpoch(None, self.peer.tree.last_zxid))
+            self._send(zab.AckEpoch(None, self.peer.tree.last_zxid, self.peer.storage.base_zxid))
         else:
             self._epoch = epoch
             storage.accept_epoch(epoch, self._acknowledge_epoch, storage.current_epoch)
 
     def _acknowledge_epoch(self, current_epoch: int) -> None:
         if self._active:
-            self._send(zab.AckEpoch(current_epoch, self.peer.tree.last_zxid))
+            self._send(zab.AckEpoch(current_epoch, self.peer.tree.last_zxid, self.peer.storage.base_zxid))
 
     def _on_sync_begin(self, begin: zab.SyncBegin) -> None:
         if begin.transactions:

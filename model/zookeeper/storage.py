@@ -193,7 +193,7 @@ class Storage:
         snapshot = self._snapshot.value
         if snapshot is not None:
             tree.restore(snapshot)
-            if self.last_zxid < snapshot.zxid:
+            if not self.base_zxid <= snapshot.zxid <= self.last_zxid:
                 # The power failed when the snapshot was durable but the end of the log was not. Or the process
                 # was killed before the snapshot's fsync; it must be durable before it replaces the log.
                 self._snapshot.synced(self._snapshot.written())
@@ -268,11 +268,15 @@ class Storage:
         self._node.observe_promise("snapshot zxid", snapshot.zxid, 0 if durable is None else durable.zxid)
 
 
-def plan_synchronisation(storage: Storage, tree: DataTree, last_zxid: int) -> SyncBegin:
+def plan_synchronisation(storage: Storage, tree: DataTree, last_zxid: int, base_zxid: int) -> SyncBegin:
     """Return the message that brings a learner from `last_zxid` to the leader's state (LearnerHandler.syncFollower).
 
     If `last_zxid` is the start of an epoch, the learner led that epoch without any transaction, and nothing is
     truncated. If a truncation would be followed by transactions of another epoch, a snapshot is sent instead.
+
+    A deliberate difference: so it is if the truncation lies below `base_zxid`, within the learner's own snapshot. That
+    came from a leader which failed before it had committed its history. ZooKeeper truncates only the log, and loads
+    that snapshot again (ZKDatabase.truncateLog).
     """
     committed = [each for each in storage.transactions() if each.zxid <= tree.last_zxid]
     newest_zxid = committed[-1].zxid if committed else storage.base_zxid
@@ -280,6 +284,8 @@ def plan_synchronisation(storage: Storage, tree: DataTree, last_zxid: int) -> Sy
     if last_zxid == tree.last_zxid:
         return SyncBegin(DIFF, last_zxid, None, ())
     if last_zxid > newest_zxid and not led_empty_epoch:
+        if newest_zxid < base_zxid:
+            return SyncBegin(SNAP, tree.last_zxid, tree.snapshot(), ())
         return SyncBegin(TRUNC, newest_zxid, None, ())
     if last_zxid < storage.base_zxid:
         return SyncBegin(SNAP, tree.last_zxid, tree.snapshot(), ())

@@ -56,10 +56,14 @@ class LeaderInfo:
 
 @dataclass(slots=True)
 class AckEpoch:
-    """The learner accepts the epoch. If it had accepted it before, `current_epoch` is None, and it does not count."""
+    """The learner accepts the epoch. If it had accepted it before, `current_epoch` is None, and it does not count.
+
+    base_zxid: its log cannot be truncated below this. ZooKeeper does not send it (see `storage.plan_synchronisation`).
+    """
 
     current_epoch: int | None
     last_zxid: int
+    base_zxid: int = 0
 
 
 @dataclass(slots=True)
