@@ -54,7 +54,11 @@ def add_explanation(screen: Screen, violation: Mapping[str, Any]) -> None:
     if before := violation.get("before"):
         # Without a known mistake, any traced step may be the cause, and must not give way.
         is_mistake = violation["steps"][before["step"] - 1]["kind"] == "contrary"
-        for label, lines in ((f"before {before['step']}", before["state"]), ("pending", before["in_progress"])):
+        first, *others = before["state"]
+        for label, lines in (
+            ("state", [f"before step {before['step']}, {first}", *others]),
+            ("pending", before["in_progress"]),
+        ):
             screen.listed(label, lines[:1], Rank.STATE_AT_MISTAKE if is_mistake else Rank.STATE, hang=2)
             screen.listed(label, lines[1:], Rank.FURTHER_STATE, hang=2)
     faults = violation.get("faults", [])

@@ -25,5 +25,5 @@ def test_it_names_what_makes_the_decision_wrong(bug_id, field, words):
 
 def test_the_first_screen_has_the_state_without_the_decisions_own_effect(monkeypatch, capsys, tmp_path):
     _, out, _ = in_process(monkeypatch, capsys)("bugs", "replay", "KAFKA-7128", "--store", tmp_path)
-    assert "orders-0 on broker 1: leader in epoch 1, ISR [1], log end 5" in out
+    assert "orders-0 on broker 1: leader in epoch 1, ISR [1], log end 5" in " ".join(out.split())
     assert "had proposed" not in out
