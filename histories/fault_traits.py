@@ -94,6 +94,9 @@ TRAITS: dict[str, Trait] = {
     "hold-message": Trait.HOLDS_MESSAGES | Trait.NEEDS_MESSAGE | Trait.SIMULATION_ONLY,
     "reset-at-message": Trait.RESETS_CONNECTIONS | Trait.NEEDS_MESSAGE | Trait.INSTANT | Trait.SIMULATION_ONLY,
     "reset": Trait.RESETS_CONNECTIONS | Trait.INSTANT,
+    "store-outage": Trait.CUTS_LINKS | Trait.SIMULATION_ONLY,
+    "slow-store": Trait.DELAYS_MESSAGES | Trait.SIMULATION_ONLY,
+    "lose-store-answers": Trait.SIMULATION_ONLY,
     # Processes
     "pause": Trait.PAUSES_PROCESS,
     "kill": Trait.KILLS_PROCESS,

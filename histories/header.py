@@ -10,6 +10,8 @@ from collections.abc import Mapping, Sequence
 from types import MappingProxyType
 from typing import Any, Literal, Self, dataclass_transform
 
+from fencepost.histories.tiered_storage import TIERED_BROKERS
+
 _NOTHING: Mapping[Any, Any] = MappingProxyType({})
 
 #: The keys of `Header.recovery_us`.
@@ -32,6 +34,8 @@ TimingName = Literal[
     "log_initial_task_delay_us",
     "log_retention_check_interval_us",
     "log_retention_us",
+    "log_local_retention_us",
+    "remote_task_interval_us",
     "log_roll_by_hours_us",
     "log_roll_us",
     "offsets_retention_us",
@@ -182,7 +186,7 @@ class Header(_TypedObject):
     release: str = ""
     #: The release to which the run was to upgrade the cluster.
     upgrade_to: str | None = None
-    #: `plain`, `transactions` or `share`.
+    #: `plain`, `transactions`, `share` or `tiered`.
     workload: str | None = None
     consumer_properties: Mapping[str, str] = _NOTHING
     #: The extra load: its `rate` per second, `begin_us` and `end_us`.
@@ -211,6 +215,11 @@ class Header(_TypedObject):
     def has_share_groups(self) -> bool:
         """Whether the workload has members of share groups."""
         return self.workload == "share" or "share-poll" in self.operations
+
+    @property
+    def has_simulated_store(self) -> bool:
+        """Whether simulated brokers have tiered storage."""
+        return self.target is None and self.properties.get(TIERED_BROKERS) == "true"
 
     @property
     def is_before_claims(self) -> bool:

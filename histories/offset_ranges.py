@@ -1,4 +1,4 @@
-"""Converts between single offsets and inclusive ranges of them, as share groups name their records."""
+"""Converts between single offsets and inclusive ranges of them, and puts a range into words."""
 
 from collections.abc import Iterable, Iterator
 from typing import TypeVar
@@ -22,3 +22,10 @@ def offsets_in(ranges: Iterable[tuple[int, int, T]], lowest: int = 0) -> Iterato
     for first, last, value in ranges:
         for offset in range(max(first, lowest), last + 1):
             yield offset, value
+
+
+def offsets_words(start_offset: int, end_offset: int) -> str:
+    """Return "offsets 3 to 7", "offset 3" or "nothing". The end is exclusive."""
+    if end_offset <= start_offset + 1:
+        return f"offset {start_offset}" if start_offset < end_offset else "nothing"
+    return f"offsets {start_offset} to {end_offset - 1}"

@@ -14,10 +14,10 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from fencepost.checkers.policy.causes import LOST_WITH_LOG, NO_CAUSE, UNSEEN_BOUNCE, Cause
-from fencepost.checkers.state.replica_logs import LogEntry, ReplicaLog
+from fencepost.checkers.state.replica_logs import LogEntry, ReplicaLog, first_difference
 from fencepost.histories.event import Event
 from fencepost.histories.partition_names import topic_of
-from fencepost.histories.vocabulary import LogStart
+from fencepost.histories.vocabulary import LogStart, SegmentCopying
 
 
 @dataclass(slots=True, eq=False)
@@ -146,6 +146,24 @@ class CommitMark:
 
 
 @dataclass(slots=True, eq=False)
+class RemoteCopy:
+    """One attempt to copy a segment to tiered storage.
+
+    entries, absent: the log of its leader up to its end, as in `ReplicaLog`.
+    is_stored: the store has it now.
+    """
+
+    begun: SegmentCopying
+    entries: list[LogEntry]
+    absent: frozenset[int]
+    is_stored: bool = False
+
+    def offsets_shared_with(self, log: ReplicaLog) -> range:
+        """Return the offsets at which the segment has the records of that log."""
+        return range(self.begun.start_offset, first_difference(self.entries, log.entries))
+
+
+@dataclass(slots=True, eq=False)
 class PartitionLedger:
     """One partition of one topic id.
 
@@ -159,6 +177,7 @@ class PartitionLedger:
         such an entry is never expected.
     forks: where the replicas may differ. After a fork, equal records at later offsets are different `LogEntry` objects.
     expiries: the deletions by which some replica's log start offset got higher than any before it.
+    copies: its remote segments, by their ids.
     """
 
     key: str
@@ -179,6 +198,7 @@ class PartitionLedger:
     forks: list[Fork] = field(default_factory=list)
     expiries: list[LogStart] = field(default_factory=list)
     #: The effective min.insync.replicas of the leader that reported last.
+    copies: dict[str, RemoteCopy] = field(default_factory=dict)
     min_isr: int = 1
 
     @property

@@ -117,6 +117,7 @@ class ReplicaLog:
     faults: all disk faults, oldest first.
     outstanding: those whose offsets the log has not reached again.
     start: the log start offset. The replica's producers and transactions still reflect the entries below it.
+    local_start: where it is above `start`, the replica leaves the entries between them to tiered storage.
     absent: the offsets whose records compaction has removed, or that the replica has skipped. `entries` still has them.
     removed: offset -> the entry that was last absent there, or below the start. Followers skip these, perhaps after a
         later truncation.
@@ -127,6 +128,7 @@ class ReplicaLog:
     node: int
     entries: list[LogEntry] = field(default_factory=list)
     start: int = 0
+    local_start: int = 0
     absent: set[int] = field(default_factory=set)
     removed: dict[int, LogEntry] = field(default_factory=dict)
     high_watermark: int | None = None
@@ -178,6 +180,7 @@ class ReplicaLog:
         dropped = self.entries[end:]
         del self.entries[end:]
         self.start = min(self.start, end)
+        self.local_start = min(self.local_start, end)
         if dropped and self.durable.end_offset >= end:
             # In a gap that compaction has left, the synced part ends with the last record that is still there.
             kept = next((offset + 1 for offset in reversed(range(end)) if offset not in self.absent), 0)

@@ -19,7 +19,7 @@ from fencepost.checkers.state.admin_requests import AdminRequests
 from fencepost.checkers.state.bounced_brokers import BouncedBrokers
 from fencepost.checkers.state.loss_causes import LossCauses
 from fencepost.checkers.state.metadata_view import MetadataView, identity
-from fencepost.checkers.state.partition_ledger import LeaderView, PartitionLedger
+from fencepost.checkers.state.partition_ledger import LeaderView, PartitionLedger, RemoteCopy
 from fencepost.checkers.state.replica_logs import NOTHING_DURABLE, DiskFault, LogEntry, ReplicaLog
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
@@ -207,9 +207,30 @@ class ReplicaState(Consumer):
     def _log_reset(self, event: ev.LogReset) -> None:
         partition, log = self._replica(event)
         log.cut(0)
-        _skip_removed(partition, log, event.log_start_offset, partition.replica(event.leader))
-        log.delete_before(log.end)
+        if event.segment is None:
+            _skip_removed(partition, log, event.log_start_offset, partition.replica(event.leader))
+        else:
+            copy = partition.copies[event.segment]
+            log.entries += copy.entries[: event.local_start_offset]
+            log.local_start = log.end
+            for offset in sorted(copy.absent):
+                log.note_absent(offset)
+        log.delete_before(min(log.end, event.log_start_offset))
         _note_refetched(log)
+
+    @handles()
+    def _local_log_start(self, event: ev.LocalLogStart) -> None:
+        _, log = self._replica(event)
+        log.local_start = event.local_start_offset
+
+    @handles()
+    def _segment_copying(self, event: ev.SegmentCopying) -> None:
+        partition, log = self._replica(event)
+        partition.copies[event.segment] = RemoteCopy(event, log.entries[: event.end_offset], frozenset(log.absent))
+
+    @handles()
+    def _store_changed(self, event: ev.SegmentStored | ev.SegmentDeleted) -> None:
+        self.of(event).copies[event.segment].is_stored = isinstance(event, ev.SegmentStored)
 
     @handles()
     def _log_truncate(self, event: ev.LogTruncate) -> None:

@@ -41,6 +41,8 @@ RETENTION_BYTES = TopicSetting("retention.bytes", "log.retention.bytes")
 RETENTION_TIME = TopicSetting(
     "retention.ms", "log.retention.ms", ("log_retention_us", "log_retention_by_minutes_us", "log_retention_by_hours_us")
 )
+LOCAL_RETENTION_BYTES = TopicSetting("local.retention.bytes", "log.local.retention.bytes")
+LOCAL_RETENTION_TIME = TopicSetting("local.retention.ms", "log.local.retention.ms", ("log_local_retention_us",))
 SEGMENT_TIME = TopicSetting("segment.ms", "log.roll.ms", ("log_roll_us", "log_roll_by_hours_us"))
 FLUSH_MESSAGES = TopicSetting("flush.messages", "log.flush.interval.messages")
 FLUSH_TIME = TopicSetting(

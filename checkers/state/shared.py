@@ -144,6 +144,8 @@ class SharedState:
         reset = next((one for one in resets if one.topic_id == event.topic_id), None)
         if reset is None or reset.log_start_offset <= offset:
             return None
+        if reset.segment is not None and offset not in self.ledger.of(reset).copies[reset.segment].absent:
+            return None  # The remote segment had that producer.
         words = (
             f"At {seconds(reset.time_us)} broker {reset.node} had begun {reset.key} again at offset "
             f"{reset.log_start_offset}, without the producers before it"

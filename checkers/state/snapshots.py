@@ -25,6 +25,8 @@ _CHANGES = (
     ev.LogCompacted,
     ev.LogStart,
     ev.LogReset,
+    ev.LocalLogStart,
+    ev.SegmentCopying,
     ev.LogTruncate,
     ev.DiskLost,
     ev.ReplicaStopped,
@@ -35,12 +37,15 @@ class Log(NamedTuple):
     """One replica's log.
 
     entries: later snapshots may share and extend the list, so read only below `end`.
+    start, local_start: the log start offset, and that of the part which is not only in tiered storage.
     """
 
     topic_id: str | None = None
     entries: Sequence[LogEntry] = ()
     end: int = 0
     high_watermark: int = 0
+    start: int = 0
+    local_start: int = 0
 
     def at(self, offset: int) -> LogEntry | None:
         """Return the record at an offset, if the log has it."""
@@ -95,13 +100,15 @@ class LogSnapshots:
             if isinstance(event, ev.DiskLost | ev.ReplicaStopped):
                 return logs
             log = Log(topic_id)
-        entries = self._state.partition(key_of(event.key), topic_id).replica(event.node).entries
+        replica = self._state.partition(key_of(event.key), topic_id).replica(event.node)
+        entries = replica.entries
         # After a truncation the old snapshot is no longer a prefix of the log, so all entries are copied again.
         if len(entries) < log.end or (log.end and entries[log.end - 1] is not log.entries[log.end - 1]):
             log = log._replace(end=0)
         log = log.extended(entries[log.end :])
         reported = event if isinstance(event, ev.LogPosition | ev.HighWatermark) else log
         log = log._replace(high_watermark=min(log.end, reported.high_watermark))
+        log = log._replace(start=replica.start, local_start=max(replica.start, replica.local_start))
         if isinstance(event, ev.ReplicaStopped) and event.deleted:
             log = Log()
         if isinstance(event, ev.LeaderStart) and topic_id != committed.topic_id:

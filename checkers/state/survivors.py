@@ -21,12 +21,14 @@ from fencepost.histories.event import FAIL, INFO, OK, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, SHARE_TOPIC, TRANSACTIONS_TOPIC, group_partition
 from fencepost.histories.header import Header
 from fencepost.histories.partition_names import key_of, topic_id_of, topic_of
+from fencepost.histories.tiered_storage import OF_METADATA_TOPIC, REMOTE_METADATA_TOPIC
 
 #: internal topic -> the setting with its replication factor
 _FACTORS = {
     OFFSETS_TOPIC: "offsets.topic.replication.factor",
     TRANSACTIONS_TOPIC: "transaction.state.log.replication.factor",
     SHARE_TOPIC: "share.coordinator.state.topic.replication.factor",
+    REMOTE_METADATA_TOPIC: f"{OF_METADATA_TOPIC}.replication.factor",
 }
 
 

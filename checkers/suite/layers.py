@@ -40,7 +40,7 @@ _SOURCES = {
         "derived.zk_caches",
         "derived.rows",
     ),
-    Layer.REPLICATION: ("replication", "derived"),
+    Layer.REPLICATION: ("replication", "derived", "tiered_storage"),
     Layer.COORDINATORS: ("groups", "share_groups", "offsets", "transactions", "promises"),
     Layer.PROGRAM: ("application", "client_library"),
 }

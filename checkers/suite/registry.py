@@ -7,6 +7,7 @@ from fencepost.checkers.kafka.black_box.kept_writes import KeptWrites
 from fencepost.checkers.kafka.black_box.leaders import ReportedEpochs, ReportedLeaders, StaleRequests
 from fencepost.checkers.kafka.black_box.owners import DescribedOwners
 from fencepost.checkers.kafka.black_box.refusals import Refusals
+from fencepost.checkers.kafka.black_box.remote_records import RemoteRecords
 from fencepost.checkers.kafka.black_box.returns import Returns
 from fencepost.checkers.kafka.black_box.services import Services
 from fencepost.checkers.kafka.black_box.stalls import Stalls
@@ -95,6 +96,8 @@ from fencepost.checkers.kafka.share_groups.locks import ShareLocks
 from fencepost.checkers.kafka.share_groups.records import ShareRecords
 from fencepost.checkers.kafka.stability.disruptions import Disruptions
 from fencepost.checkers.kafka.stability.timeouts import Timeouts
+from fencepost.checkers.kafka.tiered_storage.progress import TieringProgress
+from fencepost.checkers.kafka.tiered_storage.segments import RemoteSegments
 from fencepost.checkers.kafka.transactions.exactly_once import ExactlyOnce
 from fencepost.checkers.kafka.transactions.fencing import ReplacedProducers
 from fencepost.checkers.kafka.transactions.markers import Markers
@@ -180,6 +183,7 @@ CHECKERS: tuple[type[BaseChecker], ...] = (
     ShareClients,
     Refusals,
     KeptWrites,
+    RemoteRecords,
     ReportedLeaders,
     ReportedEpochs,
     Services,
@@ -216,6 +220,8 @@ CHECKERS: tuple[type[BaseChecker], ...] = (
     StableOffsets,
     Compactions,
     Retention,
+    RemoteSegments,
+    TieringProgress,
     Images,
     ZkCaches,
     Indexes,

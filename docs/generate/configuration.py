@@ -4,7 +4,7 @@ from dataclasses import Field, fields
 from typing import Any
 
 from docs.generate.markdown import page
-from fencepost.model.configuration.known import MODELLED_OF_TOPICS
+from fencepost.model.configuration.known import READ_OF_TOPICS
 from fencepost.model.configuration.modelled import (
     NEVER,
     ClientConfig,
@@ -52,7 +52,7 @@ def render() -> str:
         "`metadata.max.idle.interval.ms` are divided by 10.",
         *sections,
         "## Topics",
-        "`--topic-config` applies " + ", ".join(f"`{name}`" for name in MODELLED_OF_TOPICS) + ". Kafka's other topic "
+        "`--topic-config` applies " + ", ".join(f"`{name}`" for name in READ_OF_TOPICS) + ". Kafka's other topic "
         "properties are accepted and listed as not modelled.",
         "## Offset storage",
         "`--consumer-property` also sets properties of consumers before Kafka 0.9, in ZooKeeper mode only. They select "

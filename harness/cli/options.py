@@ -141,8 +141,9 @@ COMMAND_CONFIG = Option("--command-config", PATH, "With --bootstrap-server: TLS 
 CLIENTS = Option("--clients", IntRange(1, 6), "Number of clients.", default=DEFAULT_CLIENTS)
 WORKLOAD = Option(
     "--workload workload_kind",
-    Choice(["plain", "transactions", "share"]),
-    "What the clients do. `transactions` adds transactions and an exactly-once pipeline, `share` share groups.",
+    Choice(["plain", "transactions", "share", "tiered"]),
+    "What the clients do. `transactions` adds transactions and an exactly-once pipeline, `share` share groups, "
+    "`tiered` tiered storage.",
     "transactions with a transactional.id and in a third of the generated KRaft clusters, otherwise plain",
 )
 CLIENT_SETTINGS = (

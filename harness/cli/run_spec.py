@@ -40,6 +40,7 @@ from fencepost.harness.simulation.spec import RunSpec, config_of
 from fencepost.harness.simulation.spec_validation import check_duration, check_spec
 from fencepost.histories.errors import InputError
 from fencepost.histories.group_partitions import INTERNAL_TOPICS
+from fencepost.histories.tiered_storage import TIERED_BROKERS, TIERED_TOPIC
 from fencepost.histories.user_rule import require_code
 from fencepost.model.bugs.catalogue import composer_with
 from fencepost.model.configuration.effective import AS_CONFIGURED, SHORTENED
@@ -161,6 +162,9 @@ def _spec(
     check_selection(options.faults, mode, schedule is not None)
     check_duration(options.duration, "--duration")
     brokers, producers = configuration.cluster.given, configuration.producers
+    if mode != "kraft":
+        brokers.set_aside(TIERED_BROKERS)
+        configuration.topics.set_aside(TIERED_TOPIC)
     return RunSpec(
         seed=seed,
         mode=mode,

@@ -26,7 +26,7 @@ from fencepost.harness.simulation.spec import (
 )
 from fencepost.harness.simulation.spec_checks import reports_rebalances
 from fencepost.harness.simulation.spec_validation import in_stored_form
-from fencepost.harness.simulation.timing import FINAL_ROUNDS, phases, physics, recovery_us
+from fencepost.harness.simulation.timing import FINAL_ROUNDS, phases, physics, recovery_us, tiering_us
 from fencepost.harness.simulation.workload import (
     brought_forward,
     services_us,
@@ -102,6 +102,7 @@ class Execution:
         #: groups have had time to remove their dead members.
         self._final_us = self.phases.final_us
         self._next_check_us = self.phases.heal_us + recovery_us(spec.mode, config)["groups"]
+        self._tiering_us = tiering_us(config)
         self._ends_early = config.kafka.takes_shortcuts
         #: How often the clients have been given the time for their final reads. Late ones get it again.
         self._final_rounds = 1
@@ -213,6 +214,8 @@ class Execution:
         final_us = max((operation.at_us for operations in remaining for operation in operations), default=now_us)
         if final_us >= self._final_us:
             return  # no time would be saved
+        if now_us + self._tiering_us < self._final_us:
+            final_us = max(final_us, now_us + self._tiering_us)
         self.recorder.fault(now_us, "recovered", None, None)
         self._next_check_us = self.phases.end_us  # no further checks
         if self._ends_early:

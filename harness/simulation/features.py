@@ -14,6 +14,7 @@ from enum import Enum, auto
 from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.core.fault_timing import Stressed
 from fencepost.nemesis.generators.registry import ROUND, SINGLE_SEED
+from fencepost.nemesis.kinds.store import STORE_KINDS
 
 
 class Feature(Enum):
@@ -24,6 +25,7 @@ class Feature(Enum):
     PARTIAL_FAILURES = auto()
     TRANSACTIONS = auto()
     SHARE_GROUPS = auto()
+    TIERED_STORAGE = auto()
     OFFSETS_IN_ZOOKEEPER = auto()
     #: So short, by time or by size, that records expire many times in a run.
     RETENTION = auto()
@@ -58,7 +60,8 @@ _WITHOUT_RESTARTS = {Feature.FRAGILE_SETTINGS: 12}
 _ONE_IN: dict[str, dict[Feature, int]] = {
     "kraft": _IN_EVERY_MODE
     | _WITHOUT_RESTARTS
-    | {Feature.VOTER_CHANGES: 4, Feature.TRANSACTIONS: 2, Feature.SHARE_GROUPS: 8, Feature.ELIGIBLE_LEADERS: 4},
+    | {Feature.VOTER_CHANGES: 4, Feature.TRANSACTIONS: 2, Feature.SHARE_GROUPS: 8, Feature.ELIGIBLE_LEADERS: 4}
+    | {Feature.TIERED_STORAGE: 10},
     "zk": _IN_EVERY_MODE
     | _WITHOUT_RESTARTS
     | {Feature.TRANSACTIONS: 4, Feature.OFFSETS_IN_ZOOKEEPER: 8, Feature.OLD_FETCHERS: 4},
@@ -69,6 +72,7 @@ _STALLS = ("late-timers", "full-queue")
 _KINDS: dict[str, dict[Feature, tuple[str, ...]]] = {
     "kraft": {
         Feature.VOTER_CHANGES: VOTER_KINDS,
+        Feature.TIERED_STORAGE: STORE_KINDS,
         Feature.PARTIAL_FAILURES: (*_STALLS, "controller-exception", "log-directory-failure"),
     },
     "zk": {Feature.PARTIAL_FAILURES: (*_STALLS, "log-directory-failure")},
@@ -79,6 +83,7 @@ _STRESSED = {
     Feature.VOTER_CHANGES: Stressed.QUORUM,
     Feature.PARTIAL_FAILURES: Stressed.CONTROLLER,
     Feature.RETENTION: Stressed.REPLICAS,
+    Feature.TIERED_STORAGE: Stressed.REPLICAS,
     Feature.SMALL_LIMITS: Stressed.REPLICAS,
     Feature.ELIGIBLE_LEADERS: Stressed.REPLICAS,
     Feature.OLD_FETCHERS: Stressed.REPLICAS,

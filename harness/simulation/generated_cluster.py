@@ -36,6 +36,7 @@ from fencepost.harness.simulation.setting_ranges import (
     SHARE_VALUES,
     SINGLE_COPY_VALUES,
     SMALL_RANGES,
+    TIERING_VALUES,
     TOMBSTONE_RANGES,
     TRANSACTION_RANGES,
     WORK_RANGES,
@@ -48,9 +49,11 @@ from fencepost.harness.simulation.spec import (
     ON_ZOOKEEPER,
     RunSpec,
     uses_share_groups,
+    uses_tiered_topics,
     uses_transactions,
     varies_clients,
 )
+from fencepost.histories.tiered_storage import TIERED_BROKERS
 from fencepost.model.bugs.catalogue import consumer_config_with, consumer_properties_with, kafka_config_with
 from fencepost.model.configuration.client import CLASSIC_GROUP_PROPERTIES
 from fencepost.model.configuration.known import DYNAMIC_QUORUM, GROUP_PROTOCOLS, RELEASE_OF_MODE, TRANSACTION_VERSION
@@ -168,7 +171,9 @@ def _is_fragile(spec: RunSpec) -> bool:
 
 def _with_opt_in_faults(spec: RunSpec, needed: dict[str, str]) -> RunSpec:
     """Return the spec with the kinds of fault of its seed's features, and the settings that those need."""
-    features = features_of(spec.mode, spec.seed)
+    features = set(features_of(spec.mode, spec.seed)) - {Feature.TIERED_STORAGE}
+    if uses_tiered_topics(spec):  # --workload overrides the seed
+        features.add(Feature.TIERED_STORAGE)
     kinds = kinds_of_features(spec.mode, features)
     has_chosen_faults = spec.draw_from != ALL  # with --faults
     if _is_fragile(spec):
@@ -273,6 +278,8 @@ def _feature_settings(spec: RunSpec, needed: dict[str, str]) -> dict[str, str]:
     servers = {name: value for one, (name, value) in _SWITCHES.items() if one in features and name not in needed}
     if Feature.SMALL_LIMITS in features:
         servers |= random_settings(Stream(spec.seed, "limits"), SMALL_RANGES, 1, needed)
+    if uses_tiered_topics(spec):
+        servers |= random_values(Stream(spec.seed, "tiering"), TIERING_VALUES, 2) | {TIERED_BROKERS: "true"}
     if Feature.SLOW_WORK in features:
         servers |= random_settings(Stream(spec.seed, "work"), WORK_RANGES, 1, needed)
     if Feature.CHANGED_SETTINGS in features:

@@ -30,8 +30,10 @@ from fencepost.harness.simulation.spec import (
     TRANSACTIONS,
     RunSpec,
     uses_share_groups,
+    uses_tiered_topics,
     uses_transactions,
 )
+from fencepost.harness.simulation.tiered_workload import TieredOperations
 from fencepost.harness.simulation.timing import Phases
 from fencepost.harness.simulation.transactions_workload import PIPELINE, with_transactions
 from fencepost.harness.simulation.workload import (
@@ -44,6 +46,7 @@ from fencepost.harness.simulation.workload import (
     sent_as_configured,
 )
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, SHARE_TOPIC, TRANSACTIONS_TOPIC, group_partition
+from fencepost.histories.tiered_storage import REMOTE_METADATA_TOPIC
 from fencepost.histories.workload import Op
 from fencepost.model.configuration.effective import EffectiveConfig
 from fencepost.model.configuration.known import TRANSACTION_VERSION
@@ -51,8 +54,9 @@ from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.core.events import GROUP_MESSAGES
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.faults import Fault, schedule_data
-from fencepost.nemesis.generators.selection import ALL, generate_schedule, plan_of
+from fencepost.nemesis.generators.selection import ALL, generate_schedule, named_kinds, plan_of
 from fencepost.nemesis.kinds.log_directories import LogDirectoryFailure
+from fencepost.nemesis.sequences.outages import with_outage
 
 #: The chance that random faults hit only group and transaction coordinators and their clients, instead of any server.
 #: It is highest if the user, or a bug that is switched on, asks for transactions or sets how consumers rebalance.
@@ -85,6 +89,8 @@ def complete(spec: RunSpec, config: EffectiveConfig, times: Phases) -> RunSpec:
             kinds = f"{ALL},{LogDirectoryFailure.name}"
         timing = fault_timing_of(spec, config, times)
         generated = generate_schedule(lambda name: Stream(spec.seed, name), timing, kinds, spec.seed)
+        if uses_tiered_topics(spec) and spec.draws_cluster and ALL in kinds.split(","):
+            generated = with_outage(generated, Stream(spec.seed, "outage"), timing, named_kinds(kinds))
         faults = schedule_data(_with_clock_leap(generated, spec, times))
     if spec.workload is None:
         spec = spec.with_operations(_generated_workload(spec, config, times, generated))
@@ -155,6 +161,9 @@ def _generated_workload(spec: RunSpec, config: EffectiveConfig, times: Phases, f
         workload = ShareOperations(stream("share"), spec.shape.clients, replicas, config.kafka, times).added_to(
             workload
         )
+    if uses_tiered_topics(spec):
+        tiering = TieredOperations(stream("tiered"), spec.shape, _replication_factor(spec, config), times)
+        workload = tiering.added_to(workload)
     return suited_to_settings(with_final_reads(workload, spec.shape.clients, times), spec, config)
 
 
@@ -245,6 +254,8 @@ def _targeted_partitions(spec: RunSpec, config: EffectiveConfig) -> tuple[str, .
         names += [f"{TRANSACTIONS_TOPIC}-{index}" for index in indexes]
     if uses_share_groups(spec):
         names += [f"{SHARE_TOPIC}-{index}" for index in range(min(PARTITIONS, kafka.share_num_partitions))]
+    if uses_tiered_topics(spec):
+        names.append(f"{REMOTE_METADATA_TOPIC}-0")
     return tuple(names)
 
 

@@ -47,6 +47,7 @@ def outstanding_work(state: Mapping[str, Any], outside: Collection[int], of_grou
         yield "metadata"
     yield from (f"partition {name}" for name in _out_of_sync(brokers, outside))
     for broker in brokers:
+        yield from (f"tiering of {name}" for name in broker.get("tiering", ()))
         if of_groups:
             yield from (f"group {name}" for name, group in broker["groups"].items() if group["state"] not in _SETTLED)
         for name, transaction in broker.get("transactions", {}).items():

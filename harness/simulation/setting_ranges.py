@@ -154,7 +154,13 @@ PRODUCER_EXPIRY_RANGES: Ranges = {
 TOMBSTONE_RANGES: Ranges = {"log.cleaner.delete.retention.ms": (3000, 8000)}
 #: With these, Kafka loses records if one broker fails.
 SINGLE_COPY_VALUES: Mapping[str, Values] = dict.fromkeys(
-    ("min.insync.replicas", "transaction.state.log.min.isr", "share.coordinator.state.topic.min.isr"), ("1",)
+    (
+        "min.insync.replicas",
+        "transaction.state.log.min.isr",
+        "share.coordinator.state.topic.min.isr",
+        "rlmm.config.remote.log.metadata.topic.min.isr",
+    ),
+    ("1",),
 )
 #: The brokers look at their logs so often that a change of any of `DYNAMIC_VALUES` has an effect.
 LOG_TASK_RANGES: Ranges = {**SEGMENT_RANGES, **COMPACTION_RANGES, "log.flush.scheduler.interval.ms": (100, 3000)}
@@ -168,6 +174,8 @@ DYNAMIC_VALUES: Mapping[str, Values] = {
     "cleanup.policy": ("delete", "compact", "compact,delete"),
     # A replica that is down for longer misses tombstones, so short times are only in `TOMBSTONE_RANGES`.
     "delete.retention.ms": (range(36_000_000, 360_000_000),),
+    "local.retention.bytes": ("-2", "0", range(BYTES_PER_RECORD, 8 * BYTES_PER_RECORD)),
+    "local.retention.ms": ("-2", range(1, 2000)),
     "max.compaction.lag.ms": (range(2000, 10_000),),
     "min.cleanable.dirty.ratio": ("0", "0.1", "0.9", "1"),
     "min.compaction.lag.ms": ("0", range(50, 2000)),
@@ -203,6 +211,15 @@ SHARE_VALUES: Mapping[str, Values] = {
     "share.coordinator.snapshot.update.records.per.snapshot": ("0", range(1, 50)),
     "share.coordinator.state.topic.prune.interval.ms": (range(100, 8000),),
     "share.coordinator.cold.partition.snapshot.interval.ms": (range(300, 8000),),
+}
+#: The brokers' settings in a run with tiered topics.
+TIERING_VALUES: Mapping[str, Values] = {
+    "remote.log.manager.task.interval.ms": (range(50, 200), range(400, 1500)),
+    "remote.fetch.max.wait.ms": (range(20, 200),),
+    "rlmm.config.remote.log.metadata.topic.num.partitions": ("2", "3"),
+    "rlmm.config.remote.log.metadata.topic.replication.factor": ("2", "3", "3"),
+    "log.local.retention.ms": ("-2", range(100, 2000)),
+    "log.local.retention.bytes": ("-2", range(BYTES_PER_RECORD, 4 * BYTES_PER_RECORD)),
 }
 #: The brokers' settings of which few seeds change any.
 RARE_VALUES: Mapping[str, Values] = {

@@ -21,6 +21,7 @@ from fencepost.histories.durations import as_us
 from fencepost.histories.errors import InputError
 from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.header import Header
+from fencepost.histories.tiered_storage import STORE_ID, TIERED_BROKERS, TIERED_TOPIC, is_on
 from fencepost.histories.user_rule import UserRule, with_code
 from fencepost.histories.workload import Op
 from fencepost.model.bugs.catalogue import consumer_config_with, consumer_properties_with, kafka_config_with
@@ -42,13 +43,14 @@ from fencepost.model.protocol.consumer_group import CLASSIC
 from fencepost.nemesis.core.faults import Fault, schedule_data
 from fencepost.nemesis.generators.registry import SINGLE_SEED
 from fencepost.nemesis.generators.selection import ALL, use_of
+from fencepost.nemesis.kinds.store import STORE_KINDS
 from fencepost.nemesis.schedule.reading import parse_fault
 
 VERSION = 1
 MODES = ("kraft", "zk", "migration")
 #: The kinds of generated workload.
-PLAIN, TRANSACTIONS, SHARE = "plain", "transactions", "share"
-WORKLOADS = (PLAIN, TRANSACTIONS, SHARE)
+PLAIN, TRANSACTIONS, SHARE, TIERED = "plain", "transactions", "share", "tiered"
+WORKLOADS = (PLAIN, TRANSACTIONS, SHARE, TIERED)
 #: The modes that have ZooKeeper servers.
 ON_ZOOKEEPER = ("zk", "migration")
 #: The default length of the fault phase. A generated schedule has the same number of faults at any length, so it is
@@ -58,6 +60,8 @@ GENERATED_DURATION_US, DEFAULT_DURATION_US = 15_000_000, 30_000_000
 MIN_DURATION_US = 1_000_000
 #: A profile is a set of default settings. These two have shortened timeouts.
 _SHORT_TIMES = ("campaign", SHORTENED)
+#: With these, the local segments of tiered topics are deleted within a run of the campaign profile.
+_QUICK_RETENTION = {"log.retention.check.interval.ms": "200", "log.initial.task.delay.ms": "200"}
 
 
 @dataclass(frozen=True)
@@ -209,7 +213,7 @@ def uses_transactions(spec: RunSpec) -> bool:
     """Return whether the spec's workload has transactions, or will have them when it is generated."""
     if spec.workload is not None:
         return any(operation.f in TRANSACTIONAL for operation in spec.operations)
-    if spec.workload_kind not in ("", SHARE):
+    if spec.workload_kind not in ("", SHARE, TIERED):
         return spec.workload_kind == TRANSACTIONS
     if spec.producer_properties.get("transactional.id"):
         return True
@@ -226,6 +230,36 @@ def uses_share_groups(spec: RunSpec) -> bool:
         return spec.workload_kind == SHARE
     is_chosen = spec.draws_cluster and Feature.SHARE_GROUPS in features_of(spec.mode, spec.seed)
     return is_chosen and (spec.release is None or spec.release.has_share_groups)
+
+
+def uses_tiered_topics(spec: RunSpec) -> bool:
+    """Return whether the spec's workload makes topics tiered, or will when it is generated."""
+    if spec.workload is not None:
+        return any(
+            operation.name == TIERED_TOPIC or is_on(operation.configs.get(TIERED_TOPIC))
+            for operation in spec.operations
+        )
+    if spec.workload_kind:
+        return spec.workload_kind == TIERED
+    if spec.mode == "kraft" and any(kind in STORE_KINDS for kind in spec.draw_from.split(",")):
+        return True
+    return spec.draws_cluster and Feature.TIERED_STORAGE in features_of(spec.mode, spec.seed)
+
+
+def _with_tiered_storage(spec: RunSpec, servers: dict[str, str]) -> dict[str, str]:
+    """Return the servers' settings with tiered storage if the topics need it. The model has it only in KRaft mode."""
+    is_needed = uses_tiered_topics(spec) or is_on(spec.topic_config.get(TIERED_TOPIC))
+    if spec.mode != "kraft":
+        if is_needed:
+            raise InputError("tiered topics are simulated only in KRaft mode; use --mode kraft")
+        return {name: value for name, value in servers.items() if name != TIERED_BROKERS}
+    if is_needed:
+        servers = {TIERED_BROKERS: "true", **(_QUICK_RETENTION if spec.profile == "campaign" else {}), **servers}
+        if not is_on(servers[TIERED_BROKERS]):
+            raise InputError(f"{TIERED_BROKERS}=false: the run has tiered topics; remove that setting")
+    if is_on(servers.get(TIERED_BROKERS)) and STORE_ID in (*spec.shape.broker_ids(), *spec.shape.controller_ids()):
+        raise InputError(f"node.id={STORE_ID}: the simulated store of tiered storage has that id; use another")
+    return servers
 
 
 def varies_clients(seed: int) -> bool:
@@ -245,7 +279,7 @@ def config_of(spec: RunSpec) -> EffectiveConfig:
         raise InputError("share groups need KRaft and Kafka 4.1 or later; use --mode kraft and such a --kafka-version")
     # The `..._with` functions add the settings that the enabled bugs need.
     consumer = consumer_config_with(spec.bugs, spec.mode, spec.consumer_config)
-    servers = kafka_config_with(spec.bugs, spec.mode, spec.properties)
+    servers = _with_tiered_storage(spec, kafka_config_with(spec.bugs, spec.mode, spec.properties))
     if (release := spec.release) is not None:
         servers = release.with_defaults(servers)
     if spec.mode in ON_ZOOKEEPER and int(servers.setdefault(TRANSACTION_VERSION, "1")) > 1:

@@ -10,6 +10,7 @@ from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.header import FIRST_CLIENT_ID
 from fencepost.histories.plurals import count
 from fencepost.histories.suggestions import did_you_mean
+from fencepost.histories.tiered_storage import OF_METADATA_TOPIC, REMOTE_METADATA_TOPIC
 from fencepost.histories.workload import Op
 from fencepost.model.configuration.effective import EffectiveConfig
 from fencepost.model.configuration.known import GROUP_PROTOCOLS
@@ -81,7 +82,13 @@ def check_racks(shape: Shape, mode: str, where: str) -> None:
 
 def check_assignments(assignments: Mapping[str, Any], shape: Shape, config: KafkaConfig, where: str) -> None:
     """Raise InputError for a pinned assignment that the spec's topics and brokers cannot have."""
-    topics = (*TOPICS, *EXTRA_TOPICS, OFFSETS_TOPIC)
+    internal = {OFFSETS_TOPIC: ("offsets.topic.replication.factor", config.offsets_topic_replication_factor)}
+    if config.remote_storage_enable:
+        internal[REMOTE_METADATA_TOPIC] = (
+            f"{OF_METADATA_TOPIC}.replication.factor",
+            config.remote_metadata_replication_factor,
+        )
+    topics = (*TOPICS, *EXTRA_TOPICS, *internal)
     for topic, partitions in assignments.items():
         if topic not in topics:
             raise InputError(f"{where}: assignments: the run has no topic {topic!r:.60}; {did_you_mean(topic, topics)}")
@@ -94,11 +101,7 @@ def check_assignments(assignments: Mapping[str, Any], shape: Shape, config: Kafk
                 f"{where}: assignments: {topic} must be a list of brokers for each partition, such as "
                 "[[1, 2, 3], [2, 3, 1]]"
             )
-        setting, factor = (
-            ("offsets.topic.replication.factor", config.offsets_topic_replication_factor)
-            if (topic == OFFSETS_TOPIC)
-            else ("default.replication.factor", config.default_replication_factor)
-        )
+        setting, factor = internal.get(topic, ("default.replication.factor", config.default_replication_factor))
         for index, replicas in enumerate(partitions):
             prefix = f"{where}: assignments: {topic}-{index} is {list(replicas)!r:.60}"
             if not all(type(broker) is int and broker in shape.broker_ids() for broker in replicas):

@@ -23,6 +23,7 @@ from fencepost.harness.simulation.workload import EXTRA_TOPICS, PARTITIONS, TOPI
 from fencepost.histories.durations import seconds
 from fencepost.histories.errors import InputError
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, SHARE_TOPIC, TRANSACTIONS_TOPIC
+from fencepost.histories.tiered_storage import REMOTE_METADATA_TOPIC
 from fencepost.histories.workload import Op
 from fencepost.model.configuration.checked import (
     read_old_consumer_properties,
@@ -182,6 +183,8 @@ def _check_schedule(spec: RunSpec, config: EffectiveConfig, where: str, hand_wri
                 TRANSACTIONS_TOPIC: config.kafka.transaction_state_log_num_partitions,
                 SHARE_TOPIC: config.kafka.share_num_partitions,
             }
+            if config.kafka.remote_storage_enable:
+                partitions[REMOTE_METADATA_TOPIC] = config.kafka.remote_metadata_partitions
             check_hand_written(faults, topology, partitions, spec.duration_us, where)
     except FaultError as error:
         raise InputError(str(error)) from None

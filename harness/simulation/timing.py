@@ -6,6 +6,7 @@ A run has five phases: a warm-up, the fault phase, the heal, the recovery period
 from dataclasses import dataclass, replace
 
 from fencepost.histories.header import RecoveryPart
+from fencepost.histories.tiered_storage import CATCH_UP_ROUNDS
 from fencepost.model.configuration.effective import SHORTENED, EffectiveConfig
 from fencepost.model.configuration.shape import Shape
 from fencepost.model.kernel.simulation import Physics
@@ -81,6 +82,13 @@ def recovery_us(mode: str, effective: EffectiveConfig) -> dict[RecoveryPart, int
         "groups": groups_us,
         "clients": client.request_timeout_us,
     }
+
+
+def tiering_us(effective: EffectiveConfig) -> int:
+    """Return the time that tiered storage gets to catch up in a recovered cluster; 0 if there is none."""
+    config = effective.kafka
+    round_us = config.remote_task_interval_us + config.log_retention_check_interval_us
+    return CATCH_UP_ROUNDS * round_us if config.remote_storage_enable else 0
 
 
 def _ensemble_us(effective: EffectiveConfig) -> int:

@@ -8,7 +8,7 @@ simulated log (`MODELLED_OF_TOPICS`, `LOG_PROPERTIES`) and of the Produce handle
 from collections.abc import Iterable, Mapping
 
 from fencepost.model.broker.groups.settings import ONLY_OF_GROUPS, OVERRIDES
-from fencepost.model.configuration.known import LOG_PROPERTIES, MODELLED_OF_TOPICS
+from fencepost.model.configuration.known import LOG_PROPERTIES, MODELLED_OF_TOPICS, READ_OF_TOPICS
 
 #: The settings of topics that Produce reads -> the broker property that is each one's default.
 _OF_PRODUCE = {
@@ -27,8 +27,6 @@ OF_BROKERS: Mapping[str, str] = {
     **{f"compression.{codec}.level": f"compression.{codec}.level" for codec in ("gzip", "lz4", "zstd")},
     "file.delete.delay.ms": "log.segment.delete.delay.ms",
     "index.interval.bytes": "log.index.interval.bytes",
-    "local.retention.bytes": "log.local.retention.bytes",
-    "local.retention.ms": "log.local.retention.ms",
     "message.downconversion.enable": "log.message.downconversion.enable",
     "message.format.version": "log.message.format.version",
     "preallocate": "log.preallocate",
@@ -39,7 +37,7 @@ OF_BROKERS: Mapping[str, str] = {
 }
 #: The settings that have their effect, by the type of resource. Of a broker, those that can change while it runs.
 _WITH_EFFECT = {
-    "topic": {*MODELLED_OF_TOPICS, *_OF_PRODUCE, "remote.storage.enable"},
+    "topic": {*READ_OF_TOPICS, *_OF_PRODUCE},
     "broker": {*LOG_PROPERTIES.values(), *_OF_PRODUCE.values(), "min.insync.replicas"},
     "group": {*OVERRIDES, *ONLY_OF_GROUPS},
     "quota": set(),

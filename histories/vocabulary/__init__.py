@@ -17,6 +17,7 @@ from fencepost.histories.vocabulary.nodes import *
 from fencepost.histories.vocabulary.operations import *
 from fencepost.histories.vocabulary.real_operations import *
 from fencepost.histories.vocabulary.share_groups import *
+from fencepost.histories.vocabulary.tiered_storage import *
 from fencepost.histories.vocabulary.zookeeper import *
 
 #: Each of these has classes by their `f`.

@@ -141,10 +141,10 @@ class LogStart(LogPosition, f="log-start"):
 
     why is `time` or `size` for its own retention, `request` for DeleteRecords, `leader` if it follows its leader, and
     `fault` for the fault `retention`. age_us is that of the newest deleted batch, by its wall clock. kept_bytes is the
-    size of the rest.
+    size of the rest, in both tiers. With `remote`, a leader has found no remote segment below that offset.
     """
 
-    why: Literal["time", "size", "request", "leader", "fault", "pruning"]
+    why: Literal["time", "size", "request", "leader", "fault", "pruning", "remote"]
     log_start_offset: int
     age_us: int | None = None
     kept_bytes: int
@@ -152,12 +152,22 @@ class LogStart(LogPosition, f="log-start"):
 
 
 class LogReset(ReplicaEvent, f="log-reset"):
-    """A follower discarded its log, and began again at its leader's log start offset."""
+    """A follower discarded its log, and began again at its leader's log start offset.
+
+    With segment, it took its state from that remote segment, and began again at local_start_offset.
+    """
 
     leader: int
     log_start_offset: int
     old_end_offset: int
+    segment: str | None = None
+    local_start_offset: int = 0
     leader_epoch: Epoch
+
+    @property
+    def end_offset(self) -> int:
+        """The new log end offset."""
+        return max(self.log_start_offset, self.local_start_offset)
 
 
 class ProducersExpired(ReplicaEvent, f="producers-expired"):

@@ -43,6 +43,7 @@ class Section(Enum):
     RAFT = "Raft"
     CONTROLLER = "Controller"
     BROKERS = "Brokers"
+    TIERED_STORAGE = "Tiered storage"
     GROUPS = "Group coordinators"
     SHARE_GROUPS = "Share groups"
     TRANSACTIONS = "Transactions"

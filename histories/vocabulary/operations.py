@@ -326,7 +326,11 @@ class Reassign(TopicChange, f="reassign", key="partition"):
 
 
 class FinalRead(Read, f="final-read", key="partition"):
-    """Reads all of it after the heal. With isolation_level, `ok` also has end_offset and stable_offset."""
+    """Reads all of it after the heal. With isolation_level, `ok` also has end_offset and stable_offset.
+
+    On real brokers, value_bytes is the size of all values, and the records below local_start_offset came from tiered
+    storage.
+    """
 
     key: str
     records: Records = SOME
@@ -334,6 +338,13 @@ class FinalRead(Read, f="final-read", key="partition"):
     topic_id: str | None = None
     end_offset: int | None = None
     stable_offset: int | None = None
+    value_bytes: int | None = None
+    local_start_offset: int = 0
+
+    @property
+    def remote_records(self) -> int:
+        """How many of its records a real broker has read from tiered storage."""
+        return sum(offset < self.local_start_offset for offset, _ in self.records)
 
 
 class FinalOffsets(OffsetFetch, f="final-offsets"):

@@ -10,13 +10,16 @@ Source: ReplicaManager.fetchMessages, fetchOffset, lastOffsetForLeaderEpoch.
 from fencepost.model.broker.directories import HostedPartitions
 from fencepost.model.broker.partition import Partition
 from fencepost.model.broker.partition_core import LEADER
+from fencepost.model.broker.storage.replica_log import ReplicaLog
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.node import Node
 from fencepost.model.kernel.scheduler import Timer, cancel
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.data import (
     EARLIEST,
+    EARLIEST_LOCAL,
     LATEST,
+    LATEST_TIERED,
     MAX_TIMESTAMP,
     FetchRequest,
     FetchResponse,
@@ -28,9 +31,10 @@ from fencepost.model.protocol.data import (
 
 
 class ConsumerRequests:
-    """Serves consumers from the partitions that this broker hosts."""
+    """Serves consumers from the partitions that this broker hosts. remote_wait_us: remote.fetch.max.wait.ms."""
 
-    def __init__(self, node: Node, hosted: HostedPartitions) -> None:
+    def __init__(self, node: Node, hosted: HostedPartitions, remote_wait_us: int) -> None:
+        self._remote_wait_us = remote_wait_us
         self._node = node
         self._hosted = hosted
         #: topic-partition -> the fetches that wait, in the order of their arrival
@@ -44,10 +48,11 @@ class ConsumerRequests:
             reply.send(FetchResponse(self._hosted.missing_error(request.topic, request.partition, request.topic_id)))
             return
         answer = partition.fetch(request, False)
-        if answer.error is not None or answer.batches or answer.diverging is not None or request.max_wait_us <= 0:
+        wait_us = self._remote_wait_us if answer.awaits_store and request.max_wait_us >= 0 else request.max_wait_us
+        if answer.error is not None or answer.batches or answer.diverging is not None or wait_us <= 0:
             self._send(partition, request, answer, reply)
         else:
-            timer = self._node.schedule(request.max_wait_us, self._expire, name, reply)
+            timer = self._node.schedule(wait_us, self._expire, name, reply)
             self._waiting.setdefault(name, []).append((request, reply, timer))
 
     def complete(self, partition: Partition, role_changed: bool) -> None:
@@ -57,10 +62,12 @@ class ConsumerRequests:
         still = []
         for request, reply, timer in self._waiting.pop(partition.name):
             if role_changed or partition.readable_end(request.read_committed) > request.fetch_offset:
-                cancel(timer)
-                self._send(partition, request, self.read_after_wait(partition, request), reply)
-            else:
-                still.append((request, reply, timer))
+                response = self.read_after_wait(partition, request)
+                if role_changed or not response.awaits_store:
+                    cancel(timer)
+                    self._send(partition, request, response, reply)
+                    continue
+            still.append((request, reply, timer))
         if still:
             self._waiting[partition.name] = still
 
@@ -120,10 +127,13 @@ class ConsumerRequests:
         log = partition.log
         if request.timestamp == EARLIEST:
             return ListOffsetsResponse(None, log.start_offset, log.start_epoch)
+        if request.timestamp <= EARLIEST_LOCAL:
+            offset = _offset_of_tier(log, request.timestamp)
+            return ListOffsetsResponse(None, offset, log.epoch_at(offset))
         end_offset = partition.readable_end(request.read_committed)
         if request.timestamp != LATEST:
             time_us = request.timestamp
-            batches = [one for one in log.batches() if one.payload is None or one.payload.has_timestamps]
+            batches = [one for one in log.batches_of_both_tiers() if one.payload is None or one.payload.has_timestamps]
             if time_us == MAX_TIMESTAMP:
                 time_us = max((batch.max_timestamp_us for batch in batches), default=0)
             batch = next((one for one in batches if one.max_timestamp_us >= time_us and one.has_records), None)
@@ -150,3 +160,11 @@ class ConsumerRequests:
             reply.send(OffsetsForLeaderEpochResponse(error))
         else:
             reply.send(OffsetsForLeaderEpochResponse(None, *partition.log.end_offset_for_epoch(request.leader_epoch)))
+
+
+def _offset_of_tier(log: ReplicaLog, timestamp: int) -> int:
+    if timestamp == EARLIEST_LOCAL:
+        return log.local_start_offset
+    if timestamp == LATEST_TIERED:
+        return max(-1, log.remote_end_offset - 1)
+    return log.remote_end_offset

@@ -165,7 +165,7 @@ class HighWatermarkCheckpoint:
     def high_watermark(self, log: ReplicaLog) -> int:
         """Return the checkpointed high watermark, clamped to the log's offsets; the log start if there is none."""
         known: int = self._cell.value.get(log.name, 0)
-        return max(log.start_offset, min(known, log.end_offset))
+        return max(log.local_start_offset, min(known, log.end_offset))
 
     def write(self, partitions: Iterable[Partition], offline: Iterable[str] = ()) -> bool:
         """Write and sync the high watermarks; `offline` logs keep their old ones. Returns False if the disk fails."""

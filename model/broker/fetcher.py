@@ -10,6 +10,7 @@ fetching the partition until the next epoch. This one truncates to the start of 
 A follower whose log ends below the leader's log start offset discards it, and begins again there.
 """
 
+from functools import partial
 from typing import Any
 
 from fencepost.model.broker.partition import Partition
@@ -141,6 +142,9 @@ class ReplicaFetcher:
                 partition.start_over(answer.log_start_offset, answer.epochs)
             else:
                 partition.truncate_to(answer.diverging[1])
+        elif answer.error == errors.OFFSET_MOVED_TO_TIERED_STORAGE:
+            self._manager.remote_logs.of(partition).reads.rebuild(answer, partial(self.is_current, partition, request))
+            self._delayed[partition.name] = self._node.now_us + self._config.replica_fetch_backoff_us
         elif answer.error is not None or (answer.batches and partition.log.write_fails()):
             self._delayed[partition.name] = self._node.now_us + self._config.replica_fetch_backoff_us
         elif answer.diverging is not None:

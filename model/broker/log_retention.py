@@ -4,12 +4,14 @@ Each replica of a topic with cleanup.policy=delete decides by itself, with its o
 whole segments from the oldest on, and stops at the first that must stay. That can be none, so the log can become empty.
 An open transaction protects no segment.
 
-Not modelled: the delay before files are removed, and tiered storage.
+Of a tiered topic it deletes only local copies, by local.retention.*. `tiered.expiry` moves the log start offset.
+
+Not modelled: the delay before files are removed.
 """
 
 from collections.abc import Iterable, Mapping
 
-from fencepost.model.broker.log_settings import TopicSettings
+from fencepost.model.broker.log_settings import LogSettings, TopicSettings
 from fencepost.model.broker.partition import Partition
 from fencepost.model.broker.storage.segments import Segment
 from fencepost.model.configuration.modelled import KafkaConfig
@@ -42,10 +44,31 @@ class LogRetention:
 
     def _delete_old_segments(self, partition: Partition) -> None:
         settings = self._settings.of(partition.topic)
+        if settings.is_tiered:
+            self._delete_local_copies(partition, settings)
+            return
         if settings.deletes and settings.retention_bytes >= 0:
             partition.delete_before(self.start_by_size(partition, settings.retention_bytes), "size")
         if settings.deletes and settings.retention_us >= 0:
             partition.delete_before(self.start_by_time(partition, settings.retention_us), "time")
+
+    def _delete_local_copies(self, partition: Partition, settings: LogSettings) -> None:
+        log = partition.log
+        due_offset = log.local_start_offset
+        if settings.local_retention_bytes >= 0:
+            due_offset = max(due_offset, self.start_by_size(partition, settings.local_retention_bytes))
+        if settings.local_retention_us >= 0:
+            due_offset = max(due_offset, self.start_by_time(partition, settings.local_retention_us))
+        start_offset = log.local_start_offset
+        for segment in log.segments():
+            if segment.end_offset > due_offset:
+                break
+            if segment.end_offset > log.remote_end_offset:
+                if segment.is_active:
+                    log.roll()  # only a closed segment is copied
+                break
+            start_offset = segment.end_offset
+        partition.delete_local_before(start_offset)
 
     def start_by_size(self, partition: Partition, retention_bytes: int) -> int:
         """Return the log's new start offset. What is left has at least `retention_bytes`."""

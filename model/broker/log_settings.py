@@ -7,6 +7,7 @@ file (KIP-226).
 from typing import NamedTuple
 
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
+from fencepost.histories.tiered_storage import AS_WHOLE_LOG, TIERED_TOPIC, is_on
 from fencepost.model.configuration.known import MODELLED_OF_TOPICS
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.metadata.image import MetadataImage
@@ -21,6 +22,7 @@ class LogSettings(NamedTuple):
     deletes, compacts: the two parts of cleanup.policy.
     segment_us: segment.ms, or max.compaction.lag.ms if that is shorter and the log is compacted.
     tombstone_us: delete.retention.ms.
+    local_retention_bytes, local_retention_us: of a tiered log, the limits of the part on the broker.
     """
 
     deletes: bool
@@ -36,6 +38,9 @@ class LogSettings(NamedTuple):
     min_isr: int
     flush_messages: int
     flush_us: int
+    is_tiered: bool
+    local_retention_bytes: int
+    local_retention_us: int
 
 
 class TopicSettings:
@@ -65,13 +70,17 @@ class TopicSettings:
         flush_us = config.log_flush_interval_us
         if flush_us is None:
             flush_us = config.log_flush_scheduler_interval_us
+        retention_bytes = int(self._text(topic, "retention.bytes", str(config.log_retention_bytes)))
+        retention_us = self._duration_us(topic, "retention.ms", config.retention_us)
+        local_bytes = int(self._text(topic, "local.retention.bytes", str(config.log_local_retention_bytes)))
+        local_us = self._duration_us(topic, "local.retention.ms", config.log_local_retention_us)
         return LogSettings(
             deletes="delete" in policy,
             compacts="compact" in policy,
             segment_bytes=int(self._text(topic, "segment.bytes", str(config.log_segment_bytes))),
             segment_us=min(segment_us, max_lag_us) if "compact" in policy else segment_us,
-            retention_bytes=int(self._text(topic, "retention.bytes", str(config.log_retention_bytes))),
-            retention_us=self._duration_us(topic, "retention.ms", config.retention_us),
+            retention_bytes=retention_bytes,
+            retention_us=retention_us,
             min_compaction_lag_us=self._duration_us(
                 topic, "min.compaction.lag.ms", config.log_cleaner_min_compaction_lag_us
             ),
@@ -81,6 +90,9 @@ class TopicSettings:
             min_isr=int(self._text(topic, "min.insync.replicas", str(config.min_insync_replicas))),
             flush_messages=int(self._text(topic, "flush.messages", str(config.log_flush_interval_messages))),
             flush_us=self._duration_us(topic, "flush.ms", flush_us),
+            is_tiered=config.remote_storage_enable and is_on(self._image.config("topic", topic, TIERED_TOPIC)),
+            local_retention_bytes=retention_bytes if local_bytes == AS_WHOLE_LOG else local_bytes,
+            local_retention_us=retention_us if local_us == AS_WHOLE_LOG * 1000 else local_us,
         )
 
     def own_value(self, topic: str, name: str) -> str | None:

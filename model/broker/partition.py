@@ -193,12 +193,25 @@ class Partition(PartitionLog):
             end_offset, stable_offset = self.readable_end(request.read_committed), self.last_stable_offset
         response = FetchResponse(None, high_watermark, log.start_offset, (), None, -1, self.leader_epoch, stable_offset)
         if request.fetch_offset < end_offset:
+            if request.fetch_offset < log.local_start_offset:
+                return self._read_remote(request, end_offset, response)
             intact_end = log.intact_end(request.fetch_offset, end_offset)
             if intact_end <= request.fetch_offset:
                 return FetchResponse(errors.CORRUPT_MESSAGE, high_watermark, log.start_offset)
             batches = response.batches = log.read(request.fetch_offset, request.max_bytes, intact_end)
             if batches and request.read_committed:
                 response.aborted = log.transactions.aborted_between(request.fetch_offset, batches[-1].end_offset)
+        return response
+
+    def _read_remote(self, request: FetchRequest, end_offset: int, response: FetchResponse) -> FetchResponse:
+        response.local_start_offset = self.log.local_start_offset
+        if request.replica_id >= 0:
+            response.error = errors.OFFSET_MOVED_TO_TIERED_STORAGE
+            response.epochs = tuple(self.log.epochs)
+            # A new leader's may lag, but only committed records are deleted locally.
+            response.high_watermark = max(response.high_watermark, response.local_start_offset)
+        else:
+            self._manager.remote_logs.of(self).reads.read(request, end_offset, response)
         return response
 
     def readable_end(self, read_committed: bool) -> int:

@@ -4,10 +4,11 @@ from typing import Any
 
 from fencepost.model.broker.partition_core import FOLLOWER, LEADER, DelayedProduce, record_names
 from fencepost.model.broker.partition_producers import PartitionProducers
-from fencepost.model.configuration.modelled import BYTES_PER_RECORD
+from fencepost.model.configuration.modelled import BYTES_PER_RECORD, NEVER
 from fencepost.model.kernel.scheduler import cancel
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.records import Marker, Payload, Record, RecordBatch
+from fencepost.model.protocol.tiered_storage import SegmentData
 
 
 class PartitionLog(PartitionProducers):
@@ -70,14 +71,16 @@ class PartitionLog(PartitionProducers):
         assert batches[0].base_offset >= self.log.end_offset, f"{self.name}: the fetched batches overlap the log"
         old_end_offset = self.log.end_offset
         for batch in batches:
-            self._append(batch)
+            self._append(batch, batch is batches[0])
         self._flush_if_due()
         self._observe_follower_append(batches, old_end_offset)
         self._node.at_point("broker.follower-appended")
 
-    def _append(self, batch: RecordBatch) -> None:
+    def _append(self, batch: RecordBatch, is_first: bool = True) -> None:
+        """Kafka checks segment.ms once for all batches of a fetch. The model does so where segments are copied."""
         settings = self._manager.log_settings.of(self.topic)
-        self.log.roll_if_due(batch, settings.segment_bytes, settings.segment_us)
+        segment_us = settings.segment_us if is_first or not settings.is_tiered else NEVER
+        self.log.roll_if_due(batch, settings.segment_bytes, segment_us)
         self.log.append(batch)
         if self.guards and batch.is_transactional:
             self.release_guard(batch)
@@ -110,7 +113,7 @@ class PartitionLog(PartitionProducers):
         log = self.log
         if start_offset <= log.start_offset:
             return
-        removed = log.batches()[: log.batches_below(start_offset)]
+        removed = [batch for batch in log.batches_of_both_tiers() if batch.end_offset <= start_offset]
         log.delete_before(start_offset)
         value = {
             "topic_id": self.topic_id,
@@ -119,10 +122,34 @@ class PartitionLog(PartitionProducers):
             "end_offset": log.end_offset,
             "high_watermark": self.high_watermark,
             "age_us": min((self._node.wall_us - batch.max_timestamp_us for batch in removed), default=None),
-            "kept_bytes": sum(batch.size_bytes for batch in log.batches()),
+            "kept_bytes": sum(batch.size_bytes for batch in log.batches_of_both_tiers()),
         }
         self._observe("log-start", value, leader_epoch=self.leader_epoch)
         self._manager.on_log_start(self)
+
+    def delete_local_before(self, offset: int) -> None:
+        """Delete the local copies of records that are in tiered storage."""
+        if offset > self.log.local_start_offset:
+            self.log.delete_local_before(offset)
+            value = {"topic_id": self.topic_id, "local_start_offset": offset}
+            self._observe("local-log-start", value, leader_epoch=self.leader_epoch)
+
+    def restore(self, segment_id: str, data: SegmentData, log_start_offset: int, end_offset: int) -> None:
+        """Discard a follower's log, and go on at `end_offset` with the epochs and producers of a remote segment."""
+        value = {
+            "topic_id": self.topic_id,
+            "leader": self.leader_id,
+            "log_start_offset": log_start_offset,
+            "old_end_offset": self.log.end_offset,
+            "segment": segment_id,
+            "local_start_offset": end_offset,
+        }
+        earlier = [batch for batch in (*data.earlier, *data.batches) if batch.end_offset <= end_offset]
+        self.log.reset(end_offset, [entry for entry in data.epochs if entry[1] < end_offset], earlier)
+        self.log.set_start(log_start_offset)
+        self._observe("log-reset", value, leader_epoch=self.leader_epoch)
+        self.set_follower_high_watermark(end_offset)
+        self.observe_derived_state(with_producers=True)
 
     def start_over(self, start_offset: int, epochs: tuple[tuple[int, int], ...]) -> None:
         """Discard a follower's log, which ends below the leader's start, and go on there (truncateFullyAndStartAt)."""

@@ -22,6 +22,8 @@ from fencepost.model.broker.marker_requests import MarkerRequests
 from fencepost.model.broker.partition import Partition
 from fencepost.model.broker.partition_core import LEADER
 from fencepost.model.broker.produce_requests import ProduceRequests
+from fencepost.model.broker.storage.replica_log import ReplicaLog
+from fencepost.model.broker.tiered.manager import RemoteLogManager
 from fencepost.model.broker.verification import TransactionVerifier
 from fencepost.model.configuration.modelled import NEVER, KafkaConfig
 from fencepost.model.kernel.composition import Composer
@@ -69,7 +71,10 @@ class ReplicaManager(HostedPartitions):
         self._cleaner = composer(LogCleaner)(node, config, composer, self.log_settings, self.partitions)
         self._retention = composer(LogRetention)(node, config, self.log_settings, self.partitions)
         self.follower_fetches = FollowerFetches(node, self)
-        self.consumer_requests = composer(ConsumerRequests)(node, self)
+        self.consumer_requests = composer(ConsumerRequests)(node, self, config.remote_fetch_max_wait_us)
+        self.remote_logs = RemoteLogManager(
+            node, config, composer, image, self.log_settings, self.partitions, self._wake_readers
+        )
         verifier = composer(TransactionVerifier)(node, config, self)
         self.produce_requests = ProduceRequests(self, verifier, self.log_settings)
         self.coordinator_log = CoordinatorLog(self, verifier)
@@ -126,9 +131,16 @@ class ReplicaManager(HostedPartitions):
                 "high_watermark": partition.high_watermark,
                 "log_end_offset": partition.log.end_offset,
                 "log_start_offset": partition.log.start_offset,
+                **self._describe_tiers(partition),
             }
             for name, partition in sorted(self.partitions.items())
         }
+
+    def _describe_tiers(self, partition: Partition) -> dict[str, int]:
+        if not self._config.remote_storage_enable or not self.log_settings.of(partition.topic).is_tiered:
+            return {}
+        log = partition.log
+        return {"local_start_offset": log.local_start_offset, "remote_end_offset": log.remote_end_offset}
 
     def is_leader(self, name: str) -> bool:
         """Return whether this broker believes that it leads the topic-partition."""
@@ -173,6 +185,8 @@ class ReplicaManager(HostedPartitions):
                 listener.on_resign(partition.topic, index, partition.leader_epoch)
             if state.leader >= 0:
                 self._fetcher(state.leader).add(partition, old_leader)
+        if self._config.remote_storage_enable and partition.leader_epoch > old_epoch:
+            self.remote_logs.on_new_role(partition)
 
     def _host(self, topic: str, topic_id: str, index: int) -> Partition:
         name = f"{topic}-{index}"
@@ -181,7 +195,7 @@ class ReplicaManager(HostedPartitions):
             self.stop(partition.topic_id, index)
             partition = None
         if partition is None:
-            log = self._logs.open(name, topic_id)
+            log = self.open_log(name, topic_id)
             partition = self._composer(Partition)(self._node, self._config, self, topic, topic_id, index, log)
             partition.high_watermark = self._checkpoint.high_watermark(log)
             self.partitions[name] = partition
@@ -195,6 +209,10 @@ class ReplicaManager(HostedPartitions):
             self._node.observe("log-opened", key=name, value=value)
             partition.observe_derived_state()
         return partition
+
+    def open_log(self, name: str, topic_id: str) -> ReplicaLog:
+        """Open a log at its stored log start offset, which is below its first segment if it is tiered (LogLoader)."""
+        return self._logs.open(name, topic_id)
 
     def offline_replicas(self) -> tuple[tuple[str, int], ...]:
         """(topic id, partition) of the logs in failed directories."""
@@ -215,6 +233,7 @@ class ReplicaManager(HostedPartitions):
         self.follower_fetches.note_change(name)
         partition = self.partitions.pop(name)
         self._forget_fetching(partition, partition.leader_id)
+        self.remote_logs.stop(partition)
         partition.role = None
         partition.fail_waiting(self.missing_error(partition.topic, index))
         self._drop_waiting_fetches(partition)
@@ -259,6 +278,10 @@ class ReplicaManager(HostedPartitions):
     def on_high_watermark(self, partition: Partition) -> None:
         """Wake the fetches and listeners after the leader's high watermark has advanced."""
         self.follower_fetches.note_change(partition.name)
+        self.consumer_requests.complete(partition, role_changed=False)
+        self.notify_high_watermark(partition)
+
+    def _wake_readers(self, partition: Partition) -> None:
         self.consumer_requests.complete(partition, role_changed=False)
         self.notify_high_watermark(partition)
 

@@ -94,6 +94,7 @@ class BrokerServer(KafkaApis):
             "logs": self.replica_manager.log_names(),
             "groups": self.coordinator.describe(),
             **({"transactions": transactions} if (transactions := self.transactions.describe()) else {}),
+            **({"tiering": waiting} if (waiting := self.replica_manager.remote_logs.waiting_partitions()) else {}),
         }
 
     def observe_derived_state(self) -> None:
@@ -131,6 +132,8 @@ class BrokerServer(KafkaApis):
         self.replica_manager.delete_stray_logs()
         self.loader.start_publishing()
         self.replica_manager.start()
+        if self._config.remote_storage_enable:
+            self.replica_manager.remote_logs.start(self.create_internal_topic)
         self.open_listener()
 
     def on_shut_down(self) -> None:

@@ -25,6 +25,7 @@ AREAS = (
     "eligible_leaders",
     "voter_changes",
     "share_groups",
+    "tiered_storage",
     "migration",
     "migration_flaws",
     "transactional_log",

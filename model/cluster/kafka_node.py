@@ -135,6 +135,10 @@ class KafkaNode(Node):
             if component is not None:
                 component.observe_derived_state()
 
+    def observe_caches(self) -> None:
+        if self.broker is not None and self.config.remote_storage_enable:
+            self.broker.replica_manager.remote_logs.observe_local_segments()
+
     def describe(self) -> dict[str, Any]:
         """The node's state as plain data."""
         state: dict[str, Any] = {

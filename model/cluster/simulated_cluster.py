@@ -14,6 +14,7 @@ from fencepost.model.client.client_node import ClientNode
 from fencepost.model.cluster.disk_faults import DiskFaults
 from fencepost.model.cluster.epoch_witness import EpochWitness
 from fencepost.model.cluster.message_epochs import AUTHORITIES
+from fencepost.model.cluster.remote_store import RemoteStore
 from fencepost.model.configuration.modelled import ClientConfig, KafkaConfig
 from fencepost.model.configuration.shape import Shape
 from fencepost.model.kernel.composition import Composer
@@ -47,9 +48,9 @@ class SimulatedCluster(DiskFaults):
 
     Implements `fencepost.nemesis.core.cluster.Cluster`.
 
-    controllers, brokers, zookeepers, client_ids: node ids by role; empty if the mode has no such role.
+    controllers, brokers, zookeepers, stores, client_ids: node ids by role; empty if the mode has no such role.
     racks: node id -> rack, for the nodes that have one.
-    servers: every node except the clients, by id.
+    servers: every node except the clients and the store, by id.
     """
 
     controllers: tuple[int, ...] = ()
@@ -71,6 +72,8 @@ class SimulatedCluster(DiskFaults):
         self.brokers = shape.broker_ids()
         self.client_ids = shape.client_ids()
         self.servers: dict[int, Any] = {}
+        self._store = RemoteStore(self.simulation, self.network) if config.remote_storage_enable else None
+        self.stores = () if self._store is None else (self._store.node_id,)
         #: Set if real clients connect; see `nemesis.core.cluster.ProtocolFaults`.
         self.protocol_faults: Any = None
         self.dependency_faults: Any = None
@@ -98,7 +101,7 @@ class SimulatedCluster(DiskFaults):
 
     def start(self) -> None:
         """Start every process."""
-        for node in (*self.servers.values(), *self.clients):
+        for node in (*self.servers.values(), *map(self.node, self.stores), *self.clients):
             node.start()
 
     def run_until(self, end_us: int) -> None:
@@ -205,6 +208,11 @@ class SimulatedCluster(DiskFaults):
     def lose(self, source: int, destination: int, per_mille: int) -> None:
         """Add to the message loss rate of one directed link; a negative value undoes that."""
         self.network.links.lose(source, destination, per_mille)
+
+    def lose_store_answers(self, broker: int, faults: int) -> None:
+        """Let the store carry out the broker's writes without an answer; a negative number undoes that."""
+        assert self._store is not None
+        self._store.muted[broker] += faults
 
     def hold(self, source: int, destination: int) -> None:
         """Hold messages in the destination's sockets, on the connections that are open now."""

@@ -1,7 +1,7 @@
 """Kafka in ZooKeeper mode with its ensemble and its clients."""
 
 from fencepost.histories.header import Header
-from fencepost.histories.vocabulary import OBSERVATIONS
+from fencepost.histories.vocabulary import OBSERVATIONS, Section, declared_in
 from fencepost.model.client.client_node import ClientNode
 from fencepost.model.cluster.ensemble_commits import EnsembleCommits
 from fencepost.model.cluster.simulated_cluster import ClusterSetup, SimulatedCluster
@@ -22,6 +22,7 @@ class ZkCluster(SimulatedCluster):
 
     ABSENT_OBSERVATIONS = (
         *(name for name in OBSERVATIONS if name.startswith(("raft-", "migration-", "share-"))),
+        *declared_in(Section.TIERED_STORAGE),
         "broker-registration",
         "broker-heartbeat",
         "broker-changed",

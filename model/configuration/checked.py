@@ -9,10 +9,11 @@ import re
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 
+from fencepost.histories.tiered_storage import OF_METADATA_TOPIC
 from fencepost.model.configuration.known import (
-    MODELLED_OF_TOPICS,
     NODE_PROPERTIES,
     OLD_CONSUMER,
+    READ_OF_TOPICS,
     RELEASES,
     TOPIC_PROPERTIES,
     client_fields,
@@ -130,6 +131,11 @@ class GivenProperties:
         """The names that are accepted but not used. The names of plug-ins come last."""
         return [*self.not_modelled, *self.plugins]
 
+    def set_aside(self, name: str) -> None:
+        """Count a property as not modelled, because the model lacks it in this mode."""
+        if self.modelled.pop(name, None) is not None:
+            self.not_modelled.append(name)
+
     def refuse(self, item: Property, lines: Iterable[str]) -> None:
         """Reject a property with these error lines."""
         self.errors += [f"{line}{self.hint(item)}" for line in lines]
@@ -201,7 +207,7 @@ def _modelled_names(scope: str) -> Iterable[str]:
     """Return the names that the model uses in this scope."""
     names: dict[str, Iterable[str]] = {
         "broker": server_fields(),
-        "topic": MODELLED_OF_TOPICS,
+        "topic": READ_OF_TOPICS,
         OLD_CONSUMER: old_consumer_fields(),
     }
     return names.get(scope, client_fields())
@@ -278,7 +284,11 @@ def _is_too_low_for_model(item: Property) -> bool:
 
 def _has_effect(name: str, scope: str, release: str) -> bool:
     """Return whether the property has an effect in this release. Fencepost's own properties always have."""
-    return name in definitions(scope, release) or name.startswith("fencepost.") or name in _ALWAYS_MODELLED
+    return (
+        name in definitions(scope, release)
+        or name.startswith(("fencepost.", OF_METADATA_TOPIC))
+        or name in _ALWAYS_MODELLED
+    )
 
 
 def _authorizer(given: GivenProperties, item: Property) -> str:

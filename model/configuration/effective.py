@@ -16,6 +16,7 @@ from dataclasses import Field, dataclass, fields
 from types import MappingProxyType
 from typing import Any
 
+from fencepost.histories.tiered_storage import OF_METADATA_TOPIC
 from fencepost.model.configuration.checked_zookeeper import check_zookeeper_value
 from fencepost.model.configuration.known import client_fields, modelled_fields, old_consumer_fields, zookeeper_fields
 from fencepost.model.configuration.modelled import (
@@ -123,6 +124,9 @@ def effective_config(
         _fit_to_brokers(values, given, brokers)
         _fit_state_log(values, given, brokers, _TRANSACTIONS_REPLICATION, _TRANSACTIONS_MIN_ISR)
         _fit_state_log(values, given, brokers, f"{_SHARE_TOPIC}.replication.factor", f"{_SHARE_TOPIC}.min.isr")
+        _fit_state_log(
+            values, given, brokers, f"{OF_METADATA_TOPIC}.replication.factor", f"{OF_METADATA_TOPIC}.min.isr"
+        )
     for low, relation, high in _ORDERED_BY_KAFKA if is_own else _ORDERED:
         fits = values[low] < values[high] if relation == "less than" else values[low] <= values[high]
         if not fits:
@@ -225,7 +229,7 @@ def _fit_state_log(
     if replication not in given:
         least = values[min_isr] if min_isr in given else 1
         values[replication] = min(brokers, max(least, values[replication]))
-    if min_isr not in given:
+    if min_isr not in given and values[replication] > 0:  # -1 stands for the default of topics
         values[min_isr] = min(values[min_isr], values[replication])
 
 

@@ -9,7 +9,7 @@ from fencepost.model.configuration.effective import AS_CONFIGURED, SHORTENED, Ef
 from fencepost.model.configuration.known import (
     KAFKA_DEFAULT_ORIGIN,
     LOG_DIRECTORIES,
-    MODELLED_OF_TOPICS,
+    READ_OF_TOPICS,
     modelled_fields,
 )
 from fencepost.model.configuration.modelled import NEVER, field_text
@@ -52,7 +52,7 @@ def key_settings(
     sources: name -> where the user set it.
     topic_config: the config with which every topic of the run is created.
     """
-    topic_overrides = {MODELLED_OF_TOPICS[name]: (name, value) for name, value in topic_config.items()}
+    topic_overrides = {READ_OF_TOPICS[name]: (name, value) for name, value in topic_config.items()}
     settings = []
     for name in _KEY_SETTINGS:
         if name in topic_overrides:

@@ -20,6 +20,7 @@ from itertools import pairwise
 from typing import Any
 
 from fencepost.histories.suggestions import nearest
+from fencepost.histories.tiered_storage import TIERED_BROKERS, TIERED_TOPIC
 from fencepost.model.configuration.modelled import ClientConfig, KafkaConfig, OldConsumerConfig, ZooKeeperConfig
 from fencepost.model.configuration.properties_file import Property
 
@@ -62,6 +63,8 @@ TOPIC_PROPERTIES: Mapping[str, str] = {
 LOG_PROPERTIES: Mapping[str, str] = {
     "cleanup.policy": "log.cleanup.policy",
     "delete.retention.ms": "log.cleaner.delete.retention.ms",
+    "local.retention.bytes": "log.local.retention.bytes",
+    "local.retention.ms": "log.local.retention.ms",
     "max.compaction.lag.ms": "log.cleaner.max.compaction.lag.ms",
     "min.cleanable.dirty.ratio": "log.cleaner.min.cleanable.ratio",
     "min.compaction.lag.ms": "log.cleaner.min.compaction.lag.ms",
@@ -72,6 +75,8 @@ LOG_PROPERTIES: Mapping[str, str] = {
 }
 #: Both of these.
 MODELLED_OF_TOPICS: Mapping[str, str] = {**TOPIC_PROPERTIES, **LOG_PROPERTIES}
+#: All that the model reads -> a broker property with the same values. That of tiered storage is not a default.
+READ_OF_TOPICS: Mapping[str, str] = {**MODELLED_OF_TOPICS, TIERED_TOPIC: TIERED_BROKERS}
 
 #: The scope of the properties of the consumer before 0.9.
 OLD_CONSUMER = "old consumer"

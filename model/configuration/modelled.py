@@ -136,6 +136,18 @@ class KafkaConfig:
     log_flush_interval_messages: int = _number("log.flush.interval.messages", NEVER, low=1)
     log_flush_interval_us: int | None = _ms("log.flush.interval.ms", None)
     log_flush_scheduler_interval_us: int = _ms("log.flush.scheduler.interval.ms", NEVER)
+    # Tiered storage (KIP-405)
+    remote_storage_enable: bool = _flag("remote.log.storage.system.enable", False)
+    remote_task_interval_us: int = _ms("remote.log.manager.task.interval.ms", 30_000, 200, low=1)
+    remote_fetch_max_wait_us: int = _ms("remote.fetch.max.wait.ms", 500, 50, low=1)
+    remote_metadata_partitions: int = _number("rlmm.config.remote.log.metadata.topic.num.partitions", 50, 1, low=1)
+    remote_metadata_replication_factor: int = _number(
+        "rlmm.config.remote.log.metadata.topic.replication.factor", 3, low=-1
+    )
+    remote_metadata_min_isr: int = _number("rlmm.config.remote.log.metadata.topic.min.isr", 2, low=1)
+    log_local_retention_bytes: int = _number("log.local.retention.bytes", -2, low=-2)
+    log_local_retention_us: int = _ms("log.local.retention.ms", -2, low=-2)
+
     # Segments, retention and compaction. Of the properties for one time, that with the smallest unit counts.
     log_segment_bytes: int = _number("log.segment.bytes", 1 << 30, low=14)
     log_roll_us: int | None = _ms("log.roll.ms", None, low=1)

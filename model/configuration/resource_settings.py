@@ -7,7 +7,8 @@ import re
 from collections.abc import Callable, Mapping
 from decimal import Decimal
 
-from fencepost.model.configuration.known import Definition, definitions
+from fencepost.histories.tiered_storage import AS_WHOLE_LOG, TIERED_BROKERS, TIERED_TOPIC, is_on
+from fencepost.model.configuration.known import LOG_PROPERTIES, Definition, definitions
 from fencepost.model.configuration.properties_file import Property, PropertyError
 from fencepost.model.configuration.releases import TABLE
 from fencepost.model.configuration.values import check_defined, refused
@@ -25,7 +26,7 @@ _ONLY_IN_KRAFT = ("remote.log.copy.disable", "remote.log.delete.on.disable")
 
 
 def check_topic(own: Mapping[str, str], release: str, mode: str, broker_value: BrokerValue, where: str) -> None:
-    """Raise PropertyError if brokers without tiered storage refuse a topic with these settings."""
+    """Raise PropertyError if brokers refuse a topic with these settings."""
     for name, value in own.items():
         item = Property(name, value.strip(), where)
         definition = _definition(item, "topic", release)
@@ -33,15 +34,35 @@ def check_topic(own: Mapping[str, str], release: str, mode: str, broker_value: B
             check_defined(item, definition)
         elif not _REPLICAS.fullmatch(item.value):
             raise refused(item, "* or a list of PARTITION:BROKER")
-        if item.value.lower() == "true" and name == "remote.storage.enable":
-            raise refused(item, "false, because the cluster has no tiered storage")
         if item.value.lower() == "true" and name in _ONLY_IN_KRAFT and mode != "kraft":
             raise refused(item, "false on ZooKeeper")
+    if why := why_not_tiered(own, broker_value):
+        raise PropertyError(f"{where}: {why}")
     least_ms, most_ms = (int(own.get(name) or broker_value(of_brokers) or 0) for name, of_brokers in _LAGS.items())
     if least_ms > most_ms:
         raise PropertyError(
             f"{where}: min.compaction.lag.ms={least_ms}: must be at most max.compaction.lag.ms ({most_ms})"
         )
+
+
+def why_not_tiered(own: Mapping[str, str], broker_value: BrokerValue) -> str | None:
+    """Return why a topic whose settings are each valid cannot have the tiered storage that it asks for, or None."""
+
+    def value_of(name: str) -> str | None:
+        return own.get(name) or broker_value(LOG_PROPERTIES[name])
+
+    if not is_on(own.get(TIERED_TOPIC)):
+        return None
+    if not is_on(broker_value(TIERED_BROKERS)):
+        return f"{TIERED_TOPIC}=true: the cluster has no tiered storage; it needs KRaft and {TIERED_BROKERS}=true"
+    if "compact" in (value_of("cleanup.policy") or ""):
+        return f"{TIERED_TOPIC}=true: a compacted topic cannot be tiered"
+    for name in ("retention.ms", "retention.bytes"):
+        whole = int(value_of(name) or -1)
+        local = int(value_of(f"local.{name}") or AS_WHOLE_LOG)
+        if whole >= 0 and (local == -1 or local > whole):
+            return f"local.{name}={local}: must be at most {name} ({whole})"
+    return None
 
 
 def check_group(own: Mapping[str, str], release: str, broker_value: BrokerValue, where: str) -> None:

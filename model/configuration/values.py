@@ -10,7 +10,7 @@ from dataclasses import Field
 from typing import Any
 
 from fencepost.model.configuration.known import (
-    MODELLED_OF_TOPICS,
+    READ_OF_TOPICS,
     RELEASES,
     Definition,
     definitions,
@@ -37,7 +37,7 @@ _NAMES = re.compile(r"(\(case insensitive\) )?\[([^\[\]:]+)\]")
 
 def check_value(item: Property) -> int | bool | str:
     """Return the value in the model's units (microseconds for times). Raises PropertyError if it is invalid."""
-    return _checked(item, modelled_fields()[MODELLED_OF_TOPICS.get(item.name, item.name)])
+    return _checked(item, modelled_fields()[READ_OF_TOPICS.get(item.name, item.name)])
 
 
 def check_old_consumer_value(item: Property) -> int | bool | str:
@@ -132,7 +132,7 @@ def _unit_words(unit: str) -> str:
 
 
 def _check_text(item: Property) -> str:
-    if (of_brokers := MODELLED_OF_TOPICS.get(item.name, item.name)) in MODELLED_OF_TOPICS.values():
+    if (of_brokers := READ_OF_TOPICS.get(item.name, item.name)) in READ_OF_TOPICS.values():
         check_defined(item, definitions("broker", RELEASES[-1])[of_brokers])
     if item.name == "super.users":
         for principal in filter(None, (part.strip() for part in item.value.split(";"))):

@@ -6,12 +6,14 @@ accepted if Kafka knows their names, and have no effect.
 """
 
 import re
+from collections.abc import Mapping
 from typing import Any
 
+from fencepost.histories.tiered_storage import TIERED_BROKERS, TIERED_TOPIC, is_on
 from fencepost.model.configuration.known import LOG_PROPERTIES, known_names
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.configuration.releases import ELR_FEATURE
-from fencepost.model.configuration.resource_settings import is_group_setting
+from fencepost.model.configuration.resource_settings import is_group_setting, why_not_tiered
 from fencepost.model.configuration.values import whole_number
 from fencepost.model.controller.result import Result, refused
 from fencepost.model.metadata.image import MetadataImage
@@ -29,6 +31,8 @@ _LOWEST = {
     "delete.retention.ms": 0,
     "flush.messages": 1,
     "flush.ms": 0,
+    "local.retention.bytes": -2,
+    "local.retention.ms": -2,
     "max.compaction.lag.ms": 1,
     "min.compaction.lag.ms": 0,
     "retention.bytes": -(2**63),
@@ -89,9 +93,18 @@ class ConfigurationControl:
         error = self._missing_resource(resource_type, resource_name)
         if error is not None:
             return refused(error)
+        if resource_type == "topic" and not self._keeps_tiering_valid(resource_name, key, value):
+            return refused(errors.INVALID_CONFIG)
         if self._image.config(resource_type, resource_name, key) == value:
             return Result(response=AdminResponse(None))
         return Result([ConfigRecord(resource_type, resource_name, key, value)], AdminResponse(None))
+
+    def _keeps_tiering_valid(self, topic: str, key: str, value: str | None) -> bool:
+        """Tiered storage stays on. Not modelled: with remote.log.delete.on.disable, Kafka can switch it off."""
+        if key == TIERED_TOPIC and not is_on(value):
+            return not is_on(self._image.config("topic", topic, key))
+        own = {place[2]: text for place, text in self._image.configs.items() if place[:2] == ("topic", topic)}
+        return is_valid_tiering(own | {key: value or ""}, self._config)
 
     def splits_minimum(self, broker: str, value: str | None) -> bool:
         """Return whether leaders could get another minimum than the one that decides who is eligible (KAFKA-16540).
@@ -117,6 +130,12 @@ def is_legal_topic_name(name: str) -> bool:
     return name not in (".", "..") and _LEGAL_TOPIC_NAME.fullmatch(name) is not None
 
 
+def is_valid_tiering(own: Mapping[str, str], config: KafkaConfig) -> bool:
+    """Return whether a topic with these settings is not tiered, or may be."""
+    defaults = {TIERED_BROKERS: str(config.remote_storage_enable), "log.cleanup.policy": config.log_cleanup_policy}
+    return why_not_tiered(own, defaults.get) is None
+
+
 def is_valid_config(resource_type: str, name: str, value: str) -> bool:
     """Return whether Kafka's validator accepts the value."""
     if resource_type == "group":
@@ -131,6 +150,6 @@ def is_valid_config(resource_type: str, name: str, value: str) -> bool:
         return _RATIO.fullmatch(value.strip()) is not None and float(value) <= 1
     if name == "cleanup.policy":
         return all(policy.strip() in ("compact", "delete") for policy in value.split(",") if value)
-    if name == UNCLEAN_LEADER_ELECTION_ENABLE:
+    if name in (UNCLEAN_LEADER_ELECTION_ENABLE, TIERED_TOPIC):
         return value.lower() in ("true", "false")
     return resource_type != "topic" or name in known_names("topic")

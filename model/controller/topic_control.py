@@ -10,7 +10,7 @@ Not modelled: topic policies, and the limit of 10,000 partitions per request.
 from typing import Any
 
 from fencepost.model.configuration.modelled import KafkaConfig
-from fencepost.model.controller.configuration_control import is_legal_topic_name, is_valid_config
+from fencepost.model.controller.configuration_control import is_legal_topic_name, is_valid_config, is_valid_tiering
 from fencepost.model.controller.heartbeat_manager import HeartbeatManager
 from fencepost.model.controller.replication_control import ReplicationControl
 from fencepost.model.controller.result import Result, refused
@@ -49,6 +49,8 @@ class TopicControl:
         if name in self._image.topics:
             return refused(errors.TOPIC_ALREADY_EXISTS)
         if not all(is_valid_config("topic", key, str(configs[key])) for key in configs):
+            return refused(errors.INVALID_CONFIG)
+        if not is_valid_tiering({key: str(value) for key, value in configs.items()}, self._config):
             return refused(errors.INVALID_CONFIG)
         manual = arguments.get("assignments")
         chosen = self._check_manual(manual, len(manual[0])) if manual else self._place(arguments, heartbeats)

@@ -10,6 +10,8 @@ from fencepost.model.protocol.records import Payload, RecordBatch
 
 #: The special timestamps of ListOffsets.
 LATEST, EARLIEST, MAX_TIMESTAMP = -1, -2, -3
+#: Those of tiered storage: the start of the local log, the last remote offset, and the first that is yet to be copied.
+EARLIEST_LOCAL, LATEST_TIERED, EARLIEST_PENDING_UPLOAD = -4, -5, -6
 
 
 @dataclass(slots=True)
@@ -56,6 +58,7 @@ class FetchRequest:
     replica_epoch: the follower's broker epoch, or -1 if unknown.
     current_leader_epoch: -1 skips the epoch check.
     last_fetched_epoch: -1 if the log is empty or the sender is older than Kafka 2.7.
+    max_wait_us: a negative one does not even wait for tiered storage.
     max_bytes: the limit of the response. Its first batch is sent even if that is larger (KIP-74).
     read_committed: read only below the last stable offset, and list the aborted transactions.
     name: the name of the partition, such as "orders-0".
@@ -89,6 +92,7 @@ class FetchResponse:
     aborted: for read_committed, (producer id, first offset) of the aborted transactions that overlap the batches.
     epochs: for a follower behind the log start, (epoch, start offset) of the epochs that began below it. Kafka sends
     none, and restores them only from tiered storage.
+    local_start_offset: set only if the fetch is below it. A follower then also gets all epochs; Kafka's asks for both.
     """
 
     error: str | None
@@ -101,6 +105,12 @@ class FetchResponse:
     last_stable_offset: int = -1
     aborted: tuple[tuple[int, int], ...] = ()
     epochs: tuple[tuple[int, int], ...] = ()
+    local_start_offset: int = 0
+
+    @property
+    def awaits_store(self) -> bool:
+        """Whether a consumer's records have yet to come from tiered storage."""
+        return self.local_start_offset > 0 and not self.batches
 
 
 @dataclass(slots=True)
@@ -145,7 +155,7 @@ class OffsetsForLeaderEpochResponse:
 
 @dataclass(slots=True)
 class ListOffsetsRequest:
-    """ListOffsets (2): `timestamp` is LATEST, EARLIEST, MAX_TIMESTAMP, or a time in microseconds.
+    """ListOffsets (2): `timestamp` is one of the special timestamps, or a time in microseconds.
 
     read_committed: the log ends at the last stable offset, and not at the high watermark.
     """

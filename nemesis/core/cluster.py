@@ -53,6 +53,10 @@ class Cluster(Protocol):
         """The ids of the ZooKeeper servers. Empty in KRaft mode."""
 
     @property
+    def stores(self) -> Sequence[int]:
+        """The id of the store, if tiered storage is simulated."""
+
+    @property
     def client_ids(self) -> Sequence[int]: ...
 
     @property
@@ -144,6 +148,9 @@ class Cluster(Protocol):
 
     def move_controller(self, node_id: int) -> None:
         """Restart the controller at another address, with its disk."""
+
+    def lose_store_answers(self, broker: int, faults: int) -> None:
+        """Let the store carry out the broker's writes without an answer; a negative number undoes that."""
 
     def expire_records(self, partition: str, position: int) -> int | None:
         """Move the log's start halfway from an offset to the high watermark. Return it, or None if it cannot move."""

@@ -204,8 +204,8 @@ class Bridge(LinkKind):
 
 
 def everyone(cluster: Cluster) -> list[int]:
-    """Return all servers and clients."""
-    return [*servers(cluster), *cluster.client_ids]
+    """Return all servers and clients, and the store."""
+    return [*servers(cluster), *cluster.stores, *cluster.client_ids]
 
 
 def nodes_of(cluster: Cluster, others: str) -> Sequence[int]:

@@ -13,6 +13,7 @@ class FakeCluster:
     controllers = (101, 102, 103)
     brokers = (1, 2, 3)
     zookeepers: tuple[int, ...] = ()
+    stores: tuple[int, ...] = ()
     client_ids = (1001, 1002)
 
     def __init__(self) -> None:

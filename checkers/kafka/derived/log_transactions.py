@@ -113,6 +113,12 @@ class LogTransactions:
         self.keys.add(event.key)
         self._batches.note(event, log.entries)
 
+    def highest_stable_offset(self, key: str, log: ReplicaLog) -> int:
+        """Return the replica's last stable offset, if it knows nothing of the records that it has skipped."""
+        high_watermark = log.high_watermark or 0
+        unstable = self.of(key, log).unstable(high_watermark)
+        return max(log.start, min([high_watermark, *(transaction.first_kept(log) for transaction in unstable)]))
+
     def of(self, key: str | None, log: ReplicaLog) -> Replay:
         """Continue the replay of the log, or start again if the log was truncated."""
         replay = self._replays.get(log)

@@ -10,6 +10,9 @@ clock that passes its `Deadline`.
 *UnfencedBoundedTime*, *LeaderBoundedTime*, *IsrBoundedTime*, *CoordinatorBoundedTime*, *CommitBoundedTime.* This needs
 an active controller that reaches a healthy majority of the quorum or the ensemble, and the brokers involved.
 
+*IsrBoundedTime.* A follower that is behind its leader's local log also needs the store and the metadata of tiered
+storage. Its limit restarts when it is rebuilt from there.
+
 Examples of violations:
 
 - ControllerBoundedTime: the leader of the quorum dies. Each new leader resigns before its controller becomes active.
@@ -44,6 +47,7 @@ from fencepost.checkers.policy.causes import DELETED_TOPIC, Reason
 from fencepost.checkers.state.event_index import NOW
 from fencepost.checkers.state.fault_windows import FOREVER_US, Needs, ProcessEvent
 from fencepost.checkers.state.metadata_view import identity
+from fencepost.checkers.state.remote_tier import RemoteTier
 from fencepost.checkers.state.settings import MIN_ISR
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
@@ -52,6 +56,7 @@ from fencepost.histories.event import OBSERVE, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.header import Header, RecoveryPart
 from fencepost.histories.partition_names import key_of
+from fencepost.histories.tiered_storage import REMOTE_METADATA_TOPIC
 
 CONTROLLER = timed_rule(
     "ControllerBoundedTime",
@@ -110,6 +115,7 @@ class DuringFaults(DeadlineChecker):
     def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
         self._limits_us: dict[RecoveryPart, int] = defaultdict(int, header.recovery_us)
+        self._tier = RemoteTier(header, state)
         self._is_zookeeper_mode = header.mode in (ZK, MIGRATION)
         #: The ZooKeeper servers, or the voter set in force and the other sets that some voters still use.
         self._quorums = [tuple(header.zookeepers) if self._is_zookeeper_mode else state.voters.known]
@@ -355,6 +361,8 @@ class DuringFaults(DeadlineChecker):
     def _update_partition(self, name: str, event: Event) -> None:
         """Start or stop the partition's clocks: for its commits, its leader, its coordinator and its ISR."""
         self.reconsider_key(name)
+        if name.startswith(REMOTE_METADATA_TOPIC):
+            self.reconsider()  # the followers of tiered partitions may wait for it
         metadata, leader = self.state.metadata, self._leaders.get(name, _NO_LEADER)
         state = metadata.partitions.get(name)
         if state is None:
@@ -421,7 +429,9 @@ class DuringFaults(DeadlineChecker):
         process = self.state.timeline.last(NOW, ev.BrokerState, node=clock.node)
         is_stale = process is not None and process.incarnation_id != self.state.metadata.brokers[clock.node].incarnation
         for needs in self._with_leader(clock, [(clock.node,)], changes_isr=True):
-            yield needs._replace(extra_us=needs.extra_us + self._limits_us["brokers"]) if is_stale else needs
+            since_us = max(needs.not_before_us, self._tier.catch_up_since_us(clock.key, clock.node))
+            session_us = self._limits_us["brokers"] if is_stale else 0
+            yield needs._replace(not_before_us=since_us, extra_us=needs.extra_us + session_us)
 
     def _commit_needs(self, clock: Clock) -> Iterable[Needs]:
         metadata = self.state.metadata

@@ -74,7 +74,7 @@ class Commitment(BaseChecker):
 
     @handles()
     def _started_over(self, event: ev.LogReset) -> None:
-        self._ends[event.node, event.key, event.topic_id] = event.log_start_offset
+        self._ends[event.node, event.key, event.topic_id] = event.end_offset
         self._resets[event.node, event.key, event.topic_id] = event
 
     @handles()

@@ -10,6 +10,7 @@ from fencepost.checkers.core.routing import handles
 from fencepost.checkers.kafka.deadlines import RecoveryChecker, timed_rule
 from fencepost.checkers.policy.causes import MOVED_CLOCK, NOT_YET_DUE
 from fencepost.checkers.state.fault_windows import Needs
+from fencepost.checkers.state.remote_tier import RemoteTier
 from fencepost.checkers.state.settings import CLEANUP_POLICY, RETENTION_TIME, SEGMENT_TIME
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
@@ -41,6 +42,8 @@ class OverdueRetention(RecoveryChecker):
         for name, state in self.state.metadata.partitions.items():
             if name not in self.state.ledger.partitions or topic_of(name).startswith("__"):
                 continue
+            if RemoteTier(self.header, self.state).is_tiered(name):
+                continue  # TieringCatchesUp checks both of its tiers.
             if self.state.faults.clock_error_us:
                 self.skip(EXPIRED_DELETED, MOVED_CLOCK)
             elif recovered is None or state.leader < 0 or end.time_us <= self._due_us(state.leader, recovered):

@@ -9,7 +9,7 @@ record is 3 s old.
 
 *OnlyExpiredPrefixDeleted.* The settings that have reached this broker count, in Kafka's order of precedence. A
 DeleteRecords explains a deletion only while one of its attempts is open. A real client's DeleteRecords and the fault
-`retention` may delete any record below the high watermark.
+`retention` may delete any record below the high watermark. Of a tiered log, each record of both tiers counts once.
 
 *NoOffsetReused.* Example: retention empties a log that ends at offset 40, and the next record gets offset 0.
 
@@ -114,6 +114,8 @@ class Retention(BaseChecker):
             self._deletions.append(event)
         elif event.why == "request" and not self._is_requested(event, high_watermark):
             self._report(ONLY_EXPIRED, event, "no client had asked for that offset")
+        elif event.why == "remote" and not self.header.has_simulated_store:
+            self._report(ONLY_EXPIRED, event, "the cluster has no tiered storage")
         elif event.why == "pruning" and topic_of(event.key) != SHARE_TOPIC:
             self._report(ONLY_EXPIRED, event, "only a share coordinator prunes its log")
 
@@ -144,9 +146,9 @@ class Retention(BaseChecker):
         self._last[self._log(event)] = event
         self.compared(ONLY_EXPIRED)
         self.compared(RETURNS)
-        if event.old_end_offset > event.log_start_offset:
+        if event.old_end_offset > event.end_offset:
             self._report(ONLY_EXPIRED, event, f"it also discarded the records up to offset {event.old_end_offset}")
-        else:
+        elif event.log_start_offset:
             self._check_leaders_start(event, event.leader)
 
     def _check_leaders_start(self, event: ev.LogStart | ev.LogReset, leader: int) -> None:

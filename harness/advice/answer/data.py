@@ -58,6 +58,7 @@ def _retention(advice: Advice) -> dict[str, Any]:
     by_time, by_size = advice.outlook.shortest(TIME), advice.outlook.shortest(SIZE)
     return {
         "records_ms": by_time and by_time[0],
+        "store_outage": advice.outlook.store_outage or None,
         "partition_bytes": by_size and by_size[0],
         "offsets_ms": offsets_retention_ms(advice),
         "findings": [

@@ -16,7 +16,6 @@ from fencepost.checkers.core.decision import Evidence
 from fencepost.harness.advice.assessing.changes import SettingChange, more_brokers
 from fencepost.harness.advice.cluster.deployment import DeploymentFacts
 from fencepost.harness.advice.cluster.subjects import AdviceSubject, ReplicaState
-from fencepost.harness.advice.cluster_files.described.topics import REMOTE_METADATA_TOPIC
 from fencepost.harness.advice.names import some_topics
 from fencepost.harness.advice.results.outcome import PERMANENT_US, UNTIL_REPAIRED_US, FailureOutcome
 from fencepost.harness.advice.results.rows import LOSING_DISKS, ONE_NODE, RANDOM, ROWS
@@ -25,6 +24,7 @@ from fencepost.harness.advice.retention.outlook import Outlook
 from fencepost.harness.runtime.text.words import joined
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.plurals import count
+from fencepost.histories.tiered_storage import REMOTE_METADATA_TOPIC, TIERED_BROKERS, TIERED_TOPIC
 from fencepost.model.configuration.cluster.precedence import (
     MIN_ISR,
     MIN_ISR_CAPPED,
@@ -125,6 +125,8 @@ def problems(subject: AdviceSubject, known: Circumstances, table: Table) -> list
 
 def _unmodelled(subject: AdviceSubject, known: Circumstances) -> Iterator[Problem]:
     for name in dict.fromkeys((*subject.unmodelled, *known.unmodelled)):
+        if name in (TIERED_BROKERS, TIERED_TOPIC) and subject.spec.mode == "kraft":
+            continue
         effect, reach, _ = UNMODELLED[name]
         if reach in _ROWS_OF and (name != PLACEMENT_OF_TRANSACTIONS or subject.is_transaction_log):
             whose = f" of {some_topics(subject.topics)}" if name in subject.unmodelled else ""

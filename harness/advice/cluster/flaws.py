@@ -6,6 +6,7 @@ of the model, so `fencepost bugs replay ID` shows it.
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
+from operator import attrgetter
 from typing import NamedTuple
 
 from fencepost.harness.advice.cluster.releases import Release
@@ -95,6 +96,14 @@ _EMPTY_IN_ISR = "a broker that lost data can rejoin the ISR and be elected"
 _LATE_END = "a late EndTxn of protocol version 1 ends the next transaction"
 _TORN = "two coordinator failovers commit only a part of a transaction"
 _FLAWS = (
+    _Flaw(
+        "KAFKA-20732",
+        "kraft",
+        "with retention.bytes, a new leader can delete tiered records early",
+        attrgetter("is_tiered"),
+        first=(3, 9),
+        fixed=(4, 4),
+    ),
     _Flaw("KAFKA-1211", "zk", "two quick leader changes lose acknowledged records", _is_replicated, fixed=(0, 11)),
     _Flaw("KAFKA-6361", "zk", "replicas diverge after two quick leader changes", _is_replicated, fixed=(2, 0)),
     _Flaw("KAFKA-7395", "zk", "a deposed leader can lose acknowledged records", _is_replicated, fixed=(2, 1)),

@@ -17,6 +17,7 @@ from fencepost.harness.advice.cluster_files.described.slots import HostedLimits
 from fencepost.harness.advice.cluster_files.described.topics import DescribedTopic, with_topic
 from fencepost.harness.simulation.spec import RunSpec, config_of
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
+from fencepost.histories.tiered_storage import TIERED_TOPIC, is_on
 from fencepost.model.configuration.cluster.precedence import MIN_ISR, OFFSETS_REPLICATION, UNCLEAN
 from fencepost.model.configuration.known import TOPIC_PROPERTIES
 from fencepost.model.configuration.modelled import NEVER
@@ -92,6 +93,12 @@ class AdviceSubject:
     def is_unclean(self) -> bool:
         """Whether a replica from outside the ISR may be elected."""
         return self.setting(UNCLEAN).lower() == "true"
+
+    @property
+    def is_tiered(self) -> bool:
+        """Whether its topics are simulated with tiered storage."""
+        is_asked = TIERED_TOPIC in self.unmodelled or is_on(self.spec.topic_config.get(TIERED_TOPIC))
+        return is_asked and self.spec.mode == "kraft"
 
     @property
     def is_transaction_log(self) -> bool:

@@ -19,6 +19,7 @@ from fencepost.checkers.kafka.run.requested_faults import injected_faults
 from fencepost.harness.advice.cluster.layout import layout_of
 from fencepost.harness.advice.cluster.subjects import AdviceSubject
 from fencepost.harness.advice.failures.scenario_run import reduced
+from fencepost.harness.advice.failures.tiering import simulated_spec
 from fencepost.harness.advice.results.outcome import NOTHING_ACKNOWLEDGED, DataLoss, FailureOutcome
 from fencepost.harness.results.runs.run import RunResult, run
 from fencepost.harness.simulation.spec import RunSpec, config_of
@@ -37,11 +38,13 @@ _LOSS_RULES = (COMPLETENESS.name, ACKED.name, _OFFSETS, _METADATA)
 #: The workload has two groups, so more partitions of __consumer_offsets would be idle.
 _OFFSETS_PARTITIONS = 3
 _BROKERS = 3
+_LOCAL_RECORDS = 4
 
 
 def random_spec(subject: AdviceSubject, seed: int) -> RunSpec:
     """Return the spec of one seed, with the brokers that the replicas need; at least three if the cluster has them."""
-    spec, layout = subject.spec, layout_of(subject)
+    spec = simulated_spec(subject, _LOCAL_RECORDS)
+    layout = layout_of(subject)
     layout = replace(layout, brokers=max(layout.brokers, min(_BROKERS, spec.shape.brokers)))
     partitions = min(_OFFSETS_PARTITIONS, config_of(spec).kafka.offsets_topic_num_partitions)
     return replace(reduced(spec, layout, spec.shape.clients, partitions), seed=seed)

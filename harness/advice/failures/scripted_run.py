@@ -61,13 +61,14 @@ from fencepost.harness.simulation.spec import RunSpec, config_of
 from fencepost.harness.simulation.workload import GROUPS
 from fencepost.histories.event import OK
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
+from fencepost.histories.tiered_storage import REMOTE_METADATA_TOPIC, TIERED_TOPIC, is_on
 from fencepost.histories.vocabulary import FinalOffsets, FinalRead
 from fencepost.histories.workload import Op
 from fencepost.model.configuration.modelled import NEVER
 from fencepost.nemesis.core.faults import Fault
 
 #: Each poll returns one of these records, so each commit has a new offset, also while writes are refused.
-_BACKLOG = 40
+BACKLOG = 40
 #: With acks below all, the maximum number of round trips that producers make during a leader's handover.
 _HANDOVER_WRITES = 200
 #: The number of attempts to get data acknowledged between two flushes.
@@ -171,6 +172,9 @@ class ScriptedRun:
             raise NoEvidenceError("the cluster does not start with these settings")
         self._ids = self._node_ids(active)
         placed = {TOPIC: layout.replicas, OFFSETS_TOPIC: layout.offsets}
+        is_tiered = is_on(self._spec.topic_config.get(TIERED_TOPIC))
+        if is_tiered:
+            placed[REMOTE_METADATA_TOPIC] = layout.replicas
         driver.pin(
             {topic: [[self._ids[position] for position in replicas]] for topic, replicas in placed.items() if replicas}
         )
@@ -188,15 +192,28 @@ class ScriptedRun:
         )
         self._await_recovery()
         driver.sleep(self._waits.step_us)
-        for client, records in ((FIRST, _BACKLOG), (SECOND, 1), (LATE, 1)):
+        if is_tiered:  # a segment of its own, because the backlog fills the next
+            driver.call(FIRST, limit_us, self._clients.write(confirmed=True))
+        for client, records in ((FIRST, BACKLOG), (SECOND, 1), (LATE, 1)):
             driver.call(client, limit_us, self._clients.write(confirmed=True) | Op(count=records))
         if not self._copies.acknowledged:
             raise NoEvidenceError("no record was acknowledged before the failure")
+        if is_tiered:
+            self._await_tiering()
         if self._has_groups:
             driver.send(CONSUMER, *consume(CONSUMER))
             if not (self._clients.serves(PROBE, limit_us) and self._clients.serves(CONSUMER, limit_us)):
                 raise NoEvidenceError("no offset was committed before the failure")
         self._await_recovery()
+
+    def _await_tiering(self) -> None:
+        """Wait until the first record is only in the store, and its metadata is on the disks."""
+        brokers = self._cluster.running_brokers()
+        hosted = [brokers[self._ids[position]].replica_manager.partitions for position in self._layout.replicas]
+        logs = [partitions[PARTITION].log for partitions in hosted]
+        if not self._driver.wait(lambda: all(log.local_start_offset for log in logs), self._waits.resume_us):
+            raise NoEvidenceError("no record moved to tiered storage before the failure")
+        self._driver.sleep(self._cluster.simulation.physics.dirty_expire_us)
 
     def _node_ids(self, active: int) -> list[int]:
         """Return the node at each position. The elected nodes get their positions, and the others fill the rest."""

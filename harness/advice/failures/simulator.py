@@ -12,6 +12,8 @@ from fencepost.harness.advice.cluster.subjects import AdviceSubject
 from fencepost.harness.advice.failures.random_runs import check_run, random_spec
 from fencepost.harness.advice.failures.scenario_run import ScenarioTask, simulate
 from fencepost.harness.advice.failures.scenarios import FailureScenario
+from fencepost.harness.advice.failures.scripted_run import BACKLOG
+from fencepost.harness.advice.failures.tiering import simulated_spec
 from fencepost.harness.advice.results.outcome import FailureOutcome, unknown
 from fencepost.harness.advice.results.table import RowResult
 from fencepost.harness.runtime.pool import WorkersLostError
@@ -49,7 +51,9 @@ class Simulator:
         cluster = (json.dumps(replace(subject.spec, sources={}).to_data(), sort_keys=True), layout)
         new = [case for case in _distinct(cases.values()) if (cluster, case) not in self._done]
         tasks = (
-            random_spec(subject, case) if isinstance(case, int) else ScenarioTask(subject.spec, layout, case)
+            random_spec(subject, case)
+            if isinstance(case, int)
+            else ScenarioTask(simulated_spec(subject, BACKLOG), layout, case)
             for case in new
         )
         if new and not self.interrupted:

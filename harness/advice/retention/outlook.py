@@ -12,7 +12,6 @@ from fencepost.harness.advice.cluster_files.described.stores import Purpose, usu
 from fencepost.harness.advice.cluster_files.described.topics import (
     KAFKAS_TOPICS,
     OF_RETENTION,
-    REMOTE_METADATA_TOPIC,
     DescribedTopic,
 )
 from fencepost.harness.advice.cluster_files.described.volumes import BrokerVolumes
@@ -27,6 +26,7 @@ from fencepost.harness.advice.retention.purposes import purpose_findings
 from fencepost.harness.advice.retention.space import Space, peak_bytes
 from fencepost.harness.advice.retention.units import size_words, time_words
 from fencepost.histories.group_partitions import SHARE_TOPIC
+from fencepost.histories.tiered_storage import REMOTE_METADATA_TOPIC, TIERED_BROKERS, is_on
 from fencepost.model.configuration.properties_file import Property
 
 _PERMANENT = "--permanent"
@@ -62,6 +62,8 @@ class Outlook:
     demand: str = ""
     #: Whether the input describes any topic of the user's.
     has_topics: bool = True
+    #: With tiered storage, how long the disks last without the store.
+    store_outage: str = ""
 
     @property
     def policies(self) -> list[Policy]:
@@ -198,7 +200,11 @@ def outlook_of(description: Description, options: RetentionOptions) -> Outlook:
         )
     ranked = sorted(dict.fromkeys(findings), key=lambda finding: list(Harm).index(finding.harm))
     has_topics = any(topic.name not in KAFKAS_TOPICS for topic in description.topics)
-    return Outlook(ranked, variants, volumes, brokers, space.demand(), has_topics=has_topics)
+    outage = space.store_outage()
+    stated = (*description.unmodelled, *options.of_brokers, *(item for own in nodes for item in own))
+    if not outage and not has_topics and any(item.name == TIERED_BROKERS and is_on(item.value) for item in stated):
+        outage = "for how long the disks last if the store is down, give the output of kafka-topics --describe"
+    return Outlook(ranked, variants, volumes, brokers, space.demand(), has_topics=has_topics, store_outage=outage)
 
 
 def _policies(description: Description, options: RetentionOptions, brokers: dict[str, Property]) -> Iterator[Policy]:

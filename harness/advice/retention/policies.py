@@ -7,6 +7,7 @@ from fencepost.harness.advice.cluster_files.described.stores import Purpose
 from fencepost.harness.advice.cluster_files.described.topics import OF_RETENTION, DescribedTopic
 from fencepost.harness.advice.names import some_topics
 from fencepost.histories.group_partitions import INTERNAL_TOPICS
+from fencepost.histories.tiered_storage import AS_WHOLE_LOG, TIERED_TOPIC, is_on
 from fencepost.model.configuration.cluster.precedence import REPLICATION
 from fencepost.model.configuration.properties_file import Property, PropertyError
 from fencepost.model.configuration.values import whole_number
@@ -26,8 +27,6 @@ _DEFAULTS = {
 }
 #: The units in which brokers take a time. The finest one that is set counts.
 _UNITS_MS = {"ms": 1, "minutes": 60_000, "hours": 3_600_000}
-#: A local limit with this value is that of the whole log (KIP-405).
-_AS_WHOLE_LOG = -2
 #: People write a huge number for "no limit". Debezium's own check is content with five years.
 _YEAR_MS = 365 * 86_400_000
 _ENDLESS = {TIME: 100 * _YEAR_MS, SIZE: 2**50}
@@ -69,7 +68,7 @@ class Policy:
         on_brokers: the limit of the part that is not only in tiered storage.
         """
         number = self.number(name)
-        if on_brokers and self.is_tiered and self.number(f"local.{name}") != _AS_WHOLE_LOG:
+        if on_brokers and self.is_tiered and self.number(f"local.{name}") != AS_WHOLE_LOG:
             number = self.number(f"local.{name}")
         endless = 5 * _YEAR_MS if (name, self.purpose) == (TIME, Purpose.SCHEMA_HISTORY) else _ENDLESS[name]
         return number if self.deletes and 0 <= number < endless else None
@@ -77,7 +76,9 @@ class Policy:
     @property
     def is_tiered(self) -> bool:
         """Whether its old segments move to tiered storage."""
-        return "remote.storage.enable" in self.topic.unmodelled
+        return (
+            is_on(self.own[TIERED_TOPIC].value) if TIERED_TOPIC in self.own else TIERED_TOPIC in self.topic.unmodelled
+        )
 
     @property
     def deletes(self) -> bool:
@@ -113,7 +114,7 @@ def number_of(item: Property) -> int:
     number = whole_number(item.value)
     if number is None:
         raise PropertyError(f"{item.origin}: {item.name} must be a whole number without a unit")
-    return max(_AS_WHOLE_LOG, number * _UNITS_MS.get(item.name.rpartition(".")[2], 1))
+    return max(AS_WHOLE_LOG, number * _UNITS_MS.get(item.name.rpartition(".")[2], 1))
 
 
 def stated_words(item: Property) -> str:

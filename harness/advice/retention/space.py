@@ -45,6 +45,16 @@ class _Broker:
         """How long 1 MiB/s to a topic without limits takes to fill what the limits of the others leave."""
         return 1000 * (self.size_bytes - self.peak_bytes) * policy.partitions / (_MIB * replicas)
 
+    def outage_ms(self, policy: Policy, replicas: int) -> float:
+        """How long the disk lasts at 1 MiB/s to a tiered topic, once no segment can be copied and so none deleted."""
+        bytes_per_ms = _MIB * replicas / policy.partitions / 1000
+        # The sum of the limits lacks the records of a topic that only time limits.
+        local_ms = 0 if peak_bytes(policy) else policy.limit(TIME, on_brokers=True) or 0
+        used_bytes = max(
+            self.held_bytes + local_ms * bytes_per_ms, self.size_bytes * self.volumes.used if self.volumes else 0
+        )
+        return max(0, self.size_bytes - used_bytes) / bytes_per_ms
+
     def overflows(self, at_any_rate: bool = False) -> bool:
         """A replica is in one directory, so it must also fit the largest volume."""
         if not (self.volumes and self.size_bytes):
@@ -189,6 +199,25 @@ class Space:
                 f"no {SIZE} limits {whom}"
             )
             yield Finding(Harm.WARNING, text, (policy.topic,))
+
+    def store_outage(self) -> str:
+        """Say how long the disks last if tiered storage is down, or what is missing to know that."""
+        tiered = [
+            (broker.outage_ms(policy, number), number, policy)
+            for broker in self._sized or self._brokers
+            for policy, number in broker.replicas
+            if policy.is_tiered
+        ]
+        if not tiered:
+            return ""
+        time_ms, number, policy = min(tiered, key=lambda found: (found[0], -found[1] / found[2].partitions))
+        writes = f"1 MiB/s to {names_of([policy])}"
+        if len(self._sized) < len(self._brokers):
+            growth = size_words(3600 * _MIB * number / policy.partitions)
+            return f"if the store is down, {writes} adds {growth} an hour to a disk (give --volume-size for a time)"
+        if not time_ms:
+            return f"at {writes}, local retention leaves no room for an outage of the store"
+        return f"if the store is down, {writes} fills a disk in {time_words(time_ms)}"
 
     def demand(self) -> str:
         """Say what a broker needs, where the input has no sizes or no topics to compare."""

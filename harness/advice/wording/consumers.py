@@ -33,7 +33,10 @@ def offsets_retention_ms(advice: Advice) -> int:
 
 def retention_line(advice: Advice) -> str:
     """Say how long a consumer may be away, and how much space that takes."""
-    return "; ".join(filter(None, (advice.outlook.absence(offsets_retention_ms(advice)), advice.outlook.demand)))
+    outlook = advice.outlook
+    return "; ".join(
+        filter(None, (outlook.absence(offsets_retention_ms(advice)), outlook.store_outage or outlook.demand))
+    )
 
 
 def consumer_lines(advice: Advice, auto_offset_reset: str | None) -> list[tuple[str, str]]:

@@ -41,7 +41,7 @@ from fencepost.harness.search.soak import SeedRange, Total
 from fencepost.harness.search.subject import Round
 from fencepost.harness.search.untested import possible_faults, untested
 from fencepost.harness.simulation.generated_cluster import BROKERS_WORDS
-from fencepost.harness.simulation.spec import SHARE, TRANSACTIONS
+from fencepost.harness.simulation.spec import SHARE, TIERED, TRANSACTIONS
 from fencepost.histories.durations import clock, duration
 from fencepost.histories.plurals import count
 from fencepost.histories.streamed_json import StreamedArray, StreamedObject
@@ -142,6 +142,7 @@ def _runs_words(campaign: Campaign) -> str:
     bugs = f", with {', '.join(spec.bugs)}" if spec.bugs else ""
     bugs = f", transactions{bugs}" if spec.workload_kind == TRANSACTIONS else bugs
     bugs = f", share groups{bugs}" if spec.workload_kind == SHARE else bugs
+    bugs = f", tiered storage{bugs}" if spec.workload_kind == TIERED else bugs
     shape = BROKERS_WORDS if spec.draws_cluster else shape_words(spec.mode, spec.shape)
     where = "" if campaign.workers is None else f" on {workers_words(campaign.workers)}"
     resumed = f" ({campaign.resumed} of them resumed)" if campaign.resumed else ""

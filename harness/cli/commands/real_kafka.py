@@ -43,7 +43,7 @@ if TYPE_CHECKING:
 
 #: The default release for each mode.
 _RELEASES = {"kraft": "4.4.0", "zk": "3.9.1"}
-_SCENARIOS = ("late-end-txn", "unreplicated-decision", "late-join", "unstored-start")
+_SCENARIOS = ("late-end-txn", "unreplicated-decision", "late-join", "unstored-start", "counted-twice")
 #: The only options that --flaw takes.
 _OF_SCENARIOS = {"scenario", "control", "kafka_version", "kafka_home", "store", "junit", "verbose", "as_json"}
 #: The options for a cluster that Fencepost starts.
@@ -312,4 +312,5 @@ def _clients(options: RealKafkaOptions, given: "Configuration") -> "tuple[dict[s
     consumer = [*(item for item in of_file if item.name in SUPPORTED), *typed]
     if options.workload_kind == "share":
         return producer, choose_share_clients(options.clients, producer, consumer)
-    return producer, choose_clients(options.workload_kind == "transactions", options.clients, producer, consumer)
+    choice = choose_clients(options.workload_kind == "transactions", options.clients, producer, consumer)
+    return producer, replace(choice, is_tiered=options.workload_kind == "tiered")

@@ -17,9 +17,11 @@ from fencepost.harness.property.strategies.operations import framed
 from fencepost.harness.simulation.operations.reading import read_written
 from fencepost.harness.simulation.spec import (
     SHARE,
+    TIERED,
     TRANSACTIONS,
     RunSpec,
     uses_share_groups,
+    uses_tiered_topics,
     uses_transactions,
     with_required_quorum,
 )
@@ -135,16 +137,21 @@ def note_cluster(marked: RunSpec, spec: RunSpec) -> None:
 
 
 def expect_workload(spec: RunSpec, where: str) -> None:
-    """Raise InputError if the marker asks for transactions or share groups, and the test's operations have none.
+    """Raise InputError if the marker asks for a workload, and the test's operations have nothing of it.
 
     Under Hypothesis, the example is set aside.
     """
     kind = spec.workload_kind
-    if kind not in (TRANSACTIONS, SHARE):
+    signs = {
+        TRANSACTIONS: ("txn", uses_transactions),
+        SHARE: ("share-poll", uses_share_groups),
+        TIERED: ("create-topic with remote.storage.enable", uses_tiered_topics),
+    }
+    if kind not in signs:
         return
-    operation = "txn" if kind == TRANSACTIONS else "share-poll"
+    operation, is_used = signs[kind]
     reason = f'the test has workload="{kind}", but no operation is a {operation}; add one, or remove the setting'
-    if uses_transactions(spec) if kind == TRANSACTIONS else uses_share_groups(spec):
+    if is_used(spec):
         note_tested(kind)
     elif not defer(kind, reason):
         raise InputError(f"{where}: {reason}")

@@ -84,6 +84,8 @@ def read_real_run(run_directory: Path) -> RealRun:
         )
     if header.upgrade_to is not None:
         raise InputError(f"{run_directory}: the model has no upgrades; give a run without --upgrade-to")
+    if header.workload == "tiered":
+        raise InputError(f"{run_directory}: tiered topics are not compared; give a run without --workload")
     if header.has_transactions or header.has_share_groups or header.consumer_properties:
         raise InputError(
             f"{run_directory}: its clients were librdkafka's, and the model's follow Java's; give a run "

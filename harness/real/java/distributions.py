@@ -12,7 +12,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 
-from fencepost.harness.real.java.class_paths import class_path_in, class_path_of_fetched
+from fencepost.harness.real.java.class_paths import class_path_in, class_path_of_fetched, is_before, release_of
 from fencepost.histories.errors import InputError
 
 #: The default releases. Kafka 3.9 is the last that can use ZooKeeper.
@@ -71,7 +71,15 @@ def kafka_class_path(home: Path | None = None, version: str | None = None) -> st
 
 def kafka_artifacts(version: str) -> Path:
     """Return the folder with the jars of that version, fetching them from Maven Central if necessary."""
-    return _artifacts("kafka", version, "KAFKA_HOME")
+    return _artifacts("kafka", version, "or unpack a distribution and set KAFKA_HOME")
+
+
+def with_local_store(class_path: str) -> str:
+    """Return the class path with the jar of `LocalTieredStorage`, which is one of Kafka's tests. Raises InputError."""
+    release = release_of(class_path)
+    classifier = "test" if is_before(release, "4.4") else "test-fixtures"
+    option = f"-Dkafka-store.classifier={classifier}"
+    return f"{class_path}:{_artifacts('kafka-store', release, 'because no distribution has that jar', option)}/*"
 
 
 # --- ZooKeeper --------------------------------------------------------------------------------------------------------
@@ -89,7 +97,7 @@ def zookeeper_class_path(home: Path | None = None, version: str | None = None) -
             raise InputError(f"{home}: not an unpacked ZooKeeper distribution; it has no lib/zookeeper-*.jar")
         return f"{home.resolve()}/lib/*"
     try:
-        return f"{_artifacts('zookeeper', version or ZOOKEEPER, 'ZOOKEEPER_HOME')}/*"
+        return f"{_artifacts('zookeeper', version or ZOOKEEPER, 'or unpack a distribution and set ZOOKEEPER_HOME')}/*"
     except InputError:
         if version is not None or debian_class_path() is None:
             raise
@@ -108,7 +116,7 @@ def debian_class_path() -> str | None:
 # --- Maven Central ----------------------------------------------------------------------------------------------------
 
 
-def _artifacts(name: str, version: str, variable: str) -> Path:
+def _artifacts(name: str, version: str, hint: str, *defines: str) -> Path:
     if not re.fullmatch(r"[\w.+-]+", version):  # it becomes part of a path
         raise InputError(f"--{name}-version: {version!r:.60} is not a version; give one such as 3.9.1")
     folder = cache() / f"{name}-{version}"
@@ -116,15 +124,12 @@ def _artifacts(name: str, version: str, variable: str) -> Path:
         return folder
     _java()
     if shutil.which("mvn") is None:
-        raise InputError(
-            f"{name} {version} must be fetched, but Maven (mvn) was not found; install Maven, "
-            f"or unpack a distribution and set {variable}"
-        )
+        raise InputError(f"{name} {version} must be fetched, but Maven (mvn) was not found; install Maven, {hint}")
     try:
         folder.mkdir(parents=True, exist_ok=True)
         with locked(folder / "lock"):
             if not (folder / "complete").exists():
-                _fetch(name, version, folder)
+                _fetch(name, version, folder, *defines)
     except OSError as error:
         raise InputError(f"{folder}: {name} cannot be cached there: {error.strerror}; set XDG_CACHE_HOME") from None
     return folder
@@ -140,7 +145,7 @@ def locked(file: Path) -> Iterator[None]:
         yield
 
 
-def _fetch(name: str, version: str, folder: Path) -> None:
+def _fetch(name: str, version: str, folder: Path, *defines: str) -> None:
     pom = Path(__file__).with_name(f"{name}-artifacts.xml")
     # Without --strict-checksums, Maven 3 only warns of a wrong checksum.
     command = [
@@ -151,6 +156,7 @@ def _fetch(name: str, version: str, folder: Path) -> None:
         "-f",
         str(pom),
         f"-D{name}.version={version}",
+        *defines,
         "-DincludeScope=runtime",
         f"-DoutputDirectory={folder}",
         "dependency:copy-dependencies",

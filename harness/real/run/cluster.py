@@ -54,6 +54,7 @@ class RealCluster:
     secrets: Sequence[str] = ()
     protocol_faults = None
     dependency_faults = None
+    stores: tuple[int, ...] = ()
     #: The reason for faults that make no sense on this cluster. It is not printed before a run.
     NOT_APPLICABLE: ClassVar[str] = "there is no Kafka here"
     #: Kind of fault -> why it is not supported. A subclass may add and remove entries.
@@ -150,6 +151,9 @@ class RealCluster:
         return {}
 
     def directory_of(self, node_id: int) -> str:
+        raise NotImplementedError
+
+    def lose_store_answers(self, broker: int, faults: int) -> None:
         raise NotImplementedError
 
     def expire_records(self, partition: str, position: int) -> int | None:

@@ -15,6 +15,7 @@ from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAIL, FAULT, INFO, INVOKE, OBSERVE, Event
 from fencepost.histories.header import Header
+from fencepost.histories.offset_ranges import offsets_words
 from fencepost.histories.partition_names import key_of
 from fencepost.histories.plurals import count
 from fencepost.model.broker.partition_core import record_names
@@ -113,6 +114,13 @@ _SENTENCES = {
     "log-compacted": "{who} compacted {key} below offset {end_offset}",
     "log-start": "{who} deleted {key} below offset {log_start_offset} (by {why})",
     "log-reset": "{who} discarded its log of {key}, and began again at offset {log_start_offset}",
+    "log rebuilt": "{who} rebuilt its log of {key} from the store, and began again at offset {local_start_offset}",
+    "segment-copying": "{who} began to copy {offsets} of {key} to the store",
+    "segment-stored": "the store got {offsets} of {key} from {broker}",
+    "segment-deleted": "{broker} deleted {offsets} of {key} from the store",
+    "local-log-start": "{who} deleted its local copy of {key} below offset {local_start_offset}",
+    "remote-read": "{who} served {offsets} of {key} from the store",
+    "local-segments": "{who} had {key} on its disk from offset {local_start_offset}",
     "producers-expired": "{who} forgot the idle producers {producer_ids} of {key}",
     "verification-expired": "{who} forgot the verification of producer {producer} for {key}",
     "stable-read": "{who} served {key} to a read_committed consumer (last stable offset {last_stable_offset})",
@@ -236,6 +244,10 @@ def _observation(event: Event, who: str, past: Past) -> str:
                 kind, value = "broker session expired", {"broker": past.session_owners[event.session]}
             case ev.ShareAcquired() | ev.ShareAcknowledging() | ev.ShareAcknowledged() | ev.ShareReleased():
                 value.update(offsets="offsets " + ", ".join(f"{one[0]} to {one[1]}" for one in event.ranges))
+            case ev.SegmentCopying() | ev.StoreEvent() | ev.RemoteRead():
+                value.update(offsets=offsets_words(event.start_offset, event.end_offset))
+            case ev.LogReset(segment=str()):
+                kind = "log rebuilt"
             case ev.NodeStopped(exit_code=int()):
                 kind = "node exited"
             case ev.ZkAnswered(path=None):

@@ -8,6 +8,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from fencepost.harness.results.analysis.causes.trace import Message
+from fencepost.harness.results.analysis.facts.tiers import stored_words
 from fencepost.harness.results.debugger.cluster_state import ClusterState, PartitionState
 from fencepost.harness.results.debugger.positions import Positions
 from fencepost.harness.results.debugger.transactions import coordinated, print_open_transactions, print_transactions
@@ -15,6 +16,7 @@ from fencepost.harness.results.terminal.replay_output import facts
 from fencepost.harness.runtime.text.printer import Printer
 from fencepost.harness.runtime.text.words import NodeNames
 from fencepost.histories.durations import seconds
+from fencepost.histories.offset_ranges import offsets_words
 from fencepost.histories.partition_names import key_of, split_partition
 from fencepost.histories.plurals import count
 from fencepost.model.broker.kafka_apis import KafkaApis
@@ -66,7 +68,24 @@ def print_partition(printer: Printer, state: ClusterState, names: NodeNames, nam
     for node in partition.replicas:
         if node not in partition.on:
             printer.line(f"  {names(node)} {'does not host it' if state.cluster.is_running(node) else 'is down'}")
+    _print_tiers(printer, state, names, partition)
     print_open_transactions(printer, state, name)
+
+
+def _print_tiers(printer: Printer, state: ClusterState, names: NodeNames, partition: PartitionState) -> None:
+    rows = [
+        (
+            names(node),
+            str(replica["log_start_offset"]),
+            offsets_words(replica["local_start_offset"], replica["log_end_offset"]),
+            "not known" if replica["remote_end_offset"] < 0 else str(replica["remote_end_offset"]),
+        )
+        for node, replica in partition.on.items()
+        if "local_start_offset" in replica
+    ]
+    if rows:
+        printer.line(f"  the store has {stored_words(state.cluster.recorder.events, partition.name)}", hang=4)
+        printer.table(("", "log start", "local log", "copied below"), rows, 2)
 
 
 def print_node(printer: Printer, state: ClusterState, names: NodeNames, positions: Positions, node: int) -> None:

@@ -12,6 +12,7 @@ from fencepost.checkers.state.roles import LEADER, Node, Replicas
 from fencepost.harness.results.analysis.past import Past, fault_nodes
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.fault_traits import Trait, kinds_with
+from fencepost.histories.tiered_storage import STORE_ID
 
 #: kind of fault -> the condition of the nodes that it hits
 _CONDITIONS = {
@@ -26,13 +27,14 @@ _STEPS = 400
 
 
 def node_lanes(past: Past) -> list[dict[str, Any]]:
-    """Return the lanes of all controllers, ZooKeeper servers and brokers.
+    """Return the lanes of all controllers, ZooKeeper servers and brokers, and that of the store.
 
     roles: spans with "leads" | "follows" | "elects", and the epoch.
     epoch: what its epochs are called; empty for a broker that only observes the quorum.
     conditions: spans with "paused" | "down" | "cut" | "slow". At all other times it is up and connected.
     """
     brokers = past.header.brokers
+    stores = [STORE_ID] if past.header.has_simulated_store else []
     return [
         {
             "node": node,
@@ -42,7 +44,7 @@ def node_lanes(past: Past) -> list[dict[str, Any]]:
             "roles": [[from_us, to_us, *role] for from_us, to_us, role in past.node(node).spans(_role, past.end_us)],
             "conditions": _conditions(past, node),
         }
-        for node in dict.fromkeys((*past.quorum, *past.header.zookeepers, *brokers))
+        for node in dict.fromkeys((*past.quorum, *past.header.zookeepers, *brokers, *stores))
     ]
 
 
@@ -55,6 +57,8 @@ def _role(node: Node) -> tuple[str, int] | None:
 
 
 def _epoch_name(past: Past, node: int) -> str:
+    if node not in past.header.servers and node == STORE_ID:
+        return ""
     if states := past.all(ev.RaftState, node=node):
         return "quorum epoch" if any(state.voter for state in states) else ""
     return "ZooKeeper epoch" if past.all(ev.ZkState, node=node) else "controller epoch"

@@ -105,7 +105,8 @@ def _add_run_details(screen: Screen, result: "RunResult", data: dict[str, Any]) 
     coverage = data["coverage"]
     screen.listed("migration", coverage.get("migrations", ()), Rank.IMPORTANT)
     for label, lines in data.get("figures", {}).items():
-        screen.listed(label, lines, Rank.USEFUL)
+        # Only this line shows that a run with tiered topics has used the store.
+        screen.listed(label, lines, Rank.IMPORTANT if label == "tiered" else Rank.USEFUL)
     add_downtime(screen, data["away"], data["judged"]["times_divided_by"])
     screen.listed("faults", [", ".join(coverage["faults"])] if coverage["faults"] else [], Rank.DETAIL)
     covered = [f"{count(data['events'], 'event')} in {duration(result.end_us)}"]

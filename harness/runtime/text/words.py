@@ -7,6 +7,7 @@ from typing import Any
 from fencepost.histories.errors import InputError
 from fencepost.histories.header import Header
 from fencepost.histories.plurals import count
+from fencepost.histories.tiered_storage import STORE_ID
 
 _SIZES = {"": 1, "b": 1, "kb": 1000, "mb": 1000**2, "gb": 1000**3, "kib": 1024, "mib": 1024**2, "gib": 1024**3}
 
@@ -50,6 +51,7 @@ class NodeNames:
         self._controllers = frozenset(header.controllers)
         self._brokers = frozenset(header.brokers)
         self._zookeepers = frozenset(header.zookeepers)
+        self._store = STORE_ID if header.has_simulated_store else None
         self._clients = {node: index for index, node in enumerate(header.clients)}
         self._client = "instance" if header.application is not None else "client"
 
@@ -59,6 +61,8 @@ class NodeNames:
             return f"{self._client} {self._clients[node]}"
         if node in self._controllers:
             return f"node {node}" if node in self._brokers else f"controller {node}"
+        if node == self._store:
+            return "the store"
         if node in self._zookeepers:
             return f"ZooKeeper server {node}"
         return f"broker {node}" if node in self._brokers else f"node {node}"

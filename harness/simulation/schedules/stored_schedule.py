@@ -18,10 +18,12 @@ from fencepost.harness.simulation.generated_cluster import GENERATED, with_gener
 from fencepost.harness.simulation.spec import (
     PLAIN,
     SHARE,
+    TIERED,
     TRANSACTIONS,
     RunSpec,
     config_of,
     uses_share_groups,
+    uses_tiered_topics,
     uses_transactions,
     with_required_quorum,
 )
@@ -44,6 +46,8 @@ def with_stored_run(
     duration_us = given.duration_us if has_duration else stored.duration_us
     same_mode = given.mode == stored.mode
     stored_kind = SHARE if uses_share_groups(stored) else TRANSACTIONS if uses_transactions(stored) else PLAIN
+    if uses_tiered_topics(stored):
+        stored_kind = TIERED
     changes: dict[str, Any] = {
         "workload_kind": given.workload_kind or stored_kind,
         "seed": given.seed if has_seed else stored.seed,

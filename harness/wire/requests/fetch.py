@@ -179,6 +179,7 @@ class _Fetch:
             or call.node.now_us >= self._deadline_us
             or max_bytes - left_bytes >= call.request.min_bytes
             or any(response.error or response.diverging for response in served)
+            or any(response.local_start_offset and response.batches for response in served)  # from the store
         ):
             self._respond(responses)
             return
@@ -206,7 +207,7 @@ class _Fetch:
             fetch_offset=wanted.fetch_offset,
             last_fetched_epoch=wanted.get("last_fetched_epoch", -1),
             log_start_offset=0,
-            max_wait_us=0,
+            max_wait_us=-1,
             max_bytes=max(1, max_bytes),
             principal=call.principal,
             read_committed=bool(request.isolation_level),
@@ -226,7 +227,7 @@ class _Fetch:
         """Return as much of the next batch as fits. Kafka sends a slice of its file (LogSegment.read)."""
         replica = self._call.broker.replica_manager.partitions[partition.name]
         following = replica.log.read(last.end_offset, 1, replica.readable_end(bool(self._call.request.isolation_level)))
-        if not following or room_bytes <= 0:
+        if not following or room_bytes <= 0 or last.end_offset < replica.log.local_start_offset:
             return b""
         data = encoded_batch(self._call, following[0])
         return data[: min(room_bytes, len(data) - 1)]  # the model only estimates the size of a marker

@@ -1,4 +1,4 @@
-"""ListOffsets (2), OffsetForLeaderEpoch (23) and DeleteRecords (21). Every offset is local: no tiered storage.
+"""ListOffsets (2), OffsetForLeaderEpoch (23) and DeleteRecords (21).
 
 A call is one request at a simulated broker, which the handler translates for the model's replicas. `Named` is a
 partition as the client named it. In `@api`, `errors` lists what a fault may inject, and `_as_sent` leaves out an error
@@ -20,7 +20,10 @@ from fencepost.histories.group_partitions import INTERNAL_TOPICS
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.data import (
     EARLIEST,
+    EARLIEST_LOCAL,
+    EARLIEST_PENDING_UPLOAD,
     LATEST,
+    LATEST_TIERED,
     MAX_TIMESTAMP,
     DeleteRecordsRequest,
     ListOffsetsRequest,
@@ -28,9 +31,8 @@ from fencepost.model.protocol.data import (
     OffsetsForLeaderEpochRequest,
 )
 
-_EARLIEST_LOCAL, _LATEST_TIERED, _EARLIEST_PENDING_UPLOAD = -4, -5, -6
 #: The first version of each special timestamp.
-_SINCE = {LATEST: 1, EARLIEST: 1, MAX_TIMESTAMP: 7, _EARLIEST_LOCAL: 8, _LATEST_TIERED: 9, _EARLIEST_PENDING_UPLOAD: 11}
+_SINCE = {LATEST: 1, EARLIEST: 1, MAX_TIMESTAMP: 7, EARLIEST_LOCAL: 8, LATEST_TIERED: 9, EARLIEST_PENDING_UPLOAD: 11}
 _NOT_AVAILABLE_VERSION = 5
 
 
@@ -63,12 +65,7 @@ def handle(call: Call) -> None:
 
 def _offset(call: Call, partition: Named, wanted: Message) -> Values:
     time = wanted.timestamp
-    if time >= 0:
-        model_time = call.context.log_time_us(time)
-    elif time < MAX_TIMESTAMP:  # one of the special timestamps of tiered storage
-        model_time = EARLIEST
-    else:
-        model_time = time
+    model_time = call.context.log_time_us(time) if time >= 0 else time
     request = ListOffsetsRequest(
         *partition.key,
         model_time,
@@ -79,7 +76,7 @@ def _offset(call: Call, partition: Named, wanted: Message) -> Values:
     response: ListOffsetsResponse = call.ask_now(request)
     if response.error == errors.OFFSET_NOT_AVAILABLE and call.version < _NOT_AVAILABLE_VERSION:
         response = replace(response, error=errors.LEADER_NOT_AVAILABLE)
-    if response.error is not None or time in (_LATEST_TIERED, _EARLIEST_PENDING_UPLOAD):
+    if response.error is not None:
         return {"error_code": response.error}
     if response.batch is None:
         return {"offset": response.offset, "leader_epoch": response.leader_epoch}

@@ -18,14 +18,16 @@ class BatchFile(LogFile[RecordBatch]):
 
     segment_starts: the first offset of each segment after the oldest.
     deleted: the batches that were below the start. They stand for Kafka's snapshots of producers, and are never served.
+    log_start_offset: below `start_offset` if the records between them are in tiered storage.
     """
 
-    __slots__ = ("deleted", "segment_starts")
+    __slots__ = ("deleted", "log_start_offset", "segment_starts")
 
     def __init__(self, dirty_expire_us: int) -> None:
         super().__init__(dirty_expire_us)
         self.segment_starts: list[int] = []
         self.deleted: list[RecordBatch] = []
+        self.log_start_offset = 0
 
     @property
     def end_offset(self) -> int:
@@ -47,6 +49,7 @@ class BatchFile(LogFile[RecordBatch]):
         if end_offset < self.start_offset:
             del self.deleted[bisect_right(self.deleted, end_offset, key=_END_OFFSET) :]
             self.start_offset = end_offset
+            self.log_start_offset = min(self.log_start_offset, end_offset)
         del self.segment_starts[bisect_left(self.segment_starts, self.end_offset) :]
         self._note_truncation(self.end_offset)
 
@@ -63,6 +66,7 @@ class BatchFile(LogFile[RecordBatch]):
 
     def reset(self, start_offset: int) -> None:
         super().reset(start_offset)
+        self.log_start_offset = start_offset
         self.segment_starts, self.deleted = [], []
 
     def replace_start(self, end_offset: int, batches: list[RecordBatch]) -> None:

@@ -28,6 +28,8 @@ class ReplicaLog:
     """A log and its epoch cache [(epoch, start offset)], ascending in both.
 
     start_offset, end_offset: the log start offset, and the log end offset (LEO), exclusive.
+    local_start_offset: the records below it are only in tiered storage.
+    remote_end_offset: the records below it are known to be copied there; -1 until a task has looked that up.
     latest_epoch: the newest epoch in the cache, -1 for an empty one.
     compacted_end: the end of the last compaction since the log was opened, truncated or reset.
     fetch_request: a follower's request for what follows this log. Every change of the log drops it.
@@ -46,8 +48,10 @@ class ReplicaLog:
         "fetch_request",
         "flushed_us",
         "latest_epoch",
+        "local_start_offset",
         "name",
         "producers",
+        "remote_end_offset",
         "start_offset",
         "transactions",
     )
@@ -81,7 +85,11 @@ class ReplicaLog:
     @property
     def start_epoch(self) -> int:
         """The epoch at the log's start, -1 if the cache does not reach back to it."""
-        return next((epoch for epoch, start in reversed(self.epochs) if start <= self.start_offset), -1)
+        return self.epoch_at(self.start_offset)
+
+    def epoch_at(self, offset: int) -> int:
+        """Return the epoch of an offset, or -1 if the cache does not reach back to it."""
+        return next((epoch for epoch, start in reversed(self.epochs) if start <= offset), -1)
 
     @property
     def durable_epochs(self) -> tuple[tuple[int, int], ...]:
@@ -104,6 +112,11 @@ class ReplicaLog:
             self._file.segment_starts.append(batch.base_offset)
             self._active_bytes = 0
 
+    def roll(self) -> None:
+        """Close the active segment, which must have a batch."""
+        self._file.segment_starts.append(self.end_offset)
+        self._active_bytes = 0
+
     def append(self, batch: RecordBatch) -> None:
         """Append one batch, and add its epoch to the cache if the epoch has changed."""
         if batch.leader_epoch != self.latest_epoch:
@@ -123,7 +136,9 @@ class ReplicaLog:
 
     def _replay(self) -> None:
         """Derive the producers and transactions from the file. A transaction whose marker is gone is open again."""
-        self.start_offset, self.end_offset = self._file.start_offset, self._file.end_offset
+        self.start_offset, self.end_offset = self._file.log_start_offset, self._file.end_offset
+        self.local_start_offset = self._file.start_offset
+        self.remote_end_offset = -1
         self.compacted_end, self.fetch_request = 0, None
         self._measure_active_segment()
         self.producers = ProducerState()
@@ -179,6 +194,8 @@ class ReplicaLog:
             file.append(self._node.now_us, RecordBatch(end_offset - 1, end_offset, epoch, (), 1, is_thinned=True))
         if end_offset < self.end_offset:
             self._replay()
+        else:
+            self._measure_active_segment()  # an empty one is gone
         while self.epochs and self.epochs[-1][1] >= self.end_offset:
             self.epochs.pop()
         self._write_checkpoint()
@@ -192,13 +209,29 @@ class ReplicaLog:
 
     def delete_before(self, start_offset: int) -> None:
         """Raise the log start offset. Producers and transactions outlive their records (KAFKA-7190)."""
-        self._file.delete_before(start_offset)
-        self.start_offset, self.fetch_request = start_offset, None
-        self._measure_active_segment()
+        self.delete_local_before(start_offset)
+        self.set_start(start_offset)
 
-    def reset(self, start_offset: int, epochs: Sequence[tuple[int, int]]) -> None:
-        """Empty the log, forget its producers, and restart it at `start_offset`. epochs: those that began below it."""
+    def set_start(self, start_offset: int) -> None:
+        """Store a log start offset, which must not be above the local start."""
+        self.start_offset = self._file.log_start_offset = start_offset
+        self.fetch_request = None
+
+    def delete_local_before(self, offset: int) -> None:
+        """Raise the start of the local log."""
+        if offset > self.local_start_offset:
+            self._file.delete_before(offset)
+            self.local_start_offset = offset
+            self._measure_active_segment()
+
+    def reset(self, start_offset: int, epochs: Sequence[tuple[int, int]], earlier: Sequence[RecordBatch] = ()) -> None:
+        """Empty the log, and restart it at `start_offset`.
+
+        epochs: those that began below it.
+        earlier: the batches whose producers it knows from then on.
+        """
         self._file.reset(start_offset)
+        self._file.deleted += earlier
         self._replay()
         self.epochs = list(epochs)
         self._write_checkpoint()
@@ -249,6 +282,12 @@ class ReplicaLog:
         """Everything in the log."""
         return self._file.entries
 
+    def batches_of_both_tiers(self) -> list[RecordBatch]:
+        """Everything from the log start on. The remote batches stand for their cached indexes, and are never served."""
+        if self.start_offset == self.local_start_offset:
+            return self._file.entries
+        return [batch for batch in self._file.deleted if batch.end_offset > self.start_offset] + self._file.entries
+
     def deleted_batches(self) -> list[RecordBatch]:
         """The batches that this replica has had below its start, since it last started over."""
         return self._file.deleted
@@ -260,7 +299,8 @@ class ReplicaLog:
         for end_offset in (*file.segment_starts[bisect_right(file.segment_starts, from_offset) :], self.end_offset):
             following = file.index_of(end_offset)
             if first < following:
-                yield Segment(file.entries[first:following], end_offset, end_offset == self.end_offset)
+                is_active = end_offset == self.end_offset and end_offset not in file.segment_starts[-1:]
+                yield Segment(file.entries[first:following], end_offset, is_active)
             first = following
 
     def batches_below(self, offset: int) -> int:

@@ -7,6 +7,7 @@ Confluent Platform, AutoMQ and ZooKeeper.
 from enum import Enum
 from typing import NamedTuple
 
+from fencepost.histories.tiered_storage import TIERED_BROKERS, TIERED_TOPIC
 from fencepost.model.configuration.properties_file import Property
 
 
@@ -34,9 +35,10 @@ class Unmodelled(NamedTuple):
 #: No property has these names. They stand for what other input shows.
 OBSERVERS, MSK_EXPRESS = "Observers", "MSK Express brokers"
 COMPUTED_OPTIONS = "kafka-topics --create"
-TIERED_BROKERS, PLACEMENT_OF_TOPIC = "remote.log.storage.system.enable", "confluent.placement.constraints"
+PLACEMENT_OF_TOPIC = "confluent.placement.constraints"
 PLACEMENT_OF_TRANSACTIONS = "confluent.transaction.state.log.placement.constraints"
 _PLACED = Unmodelled("a placement constraint decides the replicas", Reach.EVERYTHING, ("", "{}"))
+#: The model has Kafka's own tiered storage, but only in KRaft mode.
 _TIERED = Unmodelled("old records are moved to tiered storage", Reach.DISKS)
 _DISKLESS = Unmodelled("records are kept in object storage, not on replicas", Reach.EVERYTHING)
 
@@ -59,7 +61,7 @@ OF_BROKERS = {
     **dict.fromkeys(("log.diskless.enable", "diskless.storage.system.enable", "elasticstream.enable"), _DISKLESS),
 }
 OF_TOPICS = {
-    **dict.fromkeys(("remote.storage.enable", "confluent.tier.enable"), _TIERED),
+    **dict.fromkeys((TIERED_TOPIC, "confluent.tier.enable"), _TIERED),
     PLACEMENT_OF_TOPIC: _PLACED,
     "diskless.enable": _DISKLESS,
 }

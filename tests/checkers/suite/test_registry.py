@@ -54,6 +54,8 @@ def test_each_rule_of_a_mode_has_a_checker_in_that_mode(mode):
     header = {**Execution(RunSpec(1, faults=[], workload=[])).header, **NODES, "mode": mode}
     header["timing"] = {**header["timing"], "log_retention_us": 1, "log_roll_us": 1}
     header["scheduled_operations"] = 1
+    header["properties"] = {**header["properties"], "remote.log.storage.system.enable": "true"}
+    header["workload"] = "tiered"
     suites = [
         CheckerSet({**header, "transactions": True, "reports_rebalances": True, **target})
         for target in ({}, {"target": "kafka"}, {"application": {"allow": []}}, {"application": {}, "client": {}})

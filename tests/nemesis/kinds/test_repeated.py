@@ -9,6 +9,7 @@ from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.core.fields import FIELDS, FaultError
 from fencepost.nemesis.generators.selection import CORE_KINDS, CORE_ZOOKEEPER_KINDS
 from fencepost.nemesis.kinds import KINDS
+from fencepost.nemesis.kinds.store import STORE_KINDS
 from fencepost.nemesis.schedule.injector import Injector
 from fencepost.nemesis.schedule.reading import fault_from_data
 
@@ -111,6 +112,7 @@ def test_two_of_a_kind_at_once_are_both_undone(fault: dict[str, Any], what: str)
 
 def test_every_kind_beyond_the_core_is_tried_here() -> None:
     tried = {fault["kind"] for fault, _ in LASTING} | {"reset", "clock-jump", "hold-message", "reset-at-message"}
+    tried.update(STORE_KINDS)  # in the model's tests of tiered storage
     beyond = {
         name
         for name, kind in KINDS.items()

@@ -1,6 +1,8 @@
 """For each tolerance of an invariant: a history that it covers, and the same with a mistake just outside its limit."""
 
-from tolerance_pairs import metadata, offsets, records
+from tolerance_pairs import metadata, offsets, records, tiers
 from tolerance_pairs.pair import Pair
 
-PAIRS = [each for module in (metadata, offsets, records) for each in vars(module).values() if isinstance(each, Pair)]
+PAIRS = [
+    each for module in (metadata, offsets, records, tiers) for each in vars(module).values() if isinstance(each, Pair)
+]

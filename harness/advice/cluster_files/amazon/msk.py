@@ -53,8 +53,9 @@ from fencepost.harness.advice.cluster_files.syntax.hcl import Block, Expression,
 from fencepost.harness.advice.cluster_files.syntax.positions import file_of
 from fencepost.harness.advice.cluster_files.syntax.relevance import may_change_cluster
 from fencepost.harness.formats.yaml_tree import YamlText
+from fencepost.histories.tiered_storage import TIERED_BROKERS
 from fencepost.model.configuration.checked import NoEffect
-from fencepost.model.configuration.cluster.unmodelled import MSK_EXPRESS, TIERED_BROKERS
+from fencepost.model.configuration.cluster.unmodelled import MSK_EXPRESS
 from fencepost.model.configuration.known import version_of
 from fencepost.model.configuration.properties_file import Property, PropertyError, parse_properties
 from fencepost.model.configuration.values import whole_number

@@ -8,9 +8,10 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
 from fencepost.harness.advice.cluster_files.described.description import Description, Platform, roles_of, topic_settings
-from fencepost.harness.advice.cluster_files.described.topics import REMOTE_METADATA_TOPIC, DescribedTopic
+from fencepost.harness.advice.cluster_files.described.topics import DescribedTopic
+from fencepost.histories.tiered_storage import REMOTE_METADATA_TOPIC, TIERED_BROKERS
 from fencepost.model.configuration.cluster.precedence import MIN_ISR
-from fencepost.model.configuration.cluster.unmodelled import TIERED_BROKERS, is_unmodelled
+from fencepost.model.configuration.cluster.unmodelled import is_unmodelled
 from fencepost.model.configuration.known import version_of
 from fencepost.model.configuration.properties_file import Property, PropertyError
 from fencepost.model.configuration.values import whole_number

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 
 from fencepost.harness.advice.cluster_files.described.slots import Slot
 from fencepost.histories.group_partitions import INTERNAL_TOPICS
+from fencepost.histories.tiered_storage import REMOTE_METADATA_TOPIC
 from fencepost.model.configuration.cluster.precedence import MIN_ISR as MIN_ISR
 from fencepost.model.configuration.cluster.precedence import REPLICATION, UNCLEAN
 from fencepost.model.configuration.known import LOG_PROPERTIES, TOPIC_PROPERTIES
@@ -20,11 +21,10 @@ from fencepost.model.configuration.properties_file import Property
 if TYPE_CHECKING:
     from fencepost.harness.simulation.spec import RunSpec
 
-REMOTE_METADATA_TOPIC = "__remote_log_metadata"
 #: The topics that are not the user's.
 KAFKAS_TOPICS = (*INTERNAL_TOPICS, REMOTE_METADATA_TOPIC)
 #: The settings of topics that decide how much they keep -> the brokers' defaults for them.
-OF_RETENTION = {**LOG_PROPERTIES, **{name: f"log.{name}" for name in ("local.retention.bytes", "local.retention.ms")}}
+OF_RETENTION = LOG_PROPERTIES
 
 
 @dataclass(frozen=True, slots=True)

@@ -46,8 +46,9 @@ from fencepost.harness.advice.cluster_files.manifests.kubernetes import (
     resources,
 )
 from fencepost.harness.formats.yaml_tree import YamlText, at, count_at, list_at, mapping_at, text_at
+from fencepost.histories.tiered_storage import TIERED_BROKERS
 from fencepost.model.configuration.checked import NoEffect
-from fencepost.model.configuration.cluster.unmodelled import TIERED_BROKERS, UNMODELLED
+from fencepost.model.configuration.cluster.unmodelled import UNMODELLED
 from fencepost.model.configuration.known import zookeeper_fields
 from fencepost.model.configuration.properties_file import Property, PropertyError
 

@@ -21,6 +21,7 @@ from fencepost.harness.real.kafka.clients.admin import AdminOperations
 from fencepost.harness.real.kafka.clients.consumer import Answer, ConsumerOperations, parse_partition
 from fencepost.harness.real.kafka.clients.process import ClientProcess
 from fencepost.harness.real.kafka.clients.producer import ProducerOperations, sizes_of
+from fencepost.harness.real.kafka.clients.tiers import tiers_of
 from fencepost.harness.real.kafka.clients.values import record_in
 from fencepost.harness.real.kafka.connection.connector import Connector
 from fencepost.harness.real.kafka.connection.failures import FAILURES, RequestFailed, name_of
@@ -61,6 +62,7 @@ class Application:
     stopping: once it is set, no further operation begins.
     prefix: of the topics that may be recorded.
     node: the client's node id, if its consumer is to be librdkafka's. Transactions need that.
+    is_tiered: a final read also finds out which records came from the store.
     """
 
     def __init__(
@@ -73,9 +75,11 @@ class Application:
         stopping: threading.Event,
         prefix: str = "",
         node: int | None = None,
+        is_tiered: bool = False,
     ) -> None:
         self._process = ClientProcess(index, clients, clock, recorder)
         self._connector = connector
+        self._is_tiered = is_tiered
         self._clock = clock
         self._recorder = recorder
         self._stopping = stopping
@@ -206,13 +210,27 @@ class Application:
             return self._consumer.subscribe(operation)
         if f == "commit-offsets":
             return self._consumer.commit(operation, value)
+        if f == "final-read" and self._is_tiered:
+            return self._read_both_tiers(operation), {}
+        if f == "final-read" or self._is_read_by_librdkafka(operation):
+            return self._read(operation), {}
+        return self._administer(operation), {}
+
+    def _read(self, operation: Op) -> dict[str, Any]:
         if self._is_read_by_librdkafka(operation):
             from fencepost.harness.real.kafka.clients.librdkafka.reads import read
 
-            return read(self._connector, operation), {}
-        if f == "final-read":
-            return read_all(self._connector, operation), {}
-        return self._administer(operation), {}
+            return read(self._connector, operation)
+        return read_all(self._connector, operation)
+
+    def _read_both_tiers(self, operation: Op) -> dict[str, Any]:
+        """Add the leader's local start from before the read. It proves nothing if another broker has taken over."""
+        before = tiers_of(self._connector.bootstrap, operation.topic, operation.partition)
+        answer = self._read(operation)
+        after = tiers_of(self._connector.bootstrap, operation.topic, operation.partition)
+        if before is not None and after is not None and before.leader == after.leader:
+            answer["local_start_offset"] = before.local_start_offset
+        return answer
 
     def _is_read_by_librdkafka(self, operation: Op) -> bool:
         """Whether this client has librdkafka, and the operation is one of the reads that need it."""
@@ -283,13 +301,15 @@ def read_all(connector: Connector, operation: Op) -> dict[str, Any]:
             end = reader.end_offsets([topic_partition])[topic_partition]
             reader.seek(topic_partition, start)
             records: list[list[Any]] = []
+            value_bytes = 0
             while (reader.position(topic_partition, _POLL_MS) or start) < end:
                 if time.monotonic() > until_s:
                     raise RequestFailed(errors.TIMED_OUT)
                 for found in reader.poll(_POLL_MS).values():
                     records += [[record.offset, record_in(record.value)] for record in found]
+                    value_bytes += sum(len(record.value or b"") for record in found)
                     until_s = time.monotonic() + patience_s
-            return {"records": records, "log_start_offset": start}
+            return {"records": records, "log_start_offset": start, "value_bytes": value_bytes}
         finally:
             reader.close(autocommit=False)
     except UnsupportedCodecError:

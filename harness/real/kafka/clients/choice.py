@@ -64,11 +64,13 @@ class ClientChoice:
     has_transactions: `--workload transactions`.
     consumer: the consumers' properties, by Kafka's names.
     has_share_groups: `--workload share`.
+    is_tiered: `--workload tiered`, which has the same clients on tiered topics.
     """
 
     has_transactions: bool = False
     consumer: Mapping[str, str] = field(default_factory=dict)
     has_share_groups: bool = False
+    is_tiered: bool = False
 
     @property
     def needs_librdkafka(self) -> bool:
@@ -85,6 +87,9 @@ class ClientChoice:
         """The entries for the history's header."""
         if self.has_share_groups:
             return Header(workload="share", transactions=self.has_transactions, consumer_properties={}, load={})
+        if self.is_tiered:
+            consumer = dict(self.consumer)
+            return Header(workload="tiered", transactions=self.has_transactions, consumer_properties=consumer, load={})
         return Header(
             workload="transactions" if self.has_transactions else "plain",
             consumer_properties=dict(self.consumer),
@@ -136,6 +141,8 @@ class ClientChoice:
         self.check_brokers(has_consumer_protocol=not is_before(release, "4"))
         if self.has_share_groups and is_before(release, "4.2"):
             raise InputError(f"--workload share: Kafka {release} has no share groups; use 4.2 or later")
+        if self.is_tiered and is_before(release, "3.9"):
+            raise InputError(f"--workload tiered: needs Kafka 3.9 or later, not {release}")
         if self.has_transactions and is_before(release, "2.5"):
             raise InputError(
                 f"--workload transactions: Kafka {release} cannot fence a worker that has lost its partitions "

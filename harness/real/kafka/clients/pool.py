@@ -185,6 +185,7 @@ class KafkaClients:
                 stopping=self._stopping,
                 prefix=work.prefix,
                 node=nodes[index % len(nodes)] if work.choice.needs_librdkafka else None,
+                is_tiered=work.choice.is_tiered,
             )
             for index in range(clients)
         ]

@@ -275,8 +275,9 @@ class ExistingTarget:
         self._per_second = per_second
         # The connection needs the clients' timeouts. The configuration is made again once the brokers are known.
         self._config = self._configured(Shape(clients=clients))
-        if self._choice.has_share_groups:
-            raise InputError("--workload share: needs a cluster that Fencepost starts; omit --bootstrap-server")
+        if self._choice.has_share_groups or self._choice.is_tiered:
+            workload = self._choice.header.workload
+            raise InputError(f"--workload {workload}: needs a cluster that Fencepost starts; omit --bootstrap-server")
         self._connector = Connector(
             bootstrap, security, self._config.client, self._config.producer, producer, self._choice.consumer
         )

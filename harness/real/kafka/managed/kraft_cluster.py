@@ -30,6 +30,7 @@ from fencepost.harness.simulation.workload import TOPICS
 from fencepost.histories.errors import FencepostError, InputError
 from fencepost.histories.fault_traits import Trait, kinds_with
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, SHARE_TOPIC, TRANSACTIONS_TOPIC
+from fencepost.histories.tiered_storage import REMOTE_METADATA_TOPIC
 from fencepost.model.configuration.effective import EffectiveConfig
 from fencepost.model.configuration.shape import Shape
 from fencepost.nemesis.kinds import KINDS
@@ -64,7 +65,8 @@ _SETTINGS = {
 _HOST_SPECIFIC = re.compile(
     r"(process\.roles|node\.id|broker\.id|controller\.quorum\.(voters|bootstrap\.servers)|log\.dirs?"
     r"|metadata\.log\.dir|zookeeper\.connect|controller\.listener\.names|.*listeners?(\..*)?"
-    r"|security\.inter\.broker\.protocol|inter\.broker\.listener\.name|(sasl|ssl)\..*)"
+    r"|security\.inter\.broker\.protocol|inter\.broker\.listener\.name|(sasl|ssl)\..*"
+    r"|rsm\.config\..*|remote\.log\.metadata\.manager\..*|rlmm\.config\..*(bootstrap|security|sasl|ssl)\..*)"
 )
 #: Log warnings, changes of leaders and ISRs, and truncations to standard output.
 LOGGING = """log4j.rootLogger=WARN, stdout
@@ -147,7 +149,7 @@ class KafkaCluster(ObservedCluster):
         self.observer = MetadataObserver(
             self.connector,
             self.recorder,
-            (*TOPICS, OFFSETS_TOPIC, TRANSACTIONS_TOPIC, SHARE_TOPIC),
+            (*TOPICS, OFFSETS_TOPIC, TRANSACTIONS_TOPIC, SHARE_TOPIC, REMOTE_METADATA_TOPIC),
             self.on_zookeeper,
             voters,
         )

@@ -9,9 +9,11 @@ from typing import Any
 
 from fencepost.harness.real.hosts.sandbox import Sandbox
 from fencepost.harness.real.java.class_paths import release_of
+from fencepost.harness.real.java.distributions import with_local_store
 from fencepost.harness.real.kafka.clients.choice import SHARE_LOCK, ClientChoice
 from fencepost.harness.real.kafka.clients.pool import KafkaClients, WorkloadPlan
 from fencepost.harness.real.kafka.managed.kraft_cluster import KafkaCluster, settings_for
+from fencepost.harness.real.kafka.managed.local_store import TIERED_TOPIC_CONFIG, store_settings, tiering_defaults
 from fencepost.harness.real.kafka.managed.stale_requests import send_stale_requests
 from fencepost.harness.real.kafka.managed.upgrade import PROTOCOL_VERSION, RollingUpgrade, protocol_version_of
 from fencepost.harness.real.kafka.managed.zk_cluster import KafkaOnZooKeeper
@@ -24,6 +26,7 @@ from fencepost.harness.real.run.spec import RealRunSpec
 from fencepost.harness.real.run.wall_clock import WallClock
 from fencepost.harness.runtime.text.words import shape_words
 from fencepost.harness.simulation.spec import RunSpec, config_of
+from fencepost.histories.errors import InputError
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
 from fencepost.histories.plurals import count
@@ -73,11 +76,17 @@ class KafkaTarget:
         choice: ClientChoice | None = None,
         upgrade: str | None = None,
     ) -> None:
+        self._choice = choice = choice or ClientChoice()
+        if choice.is_tiered:
+            if mode == "zk":
+                raise InputError("--workload tiered: needs KRaft; omit --mode zk")
+            class_path = with_local_store(class_path)
+            upgrade = upgrade and with_local_store(upgrade)
+            own = {**tiering_defaults(shape.brokers), **own}
         self._upgrade = upgrade
         if upgrade is not None and mode == "zk":
             # The brokers keep the old inter.broker.protocol.version until all of them have the new release.
             own = {PROTOCOL_VERSION: protocol_version_of(release_of(class_path)), **own}
-        self._choice = choice = choice or ClientChoice()
         self.mode = self.kinds_mode = mode
         self.setup = setup
         self.nodes = f"{shape_words(mode, shape)}, {count(shape.clients, 'client')}"
@@ -107,12 +116,13 @@ class KafkaTarget:
 
     def cluster(self, sandbox: Sandbox, clock: WallClock) -> KafkaCluster:
         make = KafkaOnZooKeeper if self.mode == "zk" else KafkaCluster
+        store = store_settings(sandbox.work / "remote") if self._choice.is_tiered else {}
         return make(
             sandbox=sandbox,
             clock=clock,
             shape=self._shape,
             class_path=self._class_path,
-            settings=self._settings,
+            settings=self._settings | store,
             config=self._config,
             producer=self._producer,
             consumer=self._choice.consumer,
@@ -123,7 +133,7 @@ class KafkaTarget:
             spec,
             self._shape,
             self._config,
-            self._topic_config,
+            TIERED_TOPIC_CONFIG | self._topic_config if self._choice.is_tiered else self._topic_config,
             self._per_second,
             as_configured=bool(self._producer),
             choice=self._choice,

@@ -23,6 +23,7 @@ from fencepost.harness.real.kafka.managed.kraft_cluster import KafkaCluster
 from fencepost.harness.real.run.spec import RealRunSpec
 from fencepost.harness.real.system.deadlines import stop_clients
 from fencepost.harness.simulation.workload import PARTITIONS, TOPICS, partitions_of, topic_creations
+from fencepost.histories.tiered_storage import TIERED_BROKERS
 from fencepost.histories.workload import Op
 from fencepost.model.protocol import errors
 from fencepost.nemesis.core.faults import Fault
@@ -66,6 +67,7 @@ class Stage:
                 cluster.recorder,
                 self._stopping,
                 node=node,
+                is_tiered=TIERED_BROKERS in cluster.settings,
             )
             for index, node in enumerate(cluster.client_ids)
         ]

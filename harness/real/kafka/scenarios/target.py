@@ -11,6 +11,7 @@ from fencepost.harness.real.java.class_paths import is_before, release_of
 from fencepost.harness.real.kafka.clients.choice import SHARE_LOCK, ClientChoice, require_share_consumer
 from fencepost.harness.real.kafka.managed.kraft_cluster import KafkaCluster
 from fencepost.harness.real.kafka.managed.target import KafkaTarget
+from fencepost.harness.real.kafka.scenarios.counted_twice import counted_twice
 from fencepost.harness.real.kafka.scenarios.late_end_txn import late_end_txn
 from fencepost.harness.real.kafka.scenarios.late_join import late_join
 from fencepost.harness.real.kafka.scenarios.stage import Stage
@@ -64,6 +65,9 @@ SCENARIOS: Mapping[str, FlawScenario] = {
     "unstored-start": FlawScenario(
         unstored_start, Shape(controllers=1, brokers=1, clients=3, combined=True), ClientChoice(has_share_groups=True)
     ),
+    "counted-twice": FlawScenario(
+        counted_twice, Shape(controllers=1, brokers=1, clients=1, combined=True), ClientChoice(is_tiered=True)
+    ),
 }
 
 
@@ -79,6 +83,8 @@ class ScenarioTarget(KafkaTarget):
         shape, choice = self._scenario.shape, self._scenario.choice
         if choice.consumer and is_before(release_of(class_path), "4"):  # those settings choose KIP-848
             raise InputError(f"--flaw {name}: needs Kafka 4.0 or later")
+        if choice.is_tiered and is_before(release_of(class_path), "3.9"):
+            raise InputError(f"--flaw {name}: needs Kafka 3.9 or later")
         if choice.has_share_groups:
             require_share_consumer()
             if is_before(release_of(class_path), "4.2"):

@@ -10,7 +10,7 @@ request with another epoch than its receiver's, and a leader that acts in an epo
 from collections.abc import Callable, Collection, Iterator
 from typing import Any
 
-from fencepost.harness.results.analysis.facts import controllers, coordinators, partitions
+from fencepost.harness.results.analysis.facts import controllers, coordinators, partitions, tiers
 from fencepost.harness.results.analysis.past import (
     CONTEXT,
     CONTRARY,
@@ -41,7 +41,10 @@ _REMARKERS: dict[type[Event], tuple[_Remarker, ...]] = {
     ev.ConsumerGroupChanged: (coordinators.group_changed,),
     ev.LogTruncate: (partitions.log_shortened,),
     ev.DiskLost: (partitions.log_shortened,),
-    ev.LogOpened: (partitions.log_shortened, partitions.topic_identity),
+    ev.LogOpened: (partitions.log_shortened, partitions.topic_identity, tiers.both_tiers),
+    ev.LogStart: (tiers.both_tiers,),
+    ev.LocalLogStart: (tiers.both_tiers,),
+    ev.LogReset: (tiers.both_tiers,),
     ev.ReplicaStopped: (partitions.replica_stopped, partitions.topic_identity),
     ev.IsrProposed: (partitions.isr_request,),
     ev.IsrChanged: (partitions.isr_changed,),

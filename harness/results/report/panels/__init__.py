@@ -19,7 +19,7 @@ from typing import Any
 from fencepost.harness.results.analysis.causes.subject import Subject
 from fencepost.harness.results.analysis.facts.remarks import remarks_on
 from fencepost.harness.results.analysis.past import Past, RemarkKind
-from fencepost.harness.results.report.panels.logs import log_panel
+from fencepost.harness.results.report.panels.logs import log_panel, tiers_panel
 from fencepost.harness.results.report.panels.tables import PanelMoment, controller_panel, group_panel, transaction_panel
 from fencepost.histories import vocabulary as ev
 
@@ -38,7 +38,8 @@ def panels(past: Past, subject: Subject, steps: Sequence[Mapping[str, Any]]) -> 
     groups_and_ids = [key for key in subject.keys if key not in subject.partitions]
     # A key does not say which of the two it is. The panel that does not apply is None.
     found = [panel(past, key, moments) for key in groups_and_ids for panel in (group_panel, transaction_panel)]
-    found += [log_panel(past, partition, moments, steps) for partition in shown_partitions(past, subject)[:_MAX_LOGS]]
+    for partition in shown_partitions(past, subject)[:_MAX_LOGS]:
+        found += [tiers_panel(past, partition, moments), log_panel(past, partition, moments, steps)]
     is_deposed = any(_shows_deposed_controller(past, step) for step in steps)
     # The controllers are shown if a deposed one has acted, or if the violation is about nothing else.
     if is_deposed or not (any(found) or subject.has_coordinator or subject.partitions):

@@ -16,6 +16,7 @@ from itertools import pairwise
 from typing import Any, NamedTuple
 
 from fencepost.checkers.state.snapshots import Log, Logs
+from fencepost.harness.results.analysis.facts.tiers import local_words, stored_at
 from fencepost.harness.results.analysis.past import Past, producer_of
 from fencepost.harness.results.report.panels.tables import Cells, PanelMoment, distinct, heading, table
 from fencepost.histories import vocabulary as ev
@@ -69,6 +70,19 @@ def log_panel(
         cards.append({**heading(group), "note": f"Controller: {metadata}" if metadata else "", "rows": rows})
     labels = [str(low) if high == low + 1 else f"{low}\N{EN DASH}{high - 1}" for low, high in columns]
     return {"kind": "logs", "title": f"The replicas of {partition}", "columns": labels, "cards": cards}
+
+
+def tiers_panel(past: Past, partition: str, moments: Sequence[PanelMoment]) -> dict[str, Any] | None:
+    """Return a table of what the store and each replica have, or None if nothing of the partition was copied."""
+
+    def state(index: int) -> Cells:
+        cells = {"the store": (stored_at(past, partition, index), "")}
+        for broker, log in sorted(past.logs(partition).at(index).replicas.items()):
+            style = "leads" if _role(past, partition, broker, index).leads else ""
+            cells[past.names(broker)] = f"{local_words(log)} on disk\nlog start {log.start}", style
+        return cells
+
+    return table(f"The tiers of {partition}", moments, state) if past.all(ev.SegmentStored, key=partition) else None
 
 
 def _roles(past: Past, partition: str, brokers: Sequence[int], index: int) -> Cells:

@@ -52,7 +52,8 @@ HEALTHY = described("a", "1,2,3")
         (HEALTHY + described("__transaction_state", "1,2"), WRITABLE, "broker", 1, "Bring __transaction_state back"),
         (described("a", "1,2", more="\tOffline: \tObservers: 3"), SURVIVES, "disk", 2, "Observers of a"),
         (described("a", "1,2,3", more="\tOffline: \tObservers: "), SURVIVES, "disk", 0, "No change needed"),
-        (described("a", "1,2,3", "remote.storage.enable=true"), SURVIVES, "disk", 2, "remote.storage.enable of a"),
+        (described("a", "1,2,3", "confluent.tier.enable=true"), SURVIVES, "disk", 2, "confluent.tier.enable of a"),
+        (described("a", "1,2,3", "remote.storage.enable=true"), SURVIVES, "disk", 0, "PASSED"),
         (described("a", "1,2,3", "remote.storage.enable=true"), SURVIVES, "broker", 0, "PASSED"),
         (described("a", "1,2,3", "remote.storage.enable=false"), SURVIVES, "disk", 0, "PASSED"),
     ],
@@ -126,7 +127,7 @@ def test_before_3_7_it_refuses_every_commit_too(advise: Advise, release: str, co
     [
         ("confluent.log.placement.constraints", '{"replicas":[]}', 2),
         ("confluent.log.placement.constraints", "", 1),
-        ("remote.log.storage.system.enable", "true", 1),
+        ("confluent.tier.feature", "true", 1),
     ],
 )
 def test_a_placement_constraint_voids_even_a_loss(advise: Advise, name: str, value: str, code: int) -> None:

@@ -5,6 +5,8 @@ from advice_clusters import written
 
 from fencepost.harness.advice.cluster_files.described.remote_metadata import remote_metadata_topics
 from fencepost.harness.advice.cluster_files.reading.combined import read_cluster_files
+from fencepost.harness.advice.retention.outlook import RetentionOptions, outlook_of
+from fencepost.model.broker.tiered.reads import RemoteReads
 
 NAME = "__remote_log_metadata"
 TIERED = {"remote_log_storage_system_enable": "true"}
@@ -59,3 +61,31 @@ def test_it_must_outlast_the_tiered_topics(advise, tmp_path, kept_ms, is_lost):
         1
     ]
     assert ("retention deletes records that must last" in printed, "--permanent" in printed) == (is_lost, False)
+
+
+@pytest.mark.parametrize(("replicas", "is_stuck", "code"), [(3, False, 0), (1, False, 1), (3, True, 2)])
+def test_a_lost_disk_of_a_tiered_topic_is_rebuilt_from_the_store(
+    advise, tmp_path, monkeypatch, replicas, is_stuck, code
+):
+    if is_stuck:
+        monkeypatch.setattr(RemoteReads, "rebuild", lambda *_: None)
+    topics = written(tmp_path / "topics.txt", described("a", replicas, "remote.storage.enable=true"))
+    assert advise("disk", "--must-survive=disk", "--cluster-file", topics, **TIERED)[0] == code
+
+
+@pytest.mark.parametrize(
+    ("limit", "volume_gib", "words"),
+    [
+        ("local.retention.bytes=1073741824", 20, "fills a disk in 5 hours"),
+        ("local.retention.ms=7200000", 20, "fills a disk in 3 hours"),
+        ("local.retention.ms=-2", 20, "leaves no room"),
+        ("local.retention.ms=7200000", 0, "adds 3.5 GiB an hour to a disk (give --volume-size"),
+        (None, 20, "give the output of kafka-topics --describe"),
+    ],
+)
+def test_how_long_the_disks_last_without_the_store(tmp_path, limit, volume_gib, words):
+    files = [written(tmp_path / "file", "remote.log.storage.system.enable=true")]
+    if limit:
+        files.append(written(tmp_path / "topics.txt", described("a", 3, f"remote.storage.enable=true,{limit}")))
+    options = RetentionOptions(has_new_topics=False, volume_bytes=volume_gib << 30)
+    assert words in outlook_of(read_cluster_files(files), options).store_outage

@@ -289,3 +289,18 @@ def test_the_jars_of_a_source_tree_start(tmp_path: Path) -> None:
     assert (
         _run(tmp_path, "--kafka-home", "tree", "--combined", "--controllers", "1", *_ONE_BROKER)["verdict"] == "valid"
     )
+
+
+@pytest.mark.conformance
+def test_records_are_read_from_tiered_storage(tmp_path: Path) -> None:
+    small = ("--combined", "--controllers", "1", "--clients", "2", "--rate", "6")
+    assert _run(tmp_path, "--workload", "tiered", "--duration", "45s", *small)["verdict"] == "valid"
+
+
+@pytest.mark.conformance
+@pytest.mark.exhaustive
+@pytest.mark.parametrize(
+    ("arguments", "verdict"), [(("4.3.0",), "invalid"), (("4.3.0", "--control"), "valid"), (("4.4.0",), "valid")]
+)
+def test_a_restarted_broker_counts_its_segments_twice(tmp_path: Path, arguments: tuple[str, ...], verdict: str) -> None:
+    assert _run(tmp_path, "--flaw", "counted-twice", "--kafka-version", *arguments)["verdict"] == verdict

@@ -1,0 +1,1 @@
+"""Tiered storage (KIP-405): what is copied, what each tier may delete, and what is read from the store."""

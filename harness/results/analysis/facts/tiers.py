@@ -1,0 +1,45 @@
+"""What the store and the replicas have of a tiered partition."""
+
+from collections.abc import Iterable, Iterator
+
+from fencepost.checkers.state.snapshots import Log
+from fencepost.harness.results.analysis.past import CONTEXT, Past, Remark
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.event import Event
+from fencepost.histories.offset_ranges import offsets_words
+from fencepost.histories.plurals import count
+
+
+def stored_words(events: Iterable[Event], partition: str) -> str:
+    """Say what the store has of a partition after these events, such as "offsets 0 to 7 in 2 segments"."""
+    stored: dict[str, tuple[int, int]] = {}
+    for event in events:
+        if isinstance(event, ev.SegmentStored) and event.key == partition:
+            stored[event.segment] = event.start_offset, event.end_offset
+        elif isinstance(event, ev.SegmentDeleted):
+            stored.pop(event.segment, None)
+    ranges: list[tuple[int, int]] = []
+    for start_offset, end_offset in sorted(stored.values()):
+        if ranges and start_offset <= ranges[-1][1]:
+            ranges[-1] = ranges[-1][0], max(end_offset, ranges[-1][1])
+        else:
+            ranges.append((start_offset, end_offset))
+    words = ", ".join(offsets_words(*offsets) for offsets in ranges)
+    return f"{words} in {count(len(stored), 'segment')}" if stored else "nothing"
+
+
+def stored_at(past: Past, partition: str, index: int) -> str:
+    """Like `stored_words`, after the event with this index."""
+    return stored_words(sorted(past.earlier(index + 1, ev.SegmentStored, ev.SegmentDeleted, key=partition)), partition)
+
+
+def local_words(log: Log) -> str:
+    """Say what a replica has on its own disk."""
+    return offsets_words(log.local_start, log.end)
+
+
+def both_tiers(past: Past, event: ev.ReplicaEvent) -> Iterator[Remark]:
+    """Remark on where the records were just before the event."""
+    if past.last(event.index, ev.SegmentStored, key=event.key) is not None:
+        local = local_words(past.logs(event.key).at(event.index - 1).of(event.node))
+        yield Remark(CONTEXT, f"its disk had {local}, and the store {stored_at(past, event.key, event.index)}")

@@ -1,0 +1,86 @@
+"""Faults between the brokers and the store of tiered storage."""
+
+from typing import Any, ClassVar
+
+from fencepost.nemesis.core.fault_timing import FaultTiming
+from fencepost.nemesis.core.targets import RandomSource
+from fencepost.nemesis.kinds.kind import Injection, Link, kind
+from fencepost.nemesis.kinds.partitions import WholeClusterKind, links_between
+
+
+class StoreKind(WholeClusterKind):
+    """Acts on the links between all brokers and the store. It counts as a fault of the store, not of the brokers."""
+
+    modes: ClassVar[tuple[str, ...]] = ("kraft",)
+    only_if_named = True
+
+    def links(self, injection: Injection) -> list[Link]:
+        return links_between(injection.cluster.stores, injection.cluster.brokers, True, True)
+
+    def inject(self, injection: Injection) -> None:
+        injection.nodes = list(injection.cluster.stores)
+        if injection.nodes:
+            super().inject(injection)
+        else:
+            injection.skip("the cluster has no tiered storage")
+
+
+@kind
+class StoreOutage(StoreKind):
+    """Cuts all brokers off from the store of tiered storage.
+
+    Stands for: an outage of S3.
+    """
+
+    name = "store-outage"
+    description = "the store was cut off"
+
+
+@kind
+class SlowStore(StoreKind):
+    """Adds `latency_us` to the links between the brokers and the store of tiered storage.
+
+    Stands for: a throttled bucket.
+    """
+
+    name = "slow-store"
+    needs = ("latency_us",)
+    description = "the store was slow"
+
+    def begin(self, injection: Injection) -> None:
+        self._slow_down(injection, injection.fault.latency_us or 0)
+
+    def undo(self, injection: Injection) -> None:
+        self._slow_down(injection, -(injection.fault.latency_us or 0))
+
+    def _slow_down(self, injection: Injection, latency_us: int) -> None:
+        for link in injection.links:
+            injection.cluster.slow_down(*link, latency_us)
+
+    def random_fields(self, rng: RandomSource, timing: FaultTiming) -> dict[str, Any]:
+        return {"latency_us": rng.between(1_000, timing.session_timeout_us // 2)}
+
+
+@kind
+class LoseStoreAnswers(StoreKind):
+    """The store of tiered storage carries out writes and deletions, and closes the connection without an answer.
+
+    Stands for: a gateway that times out after an upload has succeeded.
+    """
+
+    name = "lose-store-answers"
+    description = "the store's answers to writes were lost"
+
+    def links(self, injection: Injection) -> list[Link]:
+        return links_between(injection.cluster.stores, injection.cluster.brokers, False, True)
+
+    def begin(self, injection: Injection) -> None:
+        for _, broker in injection.links:
+            injection.cluster.lose_store_answers(broker, 1)
+
+    def undo(self, injection: Injection) -> None:
+        for _, broker in injection.links:
+            injection.cluster.lose_store_answers(broker, -1)
+
+
+STORE_KINDS = (StoreOutage.name, SlowStore.name, LoseStoreAnswers.name)

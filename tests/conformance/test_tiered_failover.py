@@ -1,0 +1,65 @@
+"""Real brokers with `LocalTieredStorage` give the offsets that the model gives."""
+
+import time
+
+import pytest
+from real_side.node import VERSIONS, format_storage, free_ports, write_properties
+from real_side.processes import Processes
+from tiered_failover import PROPERTIES, check_failover
+from wire_messages import request_frame, response_data
+
+from fencepost.harness.real.java.distributions import java_command, kafka_class_path, with_local_store
+from fencepost.harness.real.kafka.connection.wire import Connection
+from fencepost.harness.real.kafka.managed.local_store import store_settings
+
+pytestmark = pytest.mark.conformance
+VERSION = VERSIONS[-1]
+
+
+class RealBrokers:
+    """Broker 1 is the controller too."""
+
+    def __init__(self, processes):
+        self._processes = processes
+        self._ports = free_ports(3)
+        controller = f"127.0.0.1:{self._ports[0]}"
+        for broker in (1, 2):
+            data = processes.folder / f"data-{broker}"
+            format_storage(VERSION, broker, data)
+            listener = f"PLAINTEXT://127.0.0.1:{self._ports[broker]}"
+            own = {
+                "node.id": str(broker),
+                "process.roles": "broker,controller" if broker == 1 else "broker",
+                "listeners": f"{listener},CONTROLLER://{controller}" if broker == 1 else listener,
+                "controller.quorum.voters": f"1@{controller}",
+                "controller.listener.names": "CONTROLLER",
+                "log.dirs": str(data),
+                "log.cleaner.dedupe.buffer.size": "2097152",
+                "remote.fetch.max.wait.ms": "10000",
+            }
+            write_properties(self._file(broker), PROPERTIES | store_settings(processes.folder / "remote") | own)
+            self.start(broker)
+
+    def _file(self, broker):
+        return self._processes.folder / f"{broker}.properties"
+
+    def start(self, broker):
+        class_path = with_local_store(kafka_class_path(version=VERSION))
+        self._processes.start(str(broker), java_command(class_path, "kafka.Kafka", str(self._file(broker))))
+        self._processes.await_listener(str(broker), self._ports[broker])
+
+    def kill(self, broker):
+        self._processes.kill(str(broker))
+
+    def sleep(self, time_s):
+        time.sleep(time_s)
+
+    def ask(self, broker, api, version, /, **values):
+        with Connection(self._ports[broker]) as connection:
+            connection.send_raw(request_frame(api, version, **values))
+            return response_data(api, version, connection.raw_answer())
+
+
+def test_the_offsets_after_a_failover():
+    with Processes() as processes:
+        check_failover(RealBrokers(processes))

@@ -1,0 +1,84 @@
+"""The tolerances of tiered storage."""
+
+from contextlib import AbstractContextManager, nullcontext
+from typing import Any
+from unittest.mock import patch
+
+from tiered_runs import checked, fault, metadata_on, tiered_run, writes
+
+from fencepost.checkers.kafka.recovery.during_faults import DuringFaults
+from fencepost.checkers.kafka.replication.committed_records import CommittedRecords
+from fencepost.checkers.kafka.tiered_storage.progress import TieringProgress
+from fencepost.checkers.kafka.tiered_storage.segments import RemoteSegments
+from fencepost.checkers.policy import causes
+from fencepost.model.broker.tiered.copier import SegmentCopier
+from fencepost.model.broker.tiered.reads import RemoteReads
+from fencepost.model.broker.tiered.remote_log import RemoteLog
+from fencepost.model.cluster.remote_store import RemoteStore
+from tolerance_pairs.pair import pair
+
+
+def _mistake(is_made: bool, component: type, method: str, wrong: Any = lambda *_: None) -> AbstractContextManager[Any]:
+    return patch.object(component, method, wrong) if is_made else nullcontext()
+
+
+def _with_lost_metadata(*later: dict[str, Any]):
+    """The last in-sync replica of the metadata topic loses the first segment. A second one is copied later."""
+    faults = [fault("kill", 1800, 3700, node) for node in (2, 3)] + [fault("power-loss", 3500, 500, 4)]
+    spec = metadata_on(4, 2, 3) | {"duration": "12s"}
+    return tiered_run([*writes(1000, 8000), *later], faults, **spec)
+
+
+@pair(causes.LOST_WITH_LOG, "CommittedOffsetInSomeTier")
+def segment_whose_metadata_is_lost(is_outside):
+    """Outside: the leader also gives up the second segment, which the metadata topic has."""
+    right = RemoteLog.readable_start
+
+    def wrong(remote):
+        return remote.log.local_start_offset if remote.log.start_offset else right(remote)
+
+    with _mistake(is_outside, RemoteLog, "readable_start", wrong):
+        return checked(_with_lost_metadata(), CommittedRecords, RemoteSegments)
+
+
+@pair(causes.LOST_WITH_LOG, "NoOrphanedSegment")
+def orphan_whose_metadata_is_lost(is_outside):
+    """Outside: the store also keeps the second segment after its deletion."""
+    deletion = {"at": "11s", "client": 0, "f": "delete-records", "topic": "orders", "partition": 0, "offset": 4}
+    with _mistake(is_outside, RemoteStore, "_delete", lambda store, _, reply: store._acknowledge(reply)):
+        return checked(_with_lost_metadata(deletion), CommittedRecords, TieringProgress)
+
+
+@pair(causes.NODE_MISSING, "TieringCatchesUp")
+def copier_without_its_metadata_topic(is_outside):
+    """Outside: the broker that stays down has none of that topic, and the copier does nothing."""
+    gone = {"kind": "kill", "at": "1500ms", "target": "node 4", "remains": True}
+    with _mistake(is_outside, SegmentCopier, "run"):
+        run = tiered_run(writes(2000, 2100), [gone], **metadata_on(1 if is_outside else 4))
+    return checked(run, TieringProgress)
+
+
+@pair(causes.NOT_YET_DUE, "TieringCatchesUp")
+def copier_whose_round_has_not_come(is_outside):
+    """Outside: two rounds fit between the recovery and the end."""
+    interval = {"remote.log.manager.task.interval.ms": "200" if is_outside else "60000"}
+    with _mistake(True, SegmentCopier, "run"):
+        return checked(tiered_run(writes(1000, 1100), properties=interval), TieringProgress)
+
+
+def _with_wiped_follower(outage: dict[str, Any], is_stuck: bool):
+    faults = [fault("wiped-disk", 2500, 500, 3), outage]
+    with _mistake(is_stuck, RemoteReads, "rebuild"):
+        return checked(tiered_run(writes(1000), faults, duration="16s", **metadata_on(4)), DuringFaults)
+
+
+@pair(causes.POSTPONED, "IsrBoundedTime")
+def follower_that_waits_for_the_store(is_outside):
+    """Outside: it is not rebuilt when the store is back."""
+    return _with_wiped_follower(fault("store-outage", 2500, 12_000), is_outside)
+
+
+@pair(causes.POSTPONED, "IsrBoundedTime")
+def follower_that_waits_for_the_metadata_topic(is_outside):
+    """Outside: it is not rebuilt when that topic is back."""
+    return _with_wiped_follower(fault("kill", 2500, 12_000, 4), is_outside)
