@@ -1,8 +1,9 @@
 """Checks that closing a client ends in time, whatever state the cluster is in.
 
 *ProducerCloses*, *ConsumerCloses*, *PipelineCloses.* A close may take its timeout and 3 s more. Without a timeout, a
-producer that has no open send gets 10 s, the longest timeout of its job. Any other close must only return after the
-faults. Only the seconds in which the driver printed `alive` count, so a busy machine does not break the rule.
+producer that has no open send gets 10 s, the longest timeout of its job. A consumer gets 30 s, Java's default, if
+the cluster is down for all that time. Any other close must only return after the faults. Only the seconds in which the
+driver printed `alive` count, so a busy machine does not break the rule.
 """
 
 from fencepost.checkers.core.details import Details
@@ -16,6 +17,8 @@ from fencepost.histories.vocabulary import DriverCall, DriverReturn, DriverSend
 
 _SECOND_US = 1_000_000
 _MARGIN_US = 3 * _SECOND_US
+#: The limit for closing a consumer without a timeout.
+UNTIMED_CONSUMER_US = 30 * _SECOND_US
 
 
 def closes_of(instance: Instance) -> list[tuple[DriverCall, Call]]:
@@ -45,7 +48,9 @@ def compare_closes(reports: Reports, role: Role, result: Comparison) -> None:
             if is_late or isinstance(call.end, DriverReturn):
                 result.compared[CLOSES[role]] += 1
             if is_late:
-                given = "nothing to send" if begin.timeout_ms is None else f"a timeout of {rough_duration(limit_us)}"
+                given = f"a timeout of {rough_duration(limit_us)}"
+                if begin.timeout_ms is None:
+                    given = "nothing to send" if role is Role.PRODUCER else "no timeout, while the cluster was down"
                 how = "took" if isinstance(call.end, DriverReturn) else "had not returned after"
                 what = (
                     f"At {seconds(begin.time_us)} the {role} called {begin.method} with {given}. "
@@ -59,9 +64,18 @@ def compare_closes(reports: Reports, role: Role, result: Comparison) -> None:
 def _limit_us(reports: Reports, instance: Instance, close: DriverCall) -> int | None:
     if close.timeout_ms is not None:
         return 1000 * close.timeout_ms
+    if reports.facts.has_own_timeouts:
+        return None
+    if instance.role is Role.CONSUMER:
+        # Once the cluster serves again, a close that hangs is a lack of progress.
+        before = [serves for time_us, serves in reports.facts.serving if time_us <= close.time_us]
+        during = [
+            serves for time_us, serves in reports.facts.serving if 0 < time_us - close.time_us <= UNTIMED_CONSUMER_US
+        ]
+        return None if any([*before[-1:], *during]) else UNTIMED_CONSUMER_US
     sends = (call for call in instance.calls if isinstance(call.begin, DriverSend) and call.begin.index < close.index)
     is_idle = instance.role is Role.PRODUCER and all(send.end and send.end.index < close.index for send in sends)
-    return 1000 * TRANSACTION_TIMEOUT_MS if is_idle and not reports.facts.has_own_timeouts else None
+    return 1000 * TRANSACTION_TIMEOUT_MS if is_idle else None
 
 
 def _callbacks_us(instance: Instance, close: DriverCall, end_us: int) -> int:

@@ -303,7 +303,8 @@ public class Driver {
             if (commits && step.commit && !records.isEmpty()) commit(consumer, offsetsAfter(records), step);
             Thread.sleep(step.pause_ms);
         }
-        close(consumer::close);
+        if (JOB.close_timeout_ms > 0) close(consumer::close);
+        else succeeds("close", consumer::close, "closes", true);
     }
 
     static void commit(KafkaConsumer<String, String> consumer, Map<TopicPartition, OffsetAndMetadata> offsets,

@@ -125,6 +125,8 @@ def jobs_of_case(seed: int, properties: Mapping[str, str], variant: Variant, cal
             job["steps"] = [step | {"commit": True, "pause_ms": _SHORT_PAUSE_MS} for step in job["steps"]]
         if variant.closes:  # a flush would keep it waiting until the fault has ended
             job["steps"] = [step | {"wait": False} for step in job["steps"]]
+        if not variant.has_close_timeout:
+            job["close_timeout_ms"] = 0
         if variant.starts_unused:
             job |= {"unused_ms": _UNUSED_MS, "close_after_ms": 0}
     return [_reading_with(job, [usage for usage in variant.calls if usage in calls]) for job in jobs]

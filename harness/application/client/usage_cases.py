@@ -4,7 +4,8 @@ from collections.abc import Collection, Iterator
 from dataclasses import replace
 from functools import partial
 
-from fencepost.checkers.kafka.client_library.rules import Role
+from fencepost.checkers.kafka.client_library.closing import UNTIMED_CONSUMER_US
+from fencepost.checkers.kafka.client_library.rules import Role, Usage
 from fencepost.harness.application.client.other_cases import WARM, at_work
 from fencepost.harness.application.client.target import LONG_US, PAUSE, SHORT_US, SILENCE, STALE, RoleTarget
 from fencepost.harness.application.client.variants import (
@@ -17,6 +18,7 @@ from fencepost.harness.application.client.variants import (
     REJOINED,
     SILENT_LONG,
     TOGETHER,
+    UNTIMED,
     UNUSED,
 )
 from fencepost.harness.application.sweep.cases import SweepCase
@@ -66,6 +68,9 @@ def _of_closing(target: RoleTarget) -> Iterator[SweepCase]:
         return at_work(target, cell, f"it is closed while {state}", *faults, is_likely=title == "brokers")
 
     yield closing("brokers", DOWN_LONG, "all brokers are down", *target.all_down(LONG_US))
+    if target.role is Role.CONSUMER and Usage.CLOSE in target.library.calls:
+        down = target.all_down(UNTIMED_CONSUMER_US + 2 * LONG_US)
+        yield closing(f"brokers:{UNTIMED}", DOWN_LONG, "all brokers stay down, and it gets no timeout", *down)
     yield closing("connections", SILENT_LONG, "its connections deliver nothing", SILENCE)
     yield closing("connections", "throttled", "it is throttled", Fault(Throttle.name, LONG_US, delay="300ms"))
     if target.facts.can_fail_over:

@@ -16,6 +16,8 @@ ON_CLOSE = "LeaveGroup"
 AUTO, CLOSING, IDLE, EAGER, COOPERATIVE = "auto", "closing", "idle", "eager", "cooperative"
 #: The first producer is closed before its first record.
 UNUSED = "unused"
+#: A consumer is closed without a timeout.
+UNTIMED = "untimed"
 #: All of the driver's `READING` at once.
 TOGETHER = "together"
 #: The ways to call a consumer that a job can ask for.
@@ -59,6 +61,7 @@ class Variant(NamedTuple):
     calls: tuple[Usage, ...]
     commits_often: bool
     starts_unused: bool
+    has_close_timeout: bool
 
 
 def variant_of(run: Run) -> Variant | None:
@@ -80,5 +83,6 @@ def variant_of(run: Run) -> Variant | None:
         polling=next((one for one in Polling if one in parts), None),
         calls=tuple(usage for usage in READING if parts & {usage, TOGETHER}),
         commits_often=column == REJOINED,
+        has_close_timeout=UNTIMED not in parts,
         starts_unused=UNUSED in parts,
     )

@@ -120,7 +120,7 @@ def _close_producer(producer: Any, timeout_ms: int | None) -> bool:
 
 
 def _close_consumer(job: Job, consumer: Any) -> None:
-    limit = {"timeout_ms": job.close_timeout_ms} if _HAS_CLOSE_TIMEOUT else {}
+    limit = {"timeout_ms": job.close_timeout_ms} if _HAS_CLOSE_TIMEOUT and job.close_timeout_ms else {}
     with contextlib.suppress(KafkaError), calling("close", closes=True, **limit):
         consumer.close(**limit)
 

@@ -44,12 +44,17 @@ def test_the_time_of_the_machine_a_pause_or_a_callback_does_not_count():
     assert broken(quick_commit.wait(9)) == ["ConsumerCloses"]
 
 
-def test_without_a_timeout_only_an_idle_producer_has_a_limit():
+def test_without_a_timeout_a_producer_has_a_limit_only_if_it_is_idle():
     assert broken(closed(DriverRun("producer").deliver("a"), None, 14)) == ["ProducerCloses"]
     assert not broken(closed(DriverRun("producer"), None, 13))
     assert not broken(closed(DriverRun("producer"), None, 14), has_own_timeouts=True)
     assert not broken(closed(DriverRun("producer").send("a"), None, 14))
-    assert not broken(closed(DriverRun("consumer"), None, 14))
+
+
+@pytest.mark.parametrize(("close_s", "down_s", "is_late"), [(34, 31, True), (33, 31, False), (34, 29, False)])
+def test_without_a_timeout_a_consumer_must_not_wait_for_a_cluster_that_is_down(close_s, down_s, is_late):
+    rules = broken(closed(DriverRun("consumer"), None, close_s), serving=[[0, False], [down_s * SECOND_US, True]])
+    assert rules == (["ConsumerCloses"] if is_late else [])
 
 
 @pytest.mark.parametrize(("closes", "verdict"), [(True, "valid"), (False, "unknown")])
