@@ -226,11 +226,11 @@ def _variants(mode: str, kinds: tuple[str, ...], points: tuple[str, ...]) -> lis
     at_points = [variant for kind in timed_kinds if not KINDS[kind].needs for variant in _at_points(kind, points)]
     at_messages = [
         _Variant(kind, {"target": {"role": "here"}}, SENT + message)
-        for kind in filter(_needs_message, kinds)
         for message in MESSAGES[mode]
+        for kind in filter(_needs_message, kinds)
     ]
     repetitions = 1 + 3 * len(at_points) // max(1, len(timed))  # so that three faults in four have no failpoint
-    return (timed + at_messages[:longest]) * repetitions + at_points + at_messages
+    return (timed + at_messages[: longest * (len(kinds) - len(timed_kinds))]) * repetitions + at_points + at_messages
 
 
 def _needs_message(kind: str) -> bool:
