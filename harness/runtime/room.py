@@ -18,6 +18,9 @@ def available_bytes() -> int:
     free = 1024 * int(Path("/proc/meminfo").read_text().partition("MemAvailable:")[2].split()[0])
     with contextlib.suppress(OSError, ValueError):
         return min(free, int((_CGROUP / "memory.max").read_text()) - _statistic("memory.stat", "anon"))
+    with contextlib.suppress(OSError, ValueError):  # cgroups of version 1
+        limit = _statistic("memory/memory.stat", "hierarchical_memory_limit")
+        return min(free, limit - _statistic("memory/memory.stat", "total_rss"))
     return free
 
 
@@ -26,6 +29,9 @@ def cpu_quota() -> float:
     with contextlib.suppress(OSError, ValueError):
         quota_us, period_us = map(int, (_CGROUP / "cpu.max").read_text().split())
         return quota_us / period_us
+    with contextlib.suppress(OSError, ValueError):  # cgroups of version 1
+        if (quota_us := int((_CGROUP / "cpu/cpu.cfs_quota_us").read_text())) > 0:
+            return quota_us / int((_CGROUP / "cpu/cpu.cfs_period_us").read_text())
     return math.inf
 
 
@@ -38,7 +44,8 @@ def _idle_s() -> float:
     """Return a counter of the CPU time that this process could have had, and that nobody has used."""
     own = {f"cpu{number}" for number in os.sched_getaffinity(0)}
     if (quota := cpu_quota()) < len(own):
-        return quota * time.monotonic() - _statistic("cpu.stat", "usage_usec") / 1e6
+        with contextlib.suppress(OSError, ValueError):
+            return quota * time.monotonic() - _statistic("cpu.stat", "usage_usec") / 1e6
     rows = map(str.split, Path("/proc/stat").read_text().splitlines())
     return sum(int(row[4]) + int(row[5]) for row in rows if row[0] in own) / os.sysconf("SC_CLK_TCK")
 

@@ -244,6 +244,8 @@ class _Search:
                     return
             else:
                 self._begun[number] = case
+                if failure := self._earlier.unconfirmed.pop(case.name, None):
+                    self._suspects.resume(number, failure)
                 is_seed = case.perform is None
                 yield (config, number, self._rarity.guidance(number)) if is_seed else Task(case, number, config.keeping)
 

@@ -25,6 +25,8 @@ from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.subject import Keeping
 
 SUFFIX = ".journal"
+#: The key in `SeedOutcome.extra` of the violations that were seen, but not confirmed.
+UNCONFIRMED = "unconfirmed"
 
 
 class Journal:
@@ -81,16 +83,20 @@ class Earlier:
     """The results in the journals of interrupted campaigns that need not be run again.
 
     named: those of named cases that were not yet taken. Their order may differ from one command to the next.
+    unconfirmed: those that must run again, and cannot simply pass then.
     """
 
     def __init__(self, paths: Sequence[Path], keeping: Keeping) -> None:
         self._paths = paths
         self.named: dict[str, SeedOutcome] = {}
+        self.unconfirmed: dict[str | None, SeedOutcome] = {}
         for path in paths:
             # Seeds come last, and may be millions.
             for outcome in takewhile(lambda one: one.case, read_journal(path)):
                 if _is_complete(outcome) and (outcome.verdict != "unknown" or keeping.sets_aside(outcome)):
                     self.named[outcome.name] = outcome
+                elif UNCONFIRMED in outcome.extra:
+                    self.unconfirmed[outcome.name] = outcome
         seeds = (one for path in paths[:1] for one in read_journal(path) if one.case is None)
         self._seeds: Iterator[SeedOutcome] = takewhile(_is_complete, seeds)
 
@@ -110,7 +116,7 @@ class Earlier:
 
     def is_used_up(self) -> bool:
         """Return whether all results were taken. Call it last."""
-        return not self.named and next(self._seeds, None) is None
+        return not (self.named or self.unconfirmed) and next(self._seeds, None) is None
 
 
 def _is_complete(outcome: SeedOutcome) -> bool:

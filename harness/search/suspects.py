@@ -8,6 +8,7 @@ from collections.abc import Hashable
 from dataclasses import replace
 
 from fencepost.checkers.core.gaps import Gap, GapKind
+from fencepost.harness.search.journal import UNCONFIRMED
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign
 from fencepost.harness.search.subject import Case
@@ -17,7 +18,8 @@ def unconfirmed(failure: SeedOutcome, why: str) -> SeedOutcome:
     """Return a failure as UNKNOWN, with its violation and its story. `why` completes "RULE failed, but"."""
     violation = failure.violations[0]
     gap = Gap(GapKind.UNFINISHED, f"{violation['rule']} failed, but {why}. {violation['message']}")
-    return replace(failure, verdict="unknown", violations=[], claims=[], gaps=[gap])
+    extra = failure.extra | {UNCONFIRMED: failure.violations}
+    return replace(failure, verdict="unknown", violations=[], claims=[], gaps=[gap], extra=extra)
 
 
 class Suspects:
@@ -33,6 +35,8 @@ class Suspects:
         #: What the present or last run of a case has shown, and what the run before its repetition did.
         self._seen: dict[int, SeedOutcome] = {}
         self._repeated: dict[int, SeedOutcome] = {}
+        #: The repeated cases whose workers had confirmed their failures.
+        self._had_failed: set[int] = set()
         self._announced: set[Hashable] = set()
         #: Each cause that has shown in a run alone, with the verdict of that run.
         self._recurred: set[tuple[Hashable, str]] = set()
@@ -55,8 +59,9 @@ class Suspects:
         if outcome.verdict == "unknown":
             failure = self._seen.pop(number, earlier)
             return outcome if failure is None else unconfirmed(failure, f"was not confirmed: {outcome.reason}")
-        if number not in self._seen:
-            why = "only beside other runs; repeat the case, or give --jobs 1"
+        if number not in self._seen or (outcome.verdict == "valid" and number in self._had_failed):
+            self._seen.pop(number, None)
+            why = "not when the case was repeated; with --jobs 1, one failure counts"
             return outcome if earlier is None else unconfirmed(earlier, why)
         if was_alone:
             self._recurred.add(self._key(outcome))
@@ -72,7 +77,12 @@ class Suspects:
         failure = self._seen.pop(outcome.seed)
         if is_due:
             self._repeated[outcome.seed] = failure
+            self._had_failed |= {outcome.seed} if outcome.verdict == "invalid" else set()
         return is_due
+
+    def resume(self, number: int, earlier: SeedOutcome) -> None:
+        """Take the unconfirmed failure that an earlier command has left of a case which begins."""
+        self._repeated[number] = replace(earlier, seed=number, violations=earlier.extra[UNCONFIRMED])
 
     def left(self) -> list[SeedOutcome]:
         """Return the outcomes of the failures that were still open when the campaign ended."""

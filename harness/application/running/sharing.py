@@ -16,10 +16,12 @@ from fencepost.harness.application.running.fingerprint import command_texts, why
 
 #: So many entries of a folder are looked at, the uppermost first.
 _MOST_ENTRIES = 20_000
-#: What runtimes keep for themselves, and logs.
+#: What runtimes keep for themselves, and what is no file.
 _NO_DATA = re.compile(
-    r"/(?:__pycache__|node_modules|site-packages|\.git|\.cache|\.gradle|\.m2|hsperfdata_[^/]*)(?:/|$)|\.log$|^/proc/|^/sys/"
+    r"/(?:__pycache__|node_modules|site-packages|\.git|go-build|\.cache/(?:pip|uv)|\.gradle|\.m2|hsperfdata_[^/]*)(?:/|$)"
+    r"|^/(?:proc|sys|dev)/|^/memfd:|/:memory:$| \(deleted\)$|/go/telemetry/"
 )
+_CLIENT = re.compile(r"\b(?:psql|mysql|mariadb|mongosh|redis-cli|valkey-cli|cqlsh|docker)(?= )")
 _PATH = re.compile(r"(?<![\w}])(?:~|\.\.)?/[\w./-]+")
 
 
@@ -39,6 +41,9 @@ def _shared_server(course: Course, footprint: Footprint) -> str | None:
     for dependency in course.deployment.dependencies:
         if dependency.command is None:
             return f"all runs use one {dependency.name}; give that dependency a `server` or a `command`"
+    client = _CLIENT.search(" ".join(command_texts(course.deployment)))
+    if client and not course.deployment.dependencies:  # its call may be too short to be seen
+        return f"a command uses {client[0]}; make its server a dependency with a `server` or a `command`"
     if course.deployment.schema_registry is not None:
         return "all runs use one schema registry; leave out --schema-registry"
     if ports := (footprint.called | course.called_ports) - footprint.listening:
@@ -61,7 +66,7 @@ def _fixed_ports(deployment: Deployment, footprint: Footprint) -> Iterator[int]:
 
 
 def files_outside(deployment: Deployment, footprint: Footprint) -> list[Path]:
-    """Return the data that has outlived a run: what it was seen to write, and what has changed where it works."""
+    """Return the data outside the folder of a run: what it was seen to write, and what has changed where it works."""
     folders = [Path(service.command.directory or "") for service in deployment.services]
     named = [Path(os.path.expanduser(path)) for text in command_texts(deployment) for path in _PATH.findall(text)]
     temporary = os.path.realpath(tempfile.gettempdir())
@@ -70,9 +75,15 @@ def files_outside(deployment: Deployment, footprint: Footprint) -> list[Path]:
     found = {os.path.realpath(path) for path in footprint.written}
     for top in tops:
         found.update(path for path in islice(_below(top, own), _MOST_ENTRIES) if _is_newer(path, footprint.began_ns))
-    data = {
-        Path(path) for path in found if os.path.isfile(path) and not (path.startswith(own) or _NO_DATA.search(path))
-    }
+    words = " ".join(command_texts(deployment))
+
+    def is_data(path: str) -> bool:
+        is_log = path.endswith(".log") and os.path.basename(path) not in words
+        # A temporary file has a name of its own. Elsewhere, one that is gone may have been a lock.
+        is_gone = not os.path.exists(path) and (not path.startswith(f"{temporary}/") or os.path.dirname(path) in tops)
+        return (os.path.isfile(path) or is_gone) and not (is_log or path.startswith(own) or _NO_DATA.search(path))
+
+    data = set(map(Path, filter(is_data, found)))
     # The run's processes have ended. A file that is still open is another's, such as that of `tee`.
     others = (path for process in PROC.glob("[0-9]*") for path in files_written_by(int(process.name)))
     return sorted(data.difference(files_written_by(os.getpid()), set(others).difference(footprint.written)))

@@ -116,7 +116,7 @@ def refused_record(target: Target, request: Request, write: Blow) -> Iterator[Sw
     yield SweepCase(
         row=Row(target.name, f"output:{request.subject}"),
         column="too-large",
-        what=f"{request.subject} refuses one record for good, with MESSAGE_TOO_LARGE",
+        what=f"{request.subject} always refuses one record, with MESSAGE_TOO_LARGE",
         area=Area.TOO_LARGE,
         run=target.run_at_work([write._replace(fault=fault).aimed(target.hosts())])._replace(baseline=None),
         can_provoke=False,  # any exit would pass

@@ -30,7 +30,8 @@ class Sweep(ApplicationSubject):
     """One sweep, from its run without faults on.
 
     patterns: those of `--case`; none for all cases.
-    is_quick: it has only the likely and cheap cases: those of the first round, and of dead letters.
+    is_quick: it has only the likely and cheap cases: those of the first round, and of dead letters. With patterns it
+        only removes dead members.
     """
 
     planner: SweepPlanner
@@ -51,7 +52,7 @@ class Sweep(ApplicationSubject):
     def rounds(self, campaign: Campaign) -> Iterator[Round]:
         self._cut_off_s = time.monotonic() + (campaign.config.time_limit_s or math.inf)
         first = list(self.planner.first_round())
-        if self.is_quick:
+        if self.is_quick and not self.patterns:
             yield from self._quick_rounds(campaign, first)
             return
         yield self._round("sweep", self._chosen(first, self._causes_for_patterns(first)))
@@ -94,6 +95,8 @@ class Sweep(ApplicationSubject):
         if not (patterns := self.patterns):
             return list(cases)
         chosen = [one for one in cases if one in causes or any(map(one.matches, patterns))]
+        if self.is_quick and not self.plan.is_exact:
+            chosen = list(map(quick.without_session_wait, chosen))
         return [replace(one, is_required=True) if one.name in patterns and one not in causes else one for one in chosen]
 
     def _causes_for_patterns(self, first: Sequence[SweepCase]) -> list[SweepCase]:

@@ -14,8 +14,8 @@ def with_quick_settled(options: ExecOptions, has_chosen_clock: bool) -> ExecOpti
     """Decide between --quick and the other kinds of run. If it stays, let it skip waits. Raises InputError."""
     others = ["sweep", "cases", "schedule", "runs"]
     if typed_parameters(["quick"]):
-        refuse(others, "--quick chooses its own runs; leave one of them out")
-        options = replace(options, cases=())
+        refuse(["sweep", "schedule", "runs"], "--quick chooses its own runs; leave one of them out")
+        options = options if typed_parameters(["cases"]) else replace(options, cases=())
     elif typed_parameters(others) or options.sweep or options.cases:
         options = replace(options, quick=False)
     if options.quick and not has_chosen_clock:

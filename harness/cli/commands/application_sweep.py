@@ -90,7 +90,7 @@ def run_and_print(plan: Plan, options: ApplicationOptions) -> int:
     done = run_cases(sweep, replace(options, jobs=jobs), room=room)
     grid = sweep.grid(done)
     # The repetition of one case leaves the page of the whole sweep alone.
-    name = "quick" if sweep.is_quick else "sweep-cases" if sweep.patterns else "sweep"
+    name = "sweep-cases" if sweep.patterns else "quick" if sweep.is_quick else "sweep"
     page = _stored_page(grid, plan.deployment.store / f"{name}.html")
     conclusion = grid.conclusion()
     data, add_rows = partial(_data, done, grid, conclusion, page), partial(_add_rows, done, grid, conclusion, page)
@@ -120,8 +120,10 @@ def _repeat_line(cell: Cell) -> str:
         if typed[0].partition("=")[0] not in _OF_WHOLE_SWEEP:
             kept += typed[:length]
         del typed[:length]
-    # --quick skips waits unasked.
-    if cell.outcome is not None and cell.outcome.extra.get("skip_waits") and "--skip-waits" not in kept:
+    # --quick removes dead members, and skips waits unasked.
+    if cell.outcome is not None and cell.outcome.extra.get("restarts") and cell.case.run.removes_dead_members:
+        kept.append("--quick")
+    elif cell.outcome is not None and cell.outcome.extra.get("skip_waits") and "--skip-waits" not in kept:
         kept.append("--skip-waits")
     return shlex.join(["fencepost", "exec", "--case", cell.case.name, *map(without_secrets, [*kept, *typed])])
 

@@ -27,7 +27,12 @@ def _in_a_project(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 @pytest.mark.parametrize(
     ("program", "has_probe", "words"),
     [
-        ("open('app.log', 'w'); open('gone', 'w'); os.remove('gone')", True, None),
+        (
+            "open('app.log', 'w'); import sqlite3, tempfile; sqlite3.connect(':memory:'); tempfile.TemporaryFile()",
+            True,
+            None,
+        ),
+        ("open('lock', 'w'); os.remove('lock')", True, "lock was written"),
         ("open('data/ids.txt', 'w').close()", False, "ids.txt was written"),
         ("open('../ids', 'w').close()", True, "ids was written"),
         ("kept = open('../ids', 'w')", False, "ids was written"),
@@ -55,6 +60,7 @@ def test_servers_and_ports_that_the_run_does_not_own() -> None:
     assert f"a server on port {port}" in why(Footprint(called={port}))
     assert "all runs use one db" in why(Footprint(), dependencies={"db": f"127.0.0.1:{port}"})
     assert f"needs port {port}" in why(Footprint(), port=port)
+    assert "uses psql" in why(Footprint(), setup="psql -f reset.sql")
     assert "container" in why(Footprint(), command=["docker", "run", "app"])
 
 

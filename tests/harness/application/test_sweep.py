@@ -185,6 +185,7 @@ def test_services_and_areas_take_turns_with_their_likely_and_cheap_cases_first(p
     ("keys", "options", "chosen"),
     [
         ("", "--quick", (True, True)),
+        ("", "--quick --case lost", (True, True)),
         ("quick = true", "", (True, True)),
         ("sweep = true", "--quick --no-skip-waits", (True, False)),
         ("skip-waits = false", "--quick", (True, False)),

@@ -23,7 +23,7 @@ class Scripted(Subject):
 
     runs: dict[str, list[str]]
     alone: list[str] = field(default_factory=list)
-    about = About("scripted", "kraft", has_summary=False, has_journal=False)
+    about = About("scripted", "kraft", has_summary=False)
     is_remote = False
     deaths = 0
 
@@ -60,6 +60,7 @@ class Scripted(Subject):
         ({"a1": "X +", "a2": "X X"}, "unknown invalid", "a1 a2"),
         ({"a1": "x+ +", "b1": "+"}, "unknown valid", "a1"),
         ({"a1": "x+ x+", "b1": "+"}, "valid valid", "a1"),
+        ({"a1": "xX x+", "b1": "+"}, "unknown valid", "a1"),
         ({"a1": "X !", "a2": "X"}, "unknown unknown", "a1"),
         ({"a1": "x?", "b1": "+"}, "unknown valid", ""),
         ({"a1": "x!"}, "unknown", "a1"),
@@ -73,3 +74,12 @@ def test_a_failure_is_confirmed_or_unknown(runs: dict[str, str], verdicts: str, 
     assert [done.named[name].verdict for name in runs] == verdicts.split()
     assert (scripted.alone, done.announcements) == (alone.split(), ["a1"])
     assert all("One is lost." in outcome.reason for outcome in done.named.values() if outcome.verdict == "unknown")
+
+
+@pytest.mark.parametrize(("again", "verdict"), [("+", "unknown"), ("X", "invalid")])
+def test_a_resumed_campaign_remembers_an_unconfirmed_failure(again: str, verdict: str, tmp_path: Path) -> None:
+    scripted = Scripted({"a1": ["X", "!", again], "b1": ["+"]})
+    for _ in range(2):
+        config = CampaignConfig(scripted, 1, 0, 2, tmp_path)
+        done = run_campaign(config, lambda _: None, make_pool=lambda *_: scripted, confirms_alone=True, resume=True)
+    assert (done.resumed, done.named["a1"].verdict) == (1, verdict)
