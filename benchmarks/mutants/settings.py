@@ -8,7 +8,7 @@ from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
 from fencepost.model.broker.groups.settings import ONLY_OF_GROUPS, OVERRIDES
-from fencepost.model.configuration.known import MODELLED_OF_TOPICS
+from fencepost.model.configuration.known import MODELLED_OF_TOPICS, READ_OF_TOPICS
 from fencepost.model.configuration.modelled import KafkaConfig, ZooKeeperConfig
 
 #: The level of a server's properties file. The others change while the cluster runs.
@@ -29,7 +29,7 @@ def modelled_settings() -> list[Setting]:
     """Return each setting of servers, topics and groups, at each level at which the model reads it."""
     names = {
         FILE: [field.metadata["property"] for config in (KafkaConfig, ZooKeeperConfig) for field in fields(config)],
-        "topic": MODELLED_OF_TOPICS.keys(),
+        "topic": READ_OF_TOPICS.keys(),
         "broker": MODELLED_OF_TOPICS.values(),
         "group": (*OVERRIDES, *ONLY_OF_GROUPS),
     }

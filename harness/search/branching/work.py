@@ -8,6 +8,7 @@ from enum import Enum, auto
 from typing import NamedTuple
 
 from fencepost.model.broker.kafka_apis import KafkaApis
+from fencepost.model.broker.server import BrokerServer
 from fencepost.model.cluster.kafka_node import KafkaNode
 from fencepost.model.cluster.zk_kafka_node import ZkKafkaNode
 from fencepost.model.controller.quorum_controller import QuorumController
@@ -50,6 +51,7 @@ def work_of(node: Process) -> frozenset[Work]:
             work += _of_quorum_controller(node.controller)
         if node.broker is not None:
             work += _of_broker(node.broker, node.broker.lifecycle.state, Awaited.CONTROLLERS)
+            work += _only_in_kraft(node.broker)
     elif isinstance(node, ZkKafkaNode) and node.broker is not None:
         work += _of_broker(node.broker, node.broker.lifecycle.state, Awaited.BROKERS)
         if node.broker.controller.is_active:
@@ -129,6 +131,23 @@ def _of_coordinators(broker: KafkaApis) -> Iterator[Work]:
         yield Work(role)
         if transaction.pending is not None:
             yield Work(role, f"pending {transaction.pending}", Awaited.BROKERS)
+
+
+def _only_in_kraft(broker: BrokerServer) -> Iterator[Work]:
+    role = "share leader"
+    for partition in broker.share.fetches.sessions.partitions.values():
+        yield Work(role)
+        if not partition.is_loaded and partition.failure is None:
+            yield Work(role, "load", Awaited.BROKERS)
+        if any(record.is_frozen for record in partition.records.values()):
+            yield Work(role, "pending write", Awaited.BROKERS)
+    role = "tiered replica"
+    for replica in broker.replica_manager.remote_logs.replicas:
+        yield Work(role)
+        if replica.copier.is_busy:
+            yield Work(role, "copy", Awaited.BROKERS)
+        if replica.expiry.is_busy:
+            yield Work(role, "deletion", Awaited.BROKERS)
 
 
 def _in_ensemble(peer: QuorumPeer) -> Iterator[Work]:

@@ -88,6 +88,11 @@ class RemoteLogManager:
             )
         return self._replicas[partition.name]
 
+    @property
+    def replicas(self) -> list[TieredReplica]:
+        """The replicas that have begun to use tiered storage."""
+        return list(self._replicas.values())
+
     def stop(self, partition: Partition) -> None:
         """Forget a replica. The leader of a deleted topic tries once to delete its segments (stopPartitions)."""
         replica = self._replicas.pop(partition.name, None)
