@@ -60,6 +60,11 @@ def outcome_of(store: Path, branches: int, spec: RunSpec = SMALL, **more: bool) 
     return replace(outcome, cpu_seconds=0)
 
 
+def use_only(monkeypatch, kind, tactic):
+    monkeypatch.setattr(planner.Planner, "_kind_and_tactic", lambda _: (kind, tactic))
+    monkeypatch.setattr(planner.Planner, "_plan_for_pair", lambda _: None)
+
+
 @pytest.fixture(scope="module")
 def branched(tmp_path_factory):
     return outcome_of(tmp_path_factory.mktemp("store"), 6)
@@ -133,7 +138,7 @@ def test_a_quiet_sender_has_its_exchanges_broken_although_busy_ones_send_the_sam
     moments = [(2_000_000 + place, "sent:ClientReply", 201, 101 if place == 500 else 1) for place in range(1001)]
     step = Handover(HandoverKind.MIGRATION_STEP, 4_000_000, (101,))
     trace = RunTrace(0, 6_000_000, Counter(), [step], moments, frozenset(), Counter())
-    monkeypatch.setattr(planner.Planner, "_kind_and_tactic", lambda _: (step.kind, Tactic.INTERRUPT))
+    use_only(monkeypatch, step.kind, Tactic.INTERRUPT)
     openings = [plan.faults[0] for plan in planner.Planner(spec, trace, Stream(0, "plans")).plans(60)]
     broken = [one for one in openings if one.at_point and one.at_point.peers == (101,) and one.others == "zookeepers"]
     assert {(one.kind, one.target["role"]) for one in broken} == {("reset", "peer"), ("cut-roles", "peer")}
@@ -291,8 +296,7 @@ def test_a_branch_lasts_until_a_brief_crash_has_been_noticed():
     ],
 )
 def test_a_tactic_reaches_a_fencing_check_that_random_faults_seldom_do(kind, tactic, check, monkeypatch):
-    monkeypatch.setattr(planner.Planner, "_kind_and_tactic", lambda _: (kind, tactic))
-    monkeypatch.setattr(planner.Planner, "_plan_for_pair", lambda _: None)
+    use_only(monkeypatch, kind, tactic)
     mode = "zk" if check.startswith(("zookeeper.", "zk_")) else "kraft"
     spec = begin_search_run(RunSpec(0, mode, faults=[], duration_us=8_000_000, workload_kind="transactions")).spec
     plans, trunk = planner.Planner(spec, Trunk(spec).trace(), Stream(0, "plans")).plans(12), Trunk(spec)
@@ -301,7 +305,7 @@ def test_a_tactic_reaches_a_fencing_check_that_random_faults_seldom_do(kind, tac
 
 @pytest.mark.soak
 def test_a_held_commit_arrives_with_an_old_member_epoch(monkeypatch):
-    monkeypatch.setattr(planner.Planner, "_kind_and_tactic", lambda _: (HandoverKind.REBALANCE, Tactic.LATE_COMMIT))
+    use_only(monkeypatch, HandoverKind.REBALANCE, Tactic.LATE_COMMIT)
     spec = begin_search_run(RunSpec(6, draws_cluster=True, consumer_properties={"group.protocol": "consumer"})).spec
     plans, trunk = planner.Planner(spec, Trunk(spec).trace(), Stream(0, "plans")).plans(16), Trunk(spec)
     assert any(trunk.try_branch(plan).refusals["broker.groups.consumer.groups.is_stale_epoch"] for plan in plans)
@@ -316,7 +320,7 @@ def test_a_held_commit_arrives_with_an_old_member_epoch(monkeypatch):
 )
 @pytest.mark.soak
 def test_branches_cause_handovers_of_the_quorum_that_the_run_lacks(bug, kind, tactic, tmp_path, monkeypatch):
-    monkeypatch.setattr(planner.Planner, "_kind_and_tactic", lambda _: (kind, tactic))
+    use_only(monkeypatch, kind, tactic)
     faults = [{"kind": "pause", "at": "2900ms", "duration": "1ms", "target": "broker"}]
     outcome = outcome_of(tmp_path, 32, replace(SMALL, bugs=(bug,), draw_from="all", faults=faults), is_remote=True)
     assert (outcome.verdict, outcome.branches.failed) == ("invalid", 1)

@@ -1,7 +1,7 @@
 """Describes a violation's subject just before the wrong decision: its state, and the operations in progress.
 
 The steps say what a node did. This says what made that wrong. The decision is the last step that is contrary to the
-cluster's state or, without one, the last step that is no fault.
+cluster's state. Without one it is the step that broke a safety rule, or else the last step of a server.
 """
 
 from collections.abc import Iterator, Sequence
@@ -38,7 +38,9 @@ def situation(past: Past, subject: Subject, steps: Sequence[Step]) -> Situation 
     acts = [step for step in steps if step.kind != "fault" and step.node in past.header.servers]
     if not acts:
         return None
-    decision = ([step for step in acts if step.kind == "contrary"] or acts)[-1]
+    decisive = [] if subject.is_overdue else subject.evidence[-1:]
+    breaking = [step for step in acts if any(event.index in step.events for event in decisive)]
+    decision = ([step for step in acts if step.kind == "contrary"] or breaking or acts)[-1]
     assert decision.node is not None
     moment = _Moment(past, subject, decision.node, min(decision.events, default=decision.position + 1))
     return Situation(steps.index(decision) + 1, moment.state(), moment.in_progress())
