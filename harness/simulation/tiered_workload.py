@@ -1,8 +1,8 @@
 """Makes the usual topics of a simulated run tiered.
 
 Their segments are small, and most leave the disks soon. `payments` keeps all its records, so its final reads go
-through the store. The others also expire there. `orders` gets more writes, reassignments, elections and changes of
-retention. `clicks` may become tiered only during the faults.
+through the store. The others also expire there, and their retention changes. `orders` gets more writes, reassignments
+and elections. `clicks` may become tiered only during the faults.
 """
 
 from collections.abc import Iterator
@@ -18,7 +18,7 @@ from fencepost.model.kernel.randomness import Stream
 
 _BUSY, _KEPT, _LATE = TOPICS
 _WRITES = 50
-_CHANGES = 10
+_CHANGES = 6
 #: Kafka refuses a local limit above that of the whole log. These lie between the values of both.
 _LOCAL_RECORDS = 8
 _LOCAL_MS = 2000
@@ -97,8 +97,7 @@ class TieredOperations:
         partition = f"{_BUSY}-{self._index()}"
         name = rng.choice(("retention.ms", "retention.bytes", "local.retention.ms", "local.retention.bytes"))
         changes = (
-            Op("alter-config", key=_BUSY, name=name, value=self._limit(name)),
-            Op("alter-config", key=_BUSY, name="segment.bytes", value=self._limit("segment.bytes")),
+            Op("alter-config", key=rng.choice((_BUSY, _LATE)), name=name, value=self._limit(name)),
             Op("reassign", key=partition, replicas=rng.sample(self._shape.broker_ids(), self._replication_factor)),
             Op("elect-leader", key=partition, election_type="preferred"),
         )

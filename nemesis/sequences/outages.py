@@ -15,14 +15,14 @@ def with_outage(faults: Sequence[Fault], rng: RandomSource, timing: FaultTiming,
     One follower falls behind, and returns. The other replicas stop when it has caught up. Or they stop before that, and
     an operator elects it uncleanly.
 
-    named: the kinds that the run must inject. Their faults stay.
+    named: the kinds that the run must inject. The last timed fault of each stays.
     """
     partition = timing.partitions[0]
     session_us = timing.session_timeout_us
     begin_us = rng.between(timing.begin_us, (timing.begin_us + timing.end_us) // 3)
     behind_us = rng.between(2 * session_us, 4 * session_us)
     is_unclean = rng.chance(2, 5)
-    outage_us = begin_us + behind_us + (0 if is_unclean else rng.between(session_us // 4, session_us // 2))
+    outage_us = begin_us + behind_us + (0 if is_unclean else rng.between(session_us // 2, session_us))
     end_us = outage_us + 2 * session_us
     if rng.chance(1, 3) or end_us >= timing.end_us:
         return list(faults)
@@ -36,7 +36,10 @@ def with_outage(faults: Sequence[Fault], rng: RandomSource, timing: FaultTiming,
         # The operator tries several times, because a request may go to a broker that is down.
         times_us = [outage_us + session_us * tenths // 10 for tenths in range(12, 20)]
         outage += [Fault("elect-leader", 0, at_us, partition=partition, election="unclean") for at_us in times_us]
-    later = without_dangling(
-        fault for fault in faults if fault.begin_us > end_us or fault.kind in named or fault.beyond
-    )
+    else:
+        # Copying stops within the records that the follower gets at once, so the two leaders' segments overlap.
+        stop_us = begin_us + behind_us * 3 // 4
+        outage.append(Fault("lose-store-answers", outage_us - stop_us, stop_us))
+    needed = {fault.kind: fault for fault in faults if fault.kind in named and fault.at_point is None}.values()
+    later = without_dangling(fault for fault in faults if fault.begin_us > end_us or fault in needed or fault.beyond)
     return sorted_by_time([replace(fault, draws=place) for place, fault in enumerate([*outage, *later])])

@@ -187,3 +187,19 @@ def test_the_terminal_the_debugger_and_the_page_have_the_same_steps(
     assert chain in words(command("debug", directory)[1])
     shown = violations_on(directory / "report.html")[0]["steps"]
     assert [(step["words"], step["remarks"]) for step in shown] == [(step["words"], step["remarks"]) for step in steps]
+
+
+def test_the_steps_say_what_each_tier_had() -> None:
+    remarks = str([step["remarks"] for step in _explained("KAFKA-16890")[1]["steps"]])
+    assert "its disk had offset 3, and the store offsets 0 to 2 in 3 segments" in remarks
+
+
+def test_the_debugger_shows_both_tiers(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    command = in_process(monkeypatch, capsys)
+    command("bugs", "replay", "KAFKA-16890", "--store", tmp_path)
+    monkeypatch.setattr("sys.stdin", io.StringIO("show orders-0\n"))
+    printed = command("debug", *tmp_path.glob("kraft-*"))[1]
+    assert "the store has offset 1, offset 3 in 2 segments" in printed
+    assert re.search(r"broker 2 +2 +offset 3 +4", printed)
