@@ -18,6 +18,7 @@ from fencepost.model.protocol import errors
 from fencepost.model.protocol.data import (
     EARLIEST,
     EARLIEST_LOCAL,
+    EARLIEST_PENDING_UPLOAD,
     LATEST,
     LATEST_TIERED,
     MAX_TIMESTAMP,
@@ -127,7 +128,7 @@ class ConsumerRequests:
         log = partition.log
         if request.timestamp == EARLIEST:
             return ListOffsetsResponse(None, log.start_offset, log.start_epoch)
-        if request.timestamp <= EARLIEST_LOCAL:
+        if request.timestamp in (EARLIEST_LOCAL, LATEST_TIERED, EARLIEST_PENDING_UPLOAD):
             offset = _offset_of_tier(log, request.timestamp)
             return ListOffsetsResponse(None, offset, log.epoch_at(offset))
         end_offset = partition.readable_end(request.read_committed)
