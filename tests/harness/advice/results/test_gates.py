@@ -57,7 +57,7 @@ HEALTHY = described("a", "1,2,3")
         (described("a", "1,2,3", "remote.storage.enable=true"), SURVIVES, "broker", 0, "PASSED"),
         (described("a", "1,2,3", "remote.storage.enable=false"), SURVIVES, "disk", 0, "PASSED"),
     ],
-    ids=range(16),
+    ids=range(17),
 )
 def test_topics_are_assessed_as_they_are(
     advise: Advise, tmp_path: Path, topics: str, gate: str, row: str, code: int, words: str
