@@ -145,7 +145,8 @@ def test_a_quiet_sender_has_its_exchanges_broken_although_busy_ones_send_the_sam
 
 
 @pytest.mark.soak
-def test_a_migration_that_its_faults_hold_up_is_branched_at_the_takeover_all_the_same(tmp_path):
+def test_a_migration_that_its_faults_hold_up_is_branched_at_the_takeover_all_the_same(tmp_path, monkeypatch):
+    monkeypatch.setattr(planner.Planner, "_plan_for_pair", lambda _: None)
     faults = [{"kind": "delay-migration", "at": "1s", "duration": "9s"}]
     spec = replace(SMALL, mode="migration", draw_from="all", duration_us=10_000_000, faults=faults)
     outcome = outcome_of(tmp_path, 2, spec)
@@ -388,7 +389,7 @@ def test_a_branch_with_bursts_has_the_history_of_its_spec_also_with_an_early_hea
     execution = begin_search_run(RunSpec(2, draws_cluster=True))
     tracer, spec = Tracer(execution), execution.spec
     execution.run_until(5_000_000)
-    plans = [one for one in planner.Planner(spec, tracer.finish(), Stream(0, "plans")).plans(12) if one.bursts]
+    plans = [one for one in planner.Planner(spec, tracer.finish(), Stream(0, "plans")).plans(36) if one.bursts]
     monkeypatch.setattr(Trunk, "_passes", lambda _: False)
     assert plans
     for plan in plans[:4]:

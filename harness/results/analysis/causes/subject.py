@@ -80,7 +80,8 @@ def _keys_of_transactions(states: Sequence[ev.TxnStateWritten]) -> list[str]:
 
 def _involved_keys(past: Past, own: list[str], details: Details) -> list[str]:
     involved = list(details.keys)
-    if own:  # otherwise a wrong row is about a node's metadata, whichever partition it names
+    # In KRaft mode a wrong row alone is about a node's whole metadata. On ZooKeeper, requests set single partitions.
+    if own or not past.quorum:
         involved += [name for name in details.row if _has_replicas(past, name)]
     return involved + _coordinator_partitions(past, own + involved)
 
