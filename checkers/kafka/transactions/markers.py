@@ -55,6 +55,7 @@ from fencepost.checkers.state.transactions import Transaction
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import COMPLETIONS, FAIL, OK
+from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.header import Header
 from fencepost.histories.partition_names import topic_of
 
@@ -222,7 +223,7 @@ class Markers(TransactionChecker):
             self.compared(DECISION)
             if partition not in marked and self._may_have_seen_deleted(event.node, partition, decision):
                 self.withdraw(DECISION, DELETED_TOPIC)
-            elif partition not in marked:
+            elif partition not in marked and self._has_log(partition):
                 self.report(
                     DECISION,
                     f"{words}, but {partition} had not replicated its marker",
@@ -230,6 +231,10 @@ class Markers(TransactionChecker):
                     (decision.event.index,),
                     cause=self.cause_in([partition], [key], decision.event),
                 )
+
+    def _has_log(self, partition: str) -> bool:
+        """AddOffsetsToTxn can add a partition before __consumer_offsets exists. Without a log, it needs no marker."""
+        return topic_of(partition) != OFFSETS_TOPIC or partition in self.state.ledger.named
 
     def _may_have_seen_deleted(self, coordinator: int, partition: str, decision: State) -> bool:
         """A coordinator may learn during a transaction of a deletion from before it, if its metadata was behind."""

@@ -88,3 +88,16 @@ def test_a_read_is_compared_with_the_records_of_its_own_topic(read, broken):
     result = result_of(history.header, history.events, TransactionReads)
     assert [violation.rule for violation in result.violations] == broken
     assert result.unchecked == {("TxnAtomicity", "deleted-topic"): 4}
+
+
+@pytest.mark.parametrize("has_log", [False, True])
+def test_an_offsets_partition_needs_a_marker_once_it_has_a_log(has_log):
+    partition = "__consumer_offsets-7"
+    history = Steps("learns adds", partition)
+    if has_log:
+        empty = {"topic_id": "o", "log_start_offset": 0, "end_offset": 0, "high_watermark": 0}
+        history.observe("log-opened", 2, partition, empty)
+    history.writes_state("PrepareAbort", "end", partitions=(partition,))
+    history.writes_state("CompleteAbort", "markers")
+    violations = result_of(history.header, history.events, Markers).violations
+    assert [violation.rule for violation in violations] == ["DecisionIsFinal"] * has_log
