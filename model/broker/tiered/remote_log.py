@@ -50,8 +50,11 @@ class RemoteLog:
         return f"{self.partition.name}:{self.node.node_id}:{self.node.now_us}"
 
     def segments(self, *states: SegmentState) -> list[RemoteSegment]:
-        """Return the segments in these states, by their start offsets."""
-        updates = self.metadata.segments.get(self.log.name, {}).values()
+        """Return the segments in these states, by their start offsets (listAllRemoteLogSegments).
+
+        A segment comes before an older one with the same start, which it has replaced.
+        """
+        updates = reversed(self.metadata.segments.get(self.log.name, {}).values())
         return sorted((update.segment for update in updates if update.state in states), key=attrgetter("start_offset"))
 
     def valid_end(self, segment: RemoteSegment) -> int:
