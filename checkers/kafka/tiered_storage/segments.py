@@ -21,7 +21,7 @@ from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_RECORDS, KRAFT, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.derived.log_transactions import LogTransactions
-from fencepost.checkers.policy.causes import NO_CAUSE, Cause
+from fencepost.checkers.policy.causes import DELETED_TOPIC, NO_CAUSE, Cause
 from fencepost.checkers.state.partition_ledger import PartitionLedger
 from fencepost.checkers.state.remote_tier import RemoteTier
 from fencepost.checkers.state.replica_logs import ReplicaLog
@@ -82,9 +82,18 @@ class RemoteSegments(BaseChecker):
         partition = self.state.ledger.of(event)
         return partition, partition.replica(event.node)
 
+    def _is_deleted(self, rule: Rule, event: ev.ReplicaEvent | ev.SegmentDeleted) -> bool:
+        """The leader of a deleted topic deletes all its segments, perhaps before the other replicas know."""
+        is_deleted = self.state.is_deletion_requested(self.state.ledger.of(event).name)
+        if is_deleted:
+            self.withdraw(rule, DELETED_TOPIC)
+        return is_deleted
+
     def _report(
         self, rule: Rule, event: ev.ReplicaEvent, what: str, against: Event | None = None, cause: Cause = NO_CAUSE
     ) -> None:
+        if rule in (IN_SOME_TIER, COPIED_FIRST) and self._is_deleted(rule, event):
+            return
         if self.is_new(rule, event.node, event.key, cause.reason):
             message = f"At {seconds(event.time_us)} replica {event.node} of {event.key} {what}"
             self.report(rule, message, event, cause=cause, against=against)
@@ -110,7 +119,7 @@ class RemoteSegments(BaseChecker):
         first = max(self._local_starts.get(log, 0), _highest_start(partition, event))
         self._local_starts[log] = log.local_start
         missing = self._tier.first_uncopied(partition, log, first)
-        if missing < event.local_start_offset and not self.state.is_deletion_requested(partition.name):
+        if missing < event.local_start_offset:
             what = f"deleted its local records below offset {event.local_start_offset}"
             self._report(COPIED_FIRST, event, f"{what}, but no finished remote segment has {log.entries[missing]}")
 
@@ -121,7 +130,7 @@ class RemoteSegments(BaseChecker):
         copy = partition.copies[event.segment]
         start = _highest_start(partition, event)
         is_needed = event.end_offset > start and self._tier.has_reached(copy, SegmentState.COPY_FINISHED)
-        if is_needed and not self.state.is_deletion_requested(partition.name):
+        if is_needed and not self._is_deleted(IN_SOME_TIER, event):
             what = f"At {seconds(event.time_us)} broker {event.broker} deleted {_offsets(event)} of {event.key}"
             message = f"{what} from the store, but the log starts at offset {start}"
             self.report(IN_SOME_TIER, message, event, node=event.broker, against=copy.begun)
@@ -133,7 +142,7 @@ class RemoteSegments(BaseChecker):
         self.compared(IN_SOME_TIER)
         partition, log = self._replica(event)
         start = _highest_start(partition, event)
-        if event.log_start_offset > start and not self.state.is_deletion_requested(partition.name):
+        if event.log_start_offset > start:
             copies = self._tier.copies_at(partition, log, event.log_start_offset - 1)
             causes = [self._tier.why_forgotten(copy, SegmentState.COPY_FINISHED) for copy in copies]
             cause = causes[0] if causes and NO_CAUSE not in causes else NO_CAUSE
@@ -145,7 +154,7 @@ class RemoteSegments(BaseChecker):
         self.compared(IN_SOME_TIER)
         partition, log = self._replica(event)
         missing = self._tier.first_uncopied(partition, log, _highest_start(partition, event))
-        if missing < event.local_start_offset and not self.state.is_deletion_requested(partition.name):
+        if missing < event.local_start_offset:
             what = f"led with a local log from offset {event.local_start_offset}"
             self._report(IN_SOME_TIER, event, f"{what}, but no finished remote segment has offset {missing}")
 

@@ -11,7 +11,9 @@ from fencepost.checkers.kafka.replication.committed_records import CommittedReco
 from fencepost.checkers.kafka.tiered_storage.progress import TieringProgress
 from fencepost.checkers.kafka.tiered_storage.segments import RemoteSegments
 from fencepost.checkers.policy import causes
+from fencepost.histories.tiered_storage import SegmentState
 from fencepost.model.broker.tiered.copier import SegmentCopier
+from fencepost.model.broker.tiered.expiry import RemoteExpiry
 from fencepost.model.broker.tiered.reads import RemoteReads
 from fencepost.model.broker.tiered.remote_log import RemoteLog
 from fencepost.model.cluster.remote_store import RemoteStore
@@ -47,6 +49,18 @@ def orphan_whose_metadata_is_lost(is_outside):
     deletion = {"at": "11s", "client": 0, "f": "delete-records", "topic": "orders", "partition": 0, "offset": 4}
     with _mistake(is_outside, RemoteStore, "_delete", lambda store, _, reply: store._acknowledge(reply)):
         return checked(_with_lost_metadata(deletion), CommittedRecords, TieringProgress)
+
+
+@pair(causes.DELETED_TOPIC, "CommittedOffsetInSomeTier")
+def segment_of_a_deleted_topic(is_outside):
+    """Outside: the segment goes before anyone has asked to delete the topic."""
+
+    def delete_all(expiry, _):
+        expiry._remote.delete(expiry._remote.segments(SegmentState.COPY_FINISHED), lambda: None)
+
+    with _mistake(is_outside, RemoteExpiry, "run", delete_all):
+        run = tiered_run([*writes(1000), {"at": "3s", "client": 0, "f": "delete-topic", "key": "orders"}])
+    return checked(run, RemoteSegments)
 
 
 @pair(causes.NODE_MISSING, "TieringCatchesUp")

@@ -201,5 +201,5 @@ def test_the_debugger_shows_both_tiers(
     command("bugs", "replay", "KAFKA-16890", "--store", tmp_path)
     monkeypatch.setattr("sys.stdin", io.StringIO("show orders-0\n"))
     printed = command("debug", *tmp_path.glob("kraft-*"))[1]
-    assert "the store has offsets 0 to 1, offset 3 in 3 segments" in printed
-    assert re.search(r"broker 2 +2 +offset 3 +4", printed)
+    assert re.findall("the store has (.*)", printed) == ["offsets 0 to 1, offset 3 in 3 segments"]
+    assert re.search(r"broker 2 +2 +offset 3 +3", printed)
