@@ -15,6 +15,7 @@ from collections.abc import Iterable
 from fencepost.checkers.core.rule import ZK
 from fencepost.checkers.policy.causes import MAJORITY_LOST, NO_CAUSE, NODE_MISSING, Cause
 from fencepost.checkers.state.event_index import NOW
+from fencepost.checkers.state.remote_tier import RemoteTier
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAIL, INFO, OK, Event
@@ -121,6 +122,16 @@ class Survivors:
             if topic in _FACTORS and not any(topic_of(name) == topic for name in metadata.partitions):
                 found.append(self.not_created(topic, int(metadata.setting(topic, _FACTORS[topic], "3"))))
         return first_expected(found)
+
+    def remote_unreadable(self, key: str, offset: int = 0) -> Cause:
+        """Explain why nobody can read a partition from an offset on: it is only remote, and its metadata is offline."""
+        partition = self._state.ledger.named.get(key)
+        if partition is None or partition.newest is None:
+            return NO_CAUSE
+        led = partition.replica(partition.newest.node)
+        if max(offset, led.start) >= led.local_start:
+            return NO_CAUSE
+        return self.unavailable(RemoteTier(self._header, self._state).metadata_key(key))
 
     def seen_unavailable(self, place: str) -> Cause:
         """Like `unavailable` on a real cluster, by the last poll of a partition or by the settings of its topic."""

@@ -320,11 +320,17 @@ class Liveness(RecoveryChecker):
             rule, what = REASSIGNED, f"is still being reassigned ({change}), although its ISR {isr} has all targets"
         elif missing := [replica for replica in partition.replicas if replica in running and replica not in isr]:
             what = f"has the ISR {isr}, without the running replicas {missing}"
-            cause = self._survivors.not_deleted(name)
+            cause = self._why_out_of_sync(name, missing)
         else:
             return
         key = key_of(name)
         self.report_unrecovered(rule, f"partition {key} {what}", *self._last_change(name), key=key, cause=cause)
+
+    def _why_out_of_sync(self, name: str, replicas: list[int]) -> Cause:
+        logs = self.state.ledger.partitions.get(name)
+        if logs is None or not logs.copies:
+            return self._survivors.not_deleted(name)
+        return self._survivors.remote_unreadable(logs.key, max(logs.replica(replica).end for replica in replicas))
 
     def _check_strays(self) -> None:
         for node, state in sorted(self._nodes.items()):

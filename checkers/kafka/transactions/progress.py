@@ -266,7 +266,10 @@ class TransactionProgress(AfterFaults):
         shown = list(candidates[0].events if candidates else ())
         ids = [each.id for each in candidates or writers]
         since = min([read.invocation, *(each.invocation for each in candidates)])
-        self.report_stuck(HANGING, message, read.completion, shown, partition, self.why_stuck(ids, [partition], since))
+        cause = Survivors(self.header, self.state).remote_unreadable(partition, final.stable)
+        if cause.reason is None:
+            cause = self.why_stuck(ids, [partition], since)
+        self.report_stuck(HANGING, message, read.completion, shown, partition, cause)
 
     def _may_be_open(self, transaction: Transaction, final: FinalReadCommitted) -> bool:
         """A transaction may stay open until its timeout, unless a successor was initialised before the read."""

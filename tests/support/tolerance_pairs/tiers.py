@@ -7,6 +7,7 @@ from unittest.mock import patch
 from tiered_runs import checked, fault, metadata_on, tiered_run, writes
 
 from fencepost.checkers.kafka.recovery.during_faults import DuringFaults
+from fencepost.checkers.kafka.recovery.liveness import Liveness
 from fencepost.checkers.kafka.replication.committed_records import CommittedRecords
 from fencepost.checkers.kafka.tiered_storage.progress import TieringProgress
 from fencepost.checkers.kafka.tiered_storage.segments import RemoteSegments
@@ -70,6 +71,14 @@ def copier_without_its_metadata_topic(is_outside):
     with _mistake(is_outside, SegmentCopier, "run"):
         run = tiered_run(writes(2000, 2100), [gone], **metadata_on(1 if is_outside else 4))
     return checked(run, TieringProgress)
+
+
+@pair(causes.NODE_MISSING, "IsrEventuallyConverges")
+def follower_without_its_metadata_topic(is_outside):
+    """Outside: the broker that stays down has none of that topic, and the follower is not rebuilt."""
+    faults = [{"kind": "kill", "at": "2400ms", "target": "node 4", "remains": True}, fault("wiped-disk", 2500, 500, 3)]
+    with _mistake(is_outside, RemoteReads, "rebuild"):
+        return checked(tiered_run(writes(1000), faults, **metadata_on(1 if is_outside else 4)), Liveness)
 
 
 @pair(causes.NOT_YET_DUE, "TieringCatchesUp")
