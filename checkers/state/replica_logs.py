@@ -149,6 +149,11 @@ class ReplicaLog:
         """Whether the log holds the entry, and so everything before it."""
         return entry.offset < len(self.entries) and self.entries[entry.offset] is entry
 
+    def has_copy(self, entry: LogEntry) -> bool:
+        """Whether the log has the entry's record, even behind other records: logs can fork within one epoch."""
+        copies = self.entries[entry.offset : entry.offset + 1]
+        return any((copy.record, copy.epoch) == (entry.record, entry.epoch) for copy in copies)
+
     def agrees_with(self, other: "ReplicaLog") -> bool:
         """Whether one of the two logs is a prefix of the other."""
         if len(self.entries) < len(other.entries):

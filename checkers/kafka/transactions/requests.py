@@ -107,7 +107,7 @@ class TransactionRequests(ExchangeChecker):
         found: list[State | None] = []
         for state in reversed(self.state.transaction_logs.states.get(key, ())):
             log = state.partition.replicas.get(node)
-            if log is None or not log.holds(state.entry) or state.event.index >= before:
+            if log is None or not log.has_copy(state.entry) or state.event.index >= before:
                 continue
             found.append(None if state.name == DEAD else state)
             load = self.state.timeline.last(NOW, ev.TxnCoordinatorLoaded, node=node, key=state.partition.key)

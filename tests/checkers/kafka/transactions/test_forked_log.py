@@ -1,0 +1,13 @@
+"""A leader that loses data and restarts unnoticed forks the transaction log. Later states still reach all replicas."""
+
+import pytest
+from stored_specs import spec_named
+
+from fencepost.harness.results.runs.run import run
+
+
+@pytest.mark.soak
+def test_a_coordinator_may_confirm_a_state_that_it_has_copied_behind_a_fork():
+    result = run(spec_named("forked-transaction-log"))
+    assert any(excuse.key == "__transaction_state-1" for checked in result.results for excuse in checked.excused)
+    assert result.verdict == "valid"
