@@ -3,7 +3,9 @@
 from collections.abc import Sequence
 from dataclasses import replace
 
-from fencepost.harness.application.sweep.cases import SweepCase
+from fencepost.harness.application.running.plan import Plan, Run
+from fencepost.harness.application.sweep import scripts
+from fencepost.harness.application.sweep.cases import Area, SweepCase
 from fencepost.harness.application.sweep.hints import Hint
 from fencepost.harness.application.sweep.order import in_turns, is_quick
 
@@ -12,6 +14,7 @@ _BUDGET = 40
 _SERVICE_BUDGET = 16
 #: Those that fail the writes of dead letters.
 DEAD_LETTER_BUDGET = 8
+_MET_BY_ANY_INPUT = (Area.WRITE, Area.CALL, Area.BAD_RECORD, Area.INPUT)
 
 
 def within_budget(cases: Sequence[SweepCase], hints: Sequence[Hint], budget: int | None = None) -> list[SweepCase]:
@@ -34,18 +37,22 @@ def hinted_first(cases: Sequence[SweepCase], hints: Sequence[Hint]) -> list[Swee
     return sorted(cases, key=lambda case: [not hint.fits(case) for hint in hints])
 
 
-def with_short_waits(cases: Sequence[SweepCase]) -> list[SweepCase]:
-    """Let the runs remove dead members from their groups. The first kill of each service waits for the session."""
+def with_short_waits(cases: Sequence[SweepCase], plan: Plan) -> list[SweepCase]:
+    """Return the cases as `shortened` does. The first kill of each service still waits for the session."""
     kills = [case for case in in_turns(cases) if case.column in ("kill-before", "kill-after")]
     waiting = {case.row.service: case.name for case in reversed(kills)}
-    return [case if case.name in waiting.values() else without_session_wait(case) for case in cases]
+    return [case if case.name in waiting.values() else shortened(case, plan) for case in cases]
 
 
-def without_session_wait(case: SweepCase) -> SweepCase:
-    """Return the case with runs that remove dead members."""
-    return replace(
-        case,
-        run=case.run._replace(removes_dead_members=True),
-        fallback=case.fallback and case.fallback._replace(removes_dead_members=True),
-        other_errors=tuple(map(without_session_wait, case.other_errors)),
-    )
+def shortened(case: SweepCase, plan: Plan) -> SweepCase:
+    """Return the case with runs that remove dead members. In real time, some also get their input faster."""
+    if plan.is_exact:  # a wait costs nothing there
+        return case
+
+    def short(run: Run) -> Run:
+        if run.script is not None and case.area in _MET_BY_ANY_INPUT and not plan.time.skips_waits:
+            run = run._replace(script=run.script._replace(steps=scripts.hurried(run.script.steps)))
+        return run._replace(removes_dead_members=True)
+
+    others = tuple(shortened(other, plan) for other in case.other_errors)
+    return replace(case, run=short(case.run), fallback=case.fallback and short(case.fallback), other_errors=others)

@@ -43,6 +43,11 @@ def around(faults: Sequence[PlannedFault] = ()) -> list[ScriptStep]:
     return [*_WARM_UP, ScriptStep(Action.INJECT, faults=faults), _BATCH, _STEADY, _AWAIT_FAULTS, _TAIL]
 
 
+def hurried(steps: Sequence[ScriptStep]) -> list[ScriptStep]:
+    """Return the steps with the same input in less time, for a fault that does not wait for a periodic commit."""
+    return [step._replace(action=Action.RUSH) if step == _STEADY else step for step in steps]
+
+
 def at_the_end(faults: Sequence[PlannedFault]) -> list[ScriptStep]:
     """Return the steps for faults that hit the last input. No later record finishes what they have left undone."""
     return [*_WARM_UP, ScriptStep(Action.INJECT, faults=faults), _BATCH, _AWAIT_FAULTS]

@@ -31,7 +31,7 @@ class Sweep(ApplicationSubject):
 
     patterns: those of `--case`; none for all cases.
     is_quick: it has only the likely and cheap cases: those of the first round, and of dead letters. With patterns it
-        only removes dead members.
+        only shortens their runs.
     """
 
     planner: SweepPlanner
@@ -62,12 +62,11 @@ class Sweep(ApplicationSubject):
         yield self._round("sweep of the rarer requests", self._chosen(second))
 
     def _quick_rounds(self, campaign: Campaign, first: Sequence[SweepCase]) -> Iterator[Round]:
-        is_exact = self.plan.is_exact  # a wait costs nothing there
         cases = quick.within_budget(first, self.planner.hints)
-        yield self._round("quick", cases if is_exact else quick.with_short_waits(cases))
+        yield self._round("quick", quick.with_short_waits(cases, self.plan))
         second = list(self.planner.second_round(self.grid(campaign).cells))
         if letters := quick.within_budget(second, (), quick.DEAD_LETTER_BUDGET):
-            yield self._round("dead letters", letters if is_exact else list(map(quick.without_session_wait, letters)))
+            yield self._round("dead letters", [quick.shortened(case, self.plan) for case in letters])
 
     def finding_of(self, failure: SeedOutcome) -> Finding:
         cell = Cell(self._cases[failure.name], failure)
@@ -95,8 +94,8 @@ class Sweep(ApplicationSubject):
         if not (patterns := self.patterns):
             return list(cases)
         chosen = [one for one in cases if one in causes or any(map(one.matches, patterns))]
-        if self.is_quick and not self.plan.is_exact:
-            chosen = list(map(quick.without_session_wait, chosen))
+        if self.is_quick:
+            chosen = [quick.shortened(case, self.plan) for case in chosen]
         return [replace(one, is_required=True) if one.name in patterns and one not in causes else one for one in chosen]
 
     def _causes_for_patterns(self, first: Sequence[SweepCase]) -> list[SweepCase]:

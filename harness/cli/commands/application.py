@@ -52,8 +52,7 @@ if TYPE_CHECKING:
 CLUSTER = (
     Option("--topic topics", Text("NAME[:PARTITIONS[:REPLICAS]]"), "Create this topic first.", multiple=True),
     shared.SCHEDULE.here(
-        help="Inject a scenario, such as zombie, or `all` of them. zombie:billing hits only that service or group. You "
-        "can also give a schedule file, an example or a stored run.",
+        "It can also be a scenario, such as zombie, or `all` of them. zombie:billing hits only that service or group.",
         type=Name("name", lambda context: [*SCENARIOS, "all", *completion.schedules(context)], "lost-ack"),
         multiple=True,
         metavar="SCENARIO|FILE|EXAMPLE|RUN_DIR",

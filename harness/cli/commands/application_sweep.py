@@ -120,10 +120,11 @@ def _repeat_line(cell: Cell) -> str:
         if typed[0].partition("=")[0] not in _OF_WHOLE_SWEEP:
             kept += typed[:length]
         del typed[:length]
-    # --quick removes dead members, and skips waits unasked.
-    if cell.outcome is not None and cell.outcome.extra.get("restarts") and cell.case.run.removes_dead_members:
+    # --quick removes dead members, hurries the input in real time, and skips waits unasked.
+    about = cell.outcome.extra if cell.outcome is not None else {}
+    if cell.case.run.removes_dead_members and (about.get("restarts") or not about.get("skip_waits")):
         kept.append("--quick")
-    elif cell.outcome is not None and cell.outcome.extra.get("skip_waits") and "--skip-waits" not in kept:
+    elif about.get("skip_waits") and "--skip-waits" not in kept:
         kept.append("--skip-waits")
     return shlex.join(["fencepost", "exec", "--case", cell.case.name, *map(without_secrets, [*kept, *typed])])
 

@@ -212,7 +212,11 @@ def test_quick_has_a_budget_for_any_number_of_calls(planned: Planned) -> None:
     taken = within_budget([*calls, *usual, other], [Hint("", "", "call-199")])
     assert (len(taken), other in taken, calls[-1] in taken) == (40, True, True)
     assert {case.area for case in taken} == {Area.CALL, *(case.area for case in filter(is_quick, usual))}
-    [waiting] = [case for case in with_short_waits(taken) if not case.run.removes_dead_members]
+    short = with_short_waits(taken, Plan(planned.plan.deployment, real_time.perform))
+    steps = [(old.run.script.steps, new.run.script.steps) for old, new in zip(taken, short, strict=True)]
+    assert any(old != new for old, new in steps)
+    assert all([step.amount_us for step in old] == [step.amount_us for step in new] for old, new in steps)
+    [waiting] = [case for case in short if not case.run.removes_dead_members]
     assert waiting.column.startswith("kill")
 
 
