@@ -69,7 +69,7 @@ class RemoteTier:
     def catch_up_since_us(self, name: str, follower: int) -> int:
         """Return since when tiered storage has not kept a follower of `orders-0/<topic id>` from catching up."""
         state = self._state
-        partition = state.ledger.partitions.get(name)
+        partition = state.ledger.partitions.get(name) if self._header.has_simulated_store else None
         if partition is None or not partition.copies or partition.newest is None:
             return 0
         led = partition.replica(partition.newest.node)
