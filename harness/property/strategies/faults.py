@@ -58,6 +58,8 @@ _DURATION_US = 50_000
 _ROUNDS = 2
 #: The chance that a new case has `failovers`.
 FAILOVER_SHARE = 0.7
+#: Their lengths come from a seeded stream. The other choice lets shrinking make them short.
+_KEEPS_LENGTHS = 0.99
 _OFFSETS_PARTITION = f"{OFFSETS_TOPIC}-0"
 #: The targets other than a partition's replicas.
 _ROLES = ("broker", "broker", "active-controller", "standby-controller", "client")
@@ -335,6 +337,8 @@ def draw_schedule(
     parts = draw(st.lists(single | _episodes(timing, topics) if kinds is None else single, max_size=max_size))
     if kinds is not None and len(parts) < max_size and draw_chance(FAILOVER_SHARE):
         episodes = failovers(draw, Stream(draw(SEEDS), "failovers"), spec, topics, kinds)
+        if not draw_chance(_KEEPS_LENGTHS):
+            episodes = [replace(fault, duration_us=min(fault.duration_us, _DURATION_US)) for fault in episodes]
         parts.append(episodes[: max_size - len(parts)])
     return numbered(sorted_by_time(without_dangling(fault for part in parts for fault in part)))
 

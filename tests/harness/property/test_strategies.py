@@ -66,14 +66,15 @@ def test_every_function_can_be_drawn(f: str) -> None:
     assert find(operations(), lambda operation: operation["f"] == f, settings=UNSHRUNK, random=Random(0))["f"] == f
 
 
-def test_a_schedule_shrinks_to_the_one_fault_that_matters() -> None:
+@pytest.mark.parametrize("seed", range(3))
+def test_a_schedule_shrinks_to_the_one_fault_that_matters(seed: int) -> None:
     found = find(
         schedules(kinds=kinds_of("kraft")),
         lambda drawn: any(fault.kind == "kill" for fault in drawn),
         settings=QUICK,
-        random=Random(0),
+        random=Random(seed),
     )
-    assert [(fault.kind, fault.duration_us) for fault in found] == [("kill", 50_000)]
+    assert [(fault.kind, fault.duration_us <= 50_000) for fault in found] == [("kill", True)]
 
 
 @pytest.mark.soak
