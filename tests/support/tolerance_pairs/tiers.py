@@ -11,6 +11,7 @@ from fencepost.checkers.kafka.recovery.liveness import Liveness
 from fencepost.checkers.kafka.replication.committed_records import CommittedRecords
 from fencepost.checkers.kafka.tiered_storage.progress import TieringProgress
 from fencepost.checkers.kafka.tiered_storage.segments import RemoteSegments
+from fencepost.checkers.kafka.transactions.progress import TransactionProgress
 from fencepost.checkers.policy import causes
 from fencepost.histories.tiered_storage import SegmentState
 from fencepost.model.broker.tiered.copier import SegmentCopier
@@ -79,6 +80,19 @@ def follower_without_its_metadata_topic(is_outside):
     faults = [{"kind": "kill", "at": "2400ms", "target": "node 4", "remains": True}, fault("wiped-disk", 2500, 500, 3)]
     with _mistake(is_outside, RemoteReads, "rebuild"):
         return checked(tiered_run(writes(1000), faults, **metadata_on(1 if is_outside else 4)), Liveness)
+
+
+@pair(causes.NODE_MISSING, "NoHangingTransaction")
+def reader_without_its_metadata_topic(is_outside):
+    """Outside: the broker that stays down has none of that topic, and a remote read is never answered."""
+    spec = metadata_on(1 if is_outside else 4)
+    transaction = {"at": "1s", "client": 1, "f": "txn", "key": "t", "steps": [["send", "orders", 0, 2]]}
+    read = {"at": "6s", "client": 1, "f": "final-read", "topic": "orders", "partition": 0}
+    read["isolation_level"] = "read_committed"
+    faults = [{"kind": "kill", "at": "4s", "target": "node 4", "remains": True}]
+    faults += [fault("kill", 4100, 500, node) for node in (1, 2, 3)]
+    with _mistake(is_outside, RemoteReads, "read"):
+        return checked(tiered_run([transaction, read], faults, **spec), TransactionProgress)
 
 
 @pair(causes.NOT_YET_DUE, "TieringCatchesUp")
