@@ -140,9 +140,12 @@ def _run_with_one_error(plan: Plan, case: SweepCase, keeping: Keeping) -> SeedOu
     outcome = _outcome_of(case, run, result)
     outcome.extra["repeated_for_load"] = was_late
     outcome.gaps = [missed] if missed else sorted(outcome.gaps, key=lambda gap: gap.kind != GapKind.ACCEPTED)
-    if result.course.is_cut_off and outcome.verdict == "invalid":
+    if not result.course.is_cut_off:
+        return outcome
+    if outcome.verdict == "invalid":
         return unconfirmed(outcome, "--time-limit ended the run")
-    return outcome
+    # The other gaps, such as a fault that has not come, only follow from that.
+    return replace(outcome, gaps=[gap for gap in result.course.gaps if gap.kind is GapKind.UNFINISHED])
 
 
 def _outcome_of(case: SweepCase, run: Run, result: ApplicationResult) -> SeedOutcome:

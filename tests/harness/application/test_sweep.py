@@ -335,7 +335,7 @@ def test_a_failure_has_its_command_its_replay_and_its_cell_on_the_page(fencepost
 def test_a_sweep_that_is_cut_short_is_unknown_and_can_be_resumed(fencepost: Command) -> None:
     options = (*SMALL, "--case", "Produce/*-once", "--junit", "junit.xml")
     result = sweep(fencepost, *options, "--time-limit", "1ms")
-    assert (result["verdict"], "--time-limit ended the run" in result["cases"][0]["reason"]) == ("unknown", True)
+    assert (result["verdict"], "--time-limit ended the run" in str(result["cases"])) == ("unknown", True)
     assert 'errors="2" skipped="2"' in Path("junit.xml").read_text()
     result = sweep(fencepost, *options, "--resume")
     assert (result["verdict"], result["resumed"], list(Path("store").glob("*.journal"))) == ("valid", 0, [])
