@@ -58,7 +58,9 @@ class Suspects:
         earlier = self._repeated.pop(number, None)
         if outcome.verdict == "unknown":
             failure = self._seen.pop(number, earlier)
-            return outcome if failure is None else unconfirmed(failure, f"was not confirmed: {outcome.reason}")
+            if failure is None or UNCONFIRMED in outcome.extra:
+                return outcome
+            return unconfirmed(failure, f"was not confirmed: {outcome.reason}")
         if number not in self._seen or (outcome.verdict == "valid" and number in self._had_failed):
             self._seen.pop(number, None)
             why = "not when the case was repeated; with --jobs 1, one failure counts"
