@@ -82,6 +82,11 @@ OVERTAKEN_BATCH = Reason(
     "a batch overtook another (KAFKA-14359)",
     "A leader without state for a producer accepted a later batch first (KAFKA-14359).",
 )
+REPEATED_MARKER = Reason(
+    "repeated-marker",
+    "a late marker cancelled a verification",
+    "In transaction protocol 1, a late copy of a marker cancels the verification of the producer's next transaction.",
+)
 DELAYED_END = Reason(
     "delayed-end-txn",
     "an EndTxn came late (KAFKA-17754)",
@@ -213,6 +218,7 @@ REASONS = (
     EXPIRED,
     STARTED_OVER,
     OVERTAKEN_BATCH,
+    REPEATED_MARKER,
     UNANSWERED_ATTEMPT,
     DELAYED_END,
     DEPOSED_LEADER,

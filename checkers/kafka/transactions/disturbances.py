@@ -5,7 +5,7 @@ Such an error is a violation unless something explains it. There are two explana
 - The producer lost its transactional id: a rival initialised it, its transaction timed out, or the id expired. The
   coordinator's log shows that, as states whose `why` says what wrote them.
 - A partition's leader forgot the producer, or its verification of a batch, after producer.id.expiration.ms. Or it
-  never knew the producer, and got a later batch first.
+  never knew the producer, and got a later batch first. A repeated marker also makes it forget a verification.
 
 `shared` is the checkers' common view of the history. Its `timeline` finds events before or after an index.
 
@@ -16,7 +16,7 @@ A `Transaction` is what the client saw: its `invocation`, and its `completion` w
 
 from collections.abc import Iterator, Sequence
 
-from fencepost.checkers.policy.causes import OVERTAKEN_BATCH, PRODUCER_EXPIRED, Cause
+from fencepost.checkers.policy.causes import OVERTAKEN_BATCH, PRODUCER_EXPIRED, REPEATED_MARKER, Cause
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.transaction_logs import ONGOING, OPEN, Appended, State
 from fencepost.checkers.state.transactions import Transaction
@@ -106,6 +106,8 @@ def expiry_behind(shared: SharedState, transaction: Transaction, expiration_us: 
     expiry: Event | None
     if error == "INVALID_TXN_STATE":
         expiry, what = _forgotten_verification(shared, transaction, expiration_us), "verification"
+        if expiry is None:
+            return _repeated_marker(shared, transaction)
     elif error == "OUT_OF_ORDER_SEQUENCE_NUMBER" and not transaction.completion.fatal:
         found = (_forgotten_sequence(shared, transaction, key, expiration_us) for key in _unwritten(transaction))
         expiry, what = next(filter(None, found), None), "sequence"
@@ -182,16 +184,35 @@ def _unwritten(transaction: Transaction) -> list[str]:
     return list(dict.fromkeys(key for key, _, offset in transaction.completion.sends if offset is None))
 
 
+def _was_refused_by(transaction: Transaction, key: str) -> bool:
+    """A batch without its verification is refused. That is abortable for a send, and fatal for offsets."""
+    if transaction.completion.fatal:
+        return bool(transaction.completion.offsets) and topic_of(key) == OFFSETS_TOPIC
+    return key in _unwritten(transaction)
+
+
 def _forgotten_verification(shared: SharedState, transaction: Transaction, expiration_us: int) -> Event | None:
-    """A batch whose verification has expired is refused. That is abortable for a send, and fatal for offsets."""
-    completion = transaction.completion
     for expiry in shared.timeline.later(transaction.invocation.index, ev.VerificationExpired):
-        if completion.fatal:
-            is_refused = bool(completion.offsets) and topic_of(expiry.key) == OFFSETS_TOPIC
-        else:
-            is_refused = expiry.key in _unwritten(transaction)
-        if is_refused and expiry.producer == completion.producer_id and expiry.age_us >= expiration_us:
+        is_own = expiry.producer == transaction.completion.producer_id
+        if is_own and _was_refused_by(transaction, expiry.key) and expiry.age_us >= expiration_us:
             return expiry
+    return None
+
+
+def _repeated_marker(shared: SharedState, transaction: Transaction) -> Cause | None:
+    """Return a second copy of a marker that came while the transaction was open, and before its first batch there."""
+    if transaction.version != 1:
+        return None
+    states = shared.transaction_logs.states.get(transaction.id, ())
+    for marker in shared.transaction_logs.appended_for(transaction.id):
+        index = marker.event.index
+        if marker.verdict is None or marker.previous is None or index < transaction.invocation.index:
+            continue
+        is_copy = (marker.previous.verdict, marker.previous.producer) == (marker.verdict, marker.producer)
+        is_open = [state.name for state in states if state.event.index < index][-1:] == [ONGOING]
+        if is_copy and is_open and _was_refused_by(transaction, marker.partition.key):
+            words = f"At {seconds(marker.event.time_us)} {marker.partition.key} got the previous marker again"
+            return Cause(REPEATED_MARKER, words, (index,))
     return None
 
 

@@ -617,6 +617,23 @@ def expired_verification(bug):
     return checked(history.header, history.events, "transaction-timeouts")
 
 
+@scenario(causes.REPEATED_MARKER, "NoSpuriousFatalError")
+def repeated_marker(bug):
+    """Beside: the second marker is that of the transaction's own abort. After: the next one is refused too."""
+    history = ProducerHistory()
+    history.marker()
+    history.begin()
+    history.writes_state("Ongoing", "add")
+    if bug == BESIDE:
+        history.writes_state("PrepareAbort", "end")
+    history.marker()
+    history.fails("INVALID_TXN_STATE")
+    if bug == AFTER:
+        history.begin()
+        history.fails("INVALID_TXN_STATE")
+    return checked(history.header, history.events, "transaction-timeouts")
+
+
 @scenario(causes.DELAYED_END, "AbortedInvisible")
 def delayed_end(bug):
     """Beside: each earlier EndTxn was answered. After: the next aborted transaction is committed too."""
