@@ -146,9 +146,11 @@ def _must_delete(path: str, present: Found, target: Znodes) -> bool:
     """Whether a znode is obsolete, or belongs to a former topic with the same name."""
     if path not in target:
         return True
-    if not path.startswith(f"{znodes.TOPICS}/"):
+    name = "".join(path.split("/")[3:4])
+    topic = znodes.topic_path(name)
+    is_of_topic = path.startswith(f"{znodes.TOPICS}/") or path == znodes.config_path("topic", name)
+    if not (is_of_topic and topic in present and topic in target):
         return False
-    topic = "/".join(path.split("/")[:4])
     return bool(present[topic][0].topic_id != target[topic].topic_id)
 
 
