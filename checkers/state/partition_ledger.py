@@ -197,8 +197,8 @@ class PartitionLedger:
     pending: list[LeaderStart] = field(default_factory=list)
     forks: list[Fork] = field(default_factory=list)
     expiries: list[LogStart] = field(default_factory=list)
-    #: The effective min.insync.replicas of the leader that reported last.
     copies: dict[str, RemoteCopy] = field(default_factory=dict)
+    #: The effective min.insync.replicas of the leader that reported last.
     min_isr: int = 1
 
     @property

@@ -31,7 +31,7 @@ class TokenIssuer:
         self._takes_unsigned = takes_unsigned
 
     def issue(self, subject: str, scope: str, now_ms: int, lifetime_s: int) -> str:
-        """Return a token. Its times are whole seconds, so it lasts up to a second longer than its client is told."""
+        """Return a token. Its times are whole seconds, so it lasts up to a second longer than `lifetime_s`."""
         now_s = now_ms // 1000
         claims = {"sub": subject, "iat": now_s, "exp": now_s + 1 + lifetime_s, "jti": secrets.token_hex(8)}
         return jwt.encode({"alg": _ALGORITHM}, claims | ({"scope": scope} if scope else {}), self._key)
