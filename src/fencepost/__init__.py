@@ -38,7 +38,7 @@ if TYPE_CHECKING:
     from fencepost.histories.history import History, read_history
     from fencepost.model.configuration.shape import Shape
 
-__version__ = "0.3.0"
+__version__ = "0.4.0"
 __all__ = [
     "ClusterState", "Event", "FencepostError", "History", "HistoryResult", "PartitionState", "RunResult", "RunSpec",
     "Shape", "StoredRun", "check_history", "open_run", "read_history", "run", "spec_from_data", "store_run",
