@@ -74,7 +74,8 @@ class ApplicationSubject(Subject):
         return Fingerprint(self.plan, self.reference.reads)
 
     def identity(self) -> str:
-        text = json.dumps([self._fingerprint.digest, self.schedules], sort_keys=True)
+        schedules = [schedule._replace(faults=faults_to_json(schedule.faults)) for schedule in self.schedules]
+        text = json.dumps([self._fingerprint.digest, schedules], sort_keys=True)
         return hashlib.sha256(text.encode()).hexdigest()[:16]
 
     def why_unknown(self) -> str | None:

@@ -120,7 +120,6 @@ with socket.create_connection((host, int(port))) as connection:
     assert notes == [("in the run without faults", "900"), ("in 1 of 2 runs", "901")]
 
 
-@pytest.mark.soak
 def test_a_verbose_campaign_says_which_faults_were_skipped(fencepost: Command) -> None:
     kill = {"kind": "kill", "at_point": {"point": "application:producing"}, "target": "node 1", "duration": "1s"}
     Path("twice.json").write_text(json.dumps([kill, kill]))
@@ -155,7 +154,7 @@ def test_a_campaign_is_resumed_only_with_the_same_command(fencepost: Command) ->
 @pytest.mark.soak
 def test_a_named_kind_that_never_happened_says_what_it_needs(fencepost: Command) -> None:
     code, data = executed(fencepost, "--runs", 2, "--faults", "reset,expire-login", *program(PRODUCER, "true"))
-    assert (code, "expire-login needs clients that log in (--user)" in str(data["evidence"]["gaps"])) == (2, True)
+    assert (code, "expire-login needs clients that log in (--user" in str(data["evidence"]["gaps"])) == (2, True)
 
 
 def stopping_the_cluster(late_runs: tuple[int, ...]) -> str:
@@ -311,10 +310,12 @@ def test_progress_is_demanded_while_a_broker_is_down_if_the_rest_suffices(
     fencepost: Command, replicas: int, verdict: str
 ) -> None:
     options = ("--topic", f"orders:1:{replicas}", "--feed", "orders:20/s", "--duration", "1s", "--recover-within", "3s")
+    options += ("--pipeline", "orders:invoices")  # else a run without faults would come first, and stall
     _, out, _ = fencepost(
-        "exec", "--json", "--skip-waits", *options, "--schedule", "broker-stays-down", *program(STUCK)
+        "exec", "--json", "--skip-waits", *options, "--allow=skips", "--schedule", "broker-stays-down", *program(STUCK)
     )
-    assert json.loads(out)["verdict"] == verdict
+    result = json.loads(out)
+    assert (result["schedule"], result["verdict"]) == ("broker-stays-down", verdict)
 
 
 @pytest.mark.soak
