@@ -35,6 +35,7 @@ from fencepost.harness.real.kafka.connection.connector import Connector
 from fencepost.harness.real.kafka.connection.failures import RequestFailed
 from fencepost.harness.real.kafka.connection.security import security_arguments
 from fencepost.histories.errors import InputError
+from fencepost.histories.workload import Op
 from fencepost.model.configuration.modelled import ClientConfig
 from fencepost.model.configuration.properties_file import parse_properties
 
@@ -324,6 +325,6 @@ def test_javas_stores_are_read_and_the_version_of_tls_is_obeyed(
 def test_a_setting_can_be_deleted_again_and_a_failed_describe_raises(kafka: SecuredNode) -> None:
     with closing(AdminOperations(_connector(kafka.plain))) as administering:
         for value in ("2", None):
-            administering.run({"f": "alter-config", "key": _FOREIGN, "name": "min.insync.replicas", "value": value})
+            administering.run(Op("alter-config", key=_FOREIGN, name="min.insync.replicas", value=value))
         with pytest.raises(RequestFailed, match="UNKNOWN_TOPIC_OR_PARTITION"):
-            administering.run({"f": "describe-config", "key": "no-such-topic"})
+            administering.run(Op("describe-config", key="no-such-topic"))
