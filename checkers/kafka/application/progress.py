@@ -374,6 +374,8 @@ class Progress:
         if sum(send.sent.time_us > since_us for send in self.reader.refused_for_good()) > 1:
             why = "it keeps sending a record that has a final error"
             return Party.APPLICATION.blamed(why, "Give such a record up, or exit with the error")
+        if crash_rounds(self.reader, standing, since_us, self.healed_us) >= _CRASH_ROUNDS:
+            return Party.APPLICATION.blamed("each new process fetched those records again, and exited", _SET_ASIDE)
         assigned = [one for one in standing.group.membership if one.f == "app-assignment" and one.time_us > since_us]
         # A consumer that is expelled joins again over the same connection. A new process has another.
         if len(assigned) > len({one.connection for one in assigned}) + 1:

@@ -120,7 +120,7 @@ def add_details(screen: Screen, details: Iterable[Detail]) -> None:
             # If room is short, the last line that is no frame stays: it names the exception.
             kept = max((place for place, line in enumerate(lines) if not line[:1].isspace()), default=0)
             screen.listed(label, lines[:kept], Rank.OTHER_STACKS)
-            screen.listed(label, lines[kept : kept + 1], Rank.PROGRAM_OUTPUT)
+            screen.listed(label, lines[kept : kept + 1])
             screen.listed(label, lines[kept + 1 :], Rank.OTHER_STACKS)
         elif label in (DetailKind.CONFIRMED, DetailKind.LOGGED):
             screen.listed(label, lines)

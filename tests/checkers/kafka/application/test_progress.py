@@ -269,3 +269,4 @@ def test_a_crash_loop_at_one_record_is_a_stall_after_six_rounds(
         exits.append([0, len(run.recorder.events)])
     violations = run.check(pipelines=[], exits=exits, **SERVICE, **facts).violations
     assert ["exited 6 times at one record" in violation.message for violation in violations] == [True] * is_stall
+    assert all("again, and exited" in violation.message for violation in violations)
