@@ -29,7 +29,7 @@ from fencepost.checkers.kafka.application.known_bugs import bug_behind
 from fencepost.checkers.kafka.application.pipelines import order
 from fencepost.checkers.kafka.application.pipelines.account import Account
 from fencepost.checkers.kafka.application.pipelines.baseline import Comparison
-from fencepost.checkers.kafka.application.pipelines.dead_letters import missing_dead_letter
+from fencepost.checkers.kafka.application.pipelines.dead_letters import is_repeated_dead_letter, missing_dead_letter
 from fencepost.checkers.kafka.application.pipelines.findings import Finding, findings_in
 from fencepost.checkers.kafka.application.pipelines.found import FoundSides
 from fencepost.checkers.kafka.application.pipelines.recovery import Flow, change_in, flows_of
@@ -215,6 +215,11 @@ class Application(Guarantees):
                 self.notes.append(Note.of(NoteKind.EXPIRED, unread.topic, str(unread)))
 
     def _check_dead_letter(self, accounts: Sequence[Account]) -> None:
+        self.notes += [
+            f"a dead letter in {topic} was written again after a restart; only a transaction prevents that"
+            for topic in self._facts.dead_letter[1:]
+            if is_repeated_dead_letter(self.reader, topic)
+        ]
         missing = missing_dead_letter(self.reader, accounts)
         if isinstance(missing, Finding):
             self.found(*missing)
@@ -298,7 +303,8 @@ class Application(Guarantees):
 
     def counts_restarts(self, topic: str) -> bool:
         """A compacted topic holds the last value of each key, so a new process may write its state again."""
-        return self._checks_duplicates(topic) and topic not in self._facts.compacted
+        may_repeat = topic in self._facts.compacted or is_repeated_dead_letter(self.reader, topic)
+        return self._checks_duplicates(topic) and not may_repeat
 
     def cannot_tell_duplicates(self, topic: str, records: int) -> None:
         if self._checks_duplicates(topic) and not self._facts.allows(rules.TWICE, topic):

@@ -2,6 +2,9 @@
 
 *NoSkippedInput.* If a service sets an unusual input aside in a topic for dead letters, a sweep fails that write. The
 input must then still reach that topic, or another output of its pipeline.
+
+*NoDuplicateWrite.* If a sweep ends the process at that write, the next process may write the dead letter again. Without
+a transaction nothing can prevent that, so it gives a note. In a transaction, or with `--strict`, it is a violation.
 """
 
 from collections.abc import Sequence
@@ -43,3 +46,13 @@ def missing_dead_letter(reader: ApplicationReader, accounts: Sequence[Account]) 
     if reader.facts.allows(SKIPPED, topic):
         return None
     return f"{topic} lacks the dead letter that it gets without the fault, and nothing shows what became of that input"
+
+
+def is_repeated_dead_letter(reader: ApplicationReader, topic: str) -> bool:
+    """Return whether a topic has the unusual input's dead letter once from each of several processes, as it may."""
+    if topic not in reader.facts.dead_letter[1:] or not reader.header.excuses:
+        return False
+    logs = [partition.log for partition in reader.of_topics([topic]) if partition.log]
+    sends = [batch.send for log in logs for batch in log.batches if batch.send and batch.send.owner is not None]
+    processes = {(send.owner, send.life) for send in sends if not send.is_transactional}
+    return 1 < len(processes) == sum(len(send.records) for send in sends)

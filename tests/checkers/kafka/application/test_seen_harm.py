@@ -104,6 +104,29 @@ def test_a_fault_must_not_lose_a_dead_letter(bad: str, is_retried: bool, is_owed
     assert run.produce("ac").commit(3).check(dead_letter=["", "dead"] if is_owed else [], **facts).verdict == verdict
 
 
+@pytest.mark.parametrize(
+    ("records", "transactional", "options", "verdict"),
+    [
+        ("b", False, {}, "valid"),
+        ("b", True, {}, "invalid"),
+        ("ab", False, {}, "invalid"),
+        ("b", False, {"is_strict": True}, "invalid"),
+        ("b", False, {"dead_letter": ["", "other"]}, "invalid"),
+    ],
+)
+def test_a_restart_may_repeat_only_the_dead_letter_of_the_unusual_input(
+    records: str, transactional: bool, options: dict[str, Any], verdict: str
+) -> None:
+    def dead_letter(run: Run) -> Run:
+        run.produce(records, to="dead-0", transactional=transactional)
+        return run.end(commit=True) if transactional else run
+
+    run = dead_letter(dead_letter(consumer("ab")).kill()).commit(2)
+    result = run.check(**{"pipelines": [], "dead_letter": ["", "dead"]} | options)
+    assert (result.verdict, "NoDuplicateWrite" in result.counts) == (verdict, verdict == "invalid")
+    assert any("written again after a restart" in note for note in result.notes) == (verdict == "valid")
+
+
 def test_a_missing_dead_letter_whose_input_is_not_known_is_no_pass() -> None:
     assert consumer("ab").produce("a").commit(2).check(pipelines=[], dead_letter=["", "dead"]).verdict == "unknown"
 
