@@ -16,7 +16,7 @@ from fencepost.harness.wire.payloads.ids import as_text
 MOST_BYTES = 64 << 20
 DATE = re.compile(r"\b\d{4}[-/]\d\d[-/]\d\d\b|\b\d{4}-\d\d-\d\dT[\d:.+Z-]+|\b\d\d:\d\d(?::\d\d[.,\d]*)?")
 #: The usual names of a field with an id.
-ID_NAME = re.compile(r"(?:(?:^|[._-])(?i:(?:uu)?id|number|key)|[a-z]I[dD])$")
+ID_NAME = re.compile(r"(?:(?:^|[._-])(?i:(?:[gu]?u)?id|number|key)|[a-z](?:I[dD]|Uu?id|UU?ID|Guid))$")
 _WORD = re.compile(rf"{UUID}|[A-Za-z0-9]{{8,}}")
 _NUMBER = re.compile(r"[1-9]\d{7,}")
 #: Seconds to nanoseconds since 1970. Unrelated items can have the same.

@@ -98,6 +98,9 @@ class _Learner:
                     continue
                 if place in traced:
                     self._learn_effect(stage, self._second.stages[index + 1 :], place)
+                elif self._demands.of(place) is Demand.OPTIONAL:
+                    if _has_changed(stage, place):
+                        self._unsteady[stage.consumer, place] = "is optional"
                 elif self._demands.counts(place) and kind_of(place) not in (Kind.CALLS, Kind.QUERIES):
                     self._learn_state(stage, place)
         found = ExpectedEffects(self._first.consumers, self._effects, self._states)
@@ -208,7 +211,7 @@ class _Learner:
         first, second = (traces.dump.get(place, []) for traces in self._both)
         before = stage.before.dump.get(place, [])
         after = stage.after.dump.get(place, [])
-        if {item.content for item in before} == {item.content for item in after} and len(before) == len(after):
+        if not _has_changed(stage, place):
             return
         columns = {column_of(field) for item in (*first, *before) for field in item.fields}
         fields: list[str] = []
@@ -314,6 +317,12 @@ class _Learner:
                     f"only the first of two runs without faults changed {place}; let each run start empty, or add "
                     f"{effects_line(place, Demand.OPTIONAL)}"
                 )
+
+
+def _has_changed(stage: Stage, place: str) -> bool:
+    before = stage.before.dump.get(place, [])
+    after = stage.after.dump.get(place, [])
+    return {item.content for item in before} != {item.content for item in after} or len(before) != len(after)
 
 
 def _change_in(stage: Stage, place: str, inputs: set[int]) -> Effect | None:

@@ -1,12 +1,17 @@
-"""Makes the second run without faults, which with the first shows the effects of consumers without a pipeline."""
+"""Makes the second run without faults, which with the first shows the effects of consumers without a pipeline.
+
+If a place without tokens is among them, a third run with less input shows whether its state depends on the input.
+"""
 
 from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
 
+from fencepost.harness.application.deployment.course import Course
 from fencepost.harness.application.deployment.script import Action, Script, ScriptStep
 from fencepost.harness.application.effects.expected import Consumer, ExpectedEffects
 from fencepost.harness.application.effects.learning import Control, learn
+from fencepost.harness.application.effects.sensitivity import relied_on, with_sensitivity
 from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.application.running.plan import Plan, Run, Time, run_directory
 from fencepost.harness.runtime.progress_listener import ProgressListener
@@ -30,12 +35,28 @@ def expected_effects(plan: Plan, run: Run, result: ApplicationResult, watch: Pro
         first = first._replace(consumers=consumers[:1])
         course = _perform(plan, run, first, first.consumers, watch).course
     if course.observed is None or course.failures or course.stuck:
-        why = next((gap.message for gap in course.gaps), "it stalled")
-        question = f"a second run without faults, with its input reversed and at once, did not finish: {why}"
-        return ExpectedEffects(
-            consumers, unchecked=consumers, questions=[f"{question}; correct that, or declare a pipeline"]
-        )
-    return learn(first, course.observed.control, plan.deployment.expected.effects)
+        return _unfinished(consumers, course, "a second run without faults, with its input reversed and at once")
+    demands = plan.deployment.expected.effects
+    expected = learn(first, course.observed.control, demands)
+    if not relied_on(expected, demands):
+        return expected
+    course = _perform(plan, run, first._replace(input_us=_half_us(result.course)), (), watch).course
+    if course.observed is None or course.failures or course.stuck:
+        return _unfinished(consumers, course, "a third run without faults, with half of the input")
+    half = course.observed.control.traces
+    return with_sensitivity(expected, half, demands) if len(half.inputs) < len(first.traces.inputs) else expected
+
+
+def _half_us(course: Course) -> int:
+    """A feed that does not repeat may have ended long before the run's input."""
+    written_us = course.fed.written_us
+    return round(min(feed.due(written_us) / feed.per_second for feed in course.feeds) * 1_000_000 / 2)
+
+
+def _unfinished(consumers: Sequence[Consumer], course: Course, which: str) -> ExpectedEffects:
+    why = next((gap.message for gap in course.gaps), "it stalled")
+    question = f"{which}, did not finish: {why}; correct that, or declare a pipeline"
+    return ExpectedEffects(consumers, unchecked=consumers, questions=[question])
 
 
 def _perform(

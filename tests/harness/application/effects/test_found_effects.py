@@ -18,6 +18,7 @@ pytest.importorskip("aiokafka")
 ROW = "sql('INSERT INTO once VALUES (?, 1)', f'parcel for order{id}')"
 AUDIT = "sql('INSERT INTO each (name) VALUES (?)', id)"
 SUM = "sql('INSERT INTO once VALUES (0, 5) ON CONFLICT DO UPDATE SET value = value + 5')"
+SAME_ROW = "sql('INSERT INTO once VALUES (0, 5) ON CONFLICT DO NOTHING')"
 CALL = "import urllib.request as web; web.urlopen('http://' + os.environ['MAIL'] + '/send', b'%d' % id)"
 SMALL = 'brokers = 1\ncontrollers = 1\ntopic = ["orders", "out"]\nduration = "2s"\nrecover-within = "20s"\n'
 FEED = 'feed = "orders:10/s"\n'
@@ -95,6 +96,11 @@ def test_a_lost_effect_is_found_with_the_line_that_accepts_it(fencepost: Command
         soak("early", SUM, 'effects."table:once" = "required"', "invalid", "ends in another state"),
         soak("early", ROW, 'effects."table:once" = "optional"', "valid", ""),
         soak("late", SUM, "", "valid", ""),
+        ("early", SAME_ROW, "", "unknown", "table:once has the same values after half of the input"),
+        soak("early", SAME_ROW, 'effects."table:once" = "required"', "unknown", "after half of the input"),
+        soak("early", SAME_ROW, 'effects."table:once" = "optional"', "valid", ""),
+        soak("late", f"{SAME_ROW}; {AUDIT}", "", "valid", ""),
+        soak("late", "send('out', 'paid')", "", "unknown", "topic:out has the same values"),
         (
             "late",
             "sql('SELECT 1'); append('a.log', id); print('ERROR no column')",

@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 
+from fencepost.harness.application.discovery.sample import read_input
 from fencepost.harness.application.effects import files
 from fencepost.harness.application.effects.comparing import Comparison
 from fencepost.harness.application.effects.expected import Consumer, effects_from_json
@@ -147,3 +148,9 @@ def test_a_file_that_cannot_be_read_is_named(tmp_path: Path, monkeypatch: pytest
     (tmp_path / "link").symlink_to(tmp_path / "large.gz")
     assert list(files.RunFiles(tmp_path, Demands()).unread) == ["file:broken.db", "file:large.gz"]
     assert not files.RunFiles(tmp_path, Demands((("file:**", Demand.IGNORED),))).unread
+
+
+@pytest.mark.parametrize("name", ["order_id", "order_uid", "orderUuid", "guid", "OrderUID"])
+def test_the_first_field_that_is_named_like_an_id_gets_the_token(name: str) -> None:
+    feed = read_input(json.dumps({"liquid": "no", name: "b5", "track_number": "T1"}), None).feed
+    assert json.loads(feed.value.text) == {"liquid": "no", name: "${id}", "track_number": "T1"}

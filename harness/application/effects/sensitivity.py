@@ -1,0 +1,41 @@
+"""Finds the places without tokens whose final state could not show a loss.
+
+If all copies of a sample update the same row, the table ends the same whichever of them are lost. Two runs with the
+same input cannot tell that row from a sum. A run with half of the input can.
+"""
+
+from fencepost.checkers.kafka.application.effects import effects_line
+from fencepost.harness.application.effects.expected import ExpectedEffects, State, digest_of
+from fencepost.harness.application.effects.places import Demand, Demands
+from fencepost.harness.application.effects.traces import Traces
+
+
+def relied_on(expected: ExpectedEffects, demands: Demands) -> list[State]:
+    """Return the states that count as the work of a consumer without a pipeline."""
+    return [
+        state
+        for state in expected.states
+        if not state.consumer.is_declared and state.consumer not in expected.unchecked and demands.is_work(state.place)
+    ]
+
+
+def with_sensitivity(expected: ExpectedEffects, half: Traces, demands: Demands) -> ExpectedEffects:
+    """Add a question for each state that half of the input gives too; a note if its consumer has other work."""
+    insensitive = [
+        state
+        for state in relied_on(expected, demands)
+        if digest_of(state.place, half.dump.get(state.place, ()), state.fields) == state.digest
+    ]
+    places = {state.place for state in insensitive}
+    questions = list(expected.questions)
+    notes = list(expected.notes)
+    for state in insensitive:
+        what = (
+            f"{state.place} has the same values after half of the input, so it cannot show which input is lost; "
+            "put ${id} or ${uuid} into a field of the sample that gets there"
+        )
+        if any(demands.is_work(place) and place not in places for place in expected.places_of(state.consumer)):
+            notes.append(what)
+        else:
+            questions.append(f"{what}, or add {effects_line(state.place, Demand.OPTIONAL)}")
+    return expected._replace(questions=list(dict.fromkeys(questions)), notes=list(dict.fromkeys(notes)))
