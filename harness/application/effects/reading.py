@@ -5,7 +5,7 @@ import re
 from collections.abc import Iterator
 from contextlib import suppress
 
-from fencepost.harness.application.effects.items import Item, fields_of, text_of
+from fencepost.harness.application.effects.items import Item, fields_of, text_of, without_tokens
 from fencepost.harness.application.effects.places import Kind, pattern_of
 from fencepost.harness.wire.codec.batches import ClientRecord
 from fencepost.harness.wire.payloads.coding import decode
@@ -83,7 +83,7 @@ def dumped_items(text: str, dependency: str, prefix: str) -> Iterator[tuple[str,
             item = Item(fields_of(found[2]))
             kind = Kind.REDIS if found[1] == LASTING_KEY else Kind.CACHE
             yield kind.place(pattern_of(item.fields.get("key", "*"))), item
-        elif found and not Item({"": found[1]}).tokens:
+        elif found and without_tokens(found[1]) == found[1]:  # else it is the key of the row
             yield table(found[1]), Item(fields_of(found[2]))
         else:
             others.append(line)

@@ -133,6 +133,7 @@ def test_a_batch_counts_each_of_its_inputs() -> None:
         ("1\r\n2\r\n", "dump:db"),
         ('[{"a": 1},\n{"a": 2}]', "dump:db"),
         ('t\t{"a": 1}\nt\t{"a": 2}', "table:t"),
+        ('customer_order_history\t{"a": 1}\ncustomer_order_history\t{"a": 2}', "table:customer_order_history"),
         ("-- a dump\nCOPY public.t (a) FROM stdin;\n1\n2\n\\.\nSELECT setval(2);", "table:t"),
         ("INSERT INTO `t` VALUES (1),(2);", "table:t"),
     ],
