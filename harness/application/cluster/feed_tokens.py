@@ -27,7 +27,11 @@ def with_tokens(feed: Feed) -> Feed:
         name = min(unique, key=lambda name: (name.count("."), name != "id"))
         tokens = {frozenset(tokens_in(sample[name])) for sample in samples}
         places = feed.id_places or feed.samples.with_copies(IdPlace("value", Format.JSON, name))
-        feed = replace(feed, id_places=places, renews_at_once=len(tokens) < len(samples) or not all(tokens))
+        is_short = len(tokens) < len(samples) or not all(tokens)
+        if not is_short:  # a copy that kept its value would give the sample's own token to each later round
+            copies = [other for other in samples[0] if all(sample.get(other) == sample[name] for sample in samples)]
+            places += tuple(IdPlace("value", Format.JSON, other) for other in copies if other != name)
+        feed = replace(feed, id_places=places, renews_at_once=is_short)
     if feed.endpoint is not None:
         return replace(feed, endpoint=replace(feed.endpoint, headers=(*feed.endpoint.headers, _HEADER)))
     if any(_OWN_ID.search(template.text) for template in feed.templates):

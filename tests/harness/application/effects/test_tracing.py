@@ -4,6 +4,10 @@ import base64
 import gzip
 import json
 import uuid
+from fencepost.harness.application.cluster.feed_tokens import with_tokens
+from fencepost.harness.application.cluster.fed_input import fed_record
+from fencepost.harness.application.deployment.feeds import WHOLE_SAMPLE, Feed
+from fencepost.harness.application.deployment.samples import Sample, Samples
 from collections.abc import Iterable
 from pathlib import Path
 
@@ -155,3 +159,10 @@ def test_a_file_that_cannot_be_read_is_named(tmp_path: Path, monkeypatch: pytest
 def test_the_first_field_that_is_named_like_an_id_gets_the_token(name: str) -> None:
     feed = read_input(json.dumps({"liquid": "no", name: "b5", "track_number": "T1"}), None).feed
     assert json.loads(feed.value.text) == {"liquid": "no", name: "${id}", "track_number": "T1"}
+
+
+@pytest.mark.parametrize(("own_id", "copy"), [("b563feb7-", "b563feb7-100000001"), ("1", "1")])
+def test_a_field_that_repeats_a_long_id_changes_with_it(own_id: str, copy: str) -> None:
+    sample = Sample(json.dumps({"id": own_id, "payment": {"for": own_id}}))
+    feed = with_tokens(Feed("in", value=WHOLE_SAMPLE, samples=Samples((sample,))))
+    assert json.loads(fed_record(feed, IDS[1], 0).value)["payment"] == {"for": copy}
