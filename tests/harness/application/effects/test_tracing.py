@@ -4,15 +4,15 @@ import base64
 import gzip
 import json
 import uuid
-from fencepost.harness.application.cluster.feed_tokens import with_tokens
-from fencepost.harness.application.cluster.fed_input import fed_record
-from fencepost.harness.application.deployment.feeds import WHOLE_SAMPLE, Feed
-from fencepost.harness.application.deployment.samples import Sample, Samples
 from collections.abc import Iterable
 from pathlib import Path
 
 import pytest
 
+from fencepost.harness.application.cluster.fed_input import fed_record
+from fencepost.harness.application.cluster.feed_tokens import with_tokens
+from fencepost.harness.application.deployment.feeds import WHOLE_SAMPLE, Feed
+from fencepost.harness.application.deployment.samples import Sample, Samples
 from fencepost.harness.application.discovery.sample import read_input
 from fencepost.harness.application.effects import files
 from fencepost.harness.application.effects.comparing import Comparison
