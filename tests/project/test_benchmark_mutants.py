@@ -117,7 +117,7 @@ def test_outcomes_are_kept_apart() -> None:
     drops = {(one.function, one.before): one for one in code.mutants() if one.operator == "drop"}
     expected = {
         drops["append_as_leader", "self._observe_leader_append(batch)"]: Outcome.CAUGHT,
-        drops["append_as_follower", "self._append(batch)"]: Outcome.UNKNOWN,
+        drops["append_as_follower", "self._append(batch, batch is batches[0])"]: Outcome.UNKNOWN,
         drops[
             "complete_waiting",
             "self.waiting = [entry for entry in self.waiting if self.high_watermark < entry.required_offset]",
