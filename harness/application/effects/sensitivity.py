@@ -24,7 +24,8 @@ def with_sensitivity(expected: ExpectedEffects, half: Traces, demands: Demands) 
     insensitive = [
         state
         for state in relied_on(expected, demands)
-        if digest_of(state.place, half.dump.get(state.place, ()), state.fields) == state.digest
+        if not _had_all_input(state.consumer.source, expected, half)
+        and digest_of(state.place, half.dump.get(state.place, ()), state.fields) == state.digest
     ]
     places = {state.place for state in insensitive}
     questions = list(expected.questions)
@@ -39,3 +40,8 @@ def with_sensitivity(expected: ExpectedEffects, half: Traces, demands: Demands) 
         else:
             questions.append(f"{what}, or add {effects_line(state.place, Demand.OPTIONAL)}")
     return expected._replace(questions=list(dict.fromkeys(questions)), notes=list(dict.fromkeys(notes)))
+
+
+def _had_all_input(source: str, expected: ExpectedEffects, half: Traces) -> bool:
+    """A short feed that does not repeat may be whole in that run too."""
+    return 0 < len(expected.inputs[source]) == len(half.given(source))

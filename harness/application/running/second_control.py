@@ -43,14 +43,13 @@ def expected_effects(plan: Plan, run: Run, result: ApplicationResult, watch: Pro
     course = _perform(plan, run, first._replace(input_us=_half_us(result.course)), (), watch).course
     if course.observed is None or course.failures or course.stuck:
         return _unfinished(consumers, course, "a third run without faults, with half of the input")
-    half = course.observed.control.traces
-    return with_sensitivity(expected, half, demands) if len(half.inputs) < len(first.traces.inputs) else expected
+    return with_sensitivity(expected, course.observed.control.traces, demands)
 
 
 def _half_us(course: Course) -> int:
     """A feed that does not repeat may have ended long before the run's input."""
     written_us = course.fed.written_us
-    return round(min(feed.due(written_us) / feed.per_second for feed in course.feeds) * 1_000_000 / 2)
+    return round(max(feed.due(written_us) / feed.per_second for feed in course.feeds) * 1_000_000 / 2)
 
 
 def _unfinished(consumers: Sequence[Consumer], course: Course, which: str) -> ExpectedEffects:

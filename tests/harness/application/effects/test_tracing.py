@@ -21,6 +21,7 @@ from fencepost.harness.application.effects.items import Item, fields_of
 from fencepost.harness.application.effects.learning import Control, Stage, learn
 from fencepost.harness.application.effects.places import Demand, Demands
 from fencepost.harness.application.effects.reading import dumped_items
+from fencepost.harness.application.effects.sensitivity import with_sensitivity
 from fencepost.harness.application.effects.traces import REQUESTS, Input, Traces
 
 IDS = list(range(100_000_000, 100_000_008))
@@ -166,3 +167,14 @@ def test_a_field_that_repeats_a_long_id_changes_with_it(own_id: str, copy: str) 
     sample = Sample(json.dumps({"id": own_id, "payment": {"for": own_id}}))
     feed = with_tokens(Feed("in", value=WHOLE_SAMPLE, samples=Samples((sample,))))
     assert json.loads(fed_record(feed, IDS[1], 0).value)["payment"] == {"for": copy}
+
+
+@pytest.mark.parametrize(("inputs", "total", "questions"), [(4, 8, 1), (4, 4, 0), (8, 8, 0)])
+def test_a_state_must_differ_after_less_input(inputs: int, total: int, questions: int) -> None:
+    def after(inputs: int, total: int) -> Traces:
+        fed = [Input(number, "in", Item({"id": str(number)})) for number in IDS[:inputs]]
+        return Traces(fed, {"topic:in": [each.item for each in fed], "table:t": [Item({"n": str(total)})]}, {})
+
+    control = Control(after(8, 8), [CONSUMER], stages=[Stage(CONSUMER, after(0, 0), after(8, 8))])
+    expected = learn(control, control, Demands())
+    assert len(with_sensitivity(expected, after(inputs, total), Demands()).questions) == questions
