@@ -55,17 +55,21 @@ class Sample:
 
     def renewed(self, places: Collection[IdPlace], record_id: int) -> Self:
         """Return it with a new id at each of these places that has one. All other text stays as it is written."""
-        value, key, headers = self.value, self.key, self.headers
+        sample = self
         for place in places:
-            if place.part == "key":
-                key = key and _like(key, record_id)
-            elif place.part == "header":
-                headers = tuple(
-                    (name, _like(text, record_id) if text and name == place.name else text) for name, text in headers
-                )
-            elif span := self._span_of_id(place):
-                value = _with_new_id(self.text, span, record_id)
-        return replace(self, value=value, key=key, headers=headers)
+            sample = sample._renewed_at(place, record_id)
+        return sample
+
+    def _renewed_at(self, place: IdPlace, record_id: int) -> Self:
+        if place.part == "key":
+            return replace(self, key=self.key and _like(self.key, record_id))
+        if place.part == "header":
+            headers = tuple(
+                (name, _like(text, record_id) if text and name == place.name else text) for name, text in self.headers
+            )
+            return replace(self, headers=headers)
+        span = self._span_of_id(place)
+        return replace(self, value=_with_new_id(self.text, span, record_id)) if span else self
 
     def _span_of_id(self, place: IdPlace) -> slice | None:
         with suppress(PayloadError):

@@ -166,7 +166,8 @@ def test_the_first_field_that_is_named_like_an_id_gets_the_token(name: str) -> N
 def test_a_field_that_repeats_a_long_id_changes_with_it(own_id: str, copy: str) -> None:
     sample = Sample(json.dumps({"id": own_id, "payment": {"for": own_id}}))
     feed = with_tokens(Feed("in", value=WHOLE_SAMPLE, samples=Samples((sample,))))
-    assert json.loads(fed_record(feed, IDS[1], 0).value)["payment"] == {"for": copy}
+    value = json.loads(fed_record(feed, IDS[1], 0).value)
+    assert (value["id"].endswith(str(IDS[1])), value["payment"]) == (True, {"for": copy})
 
 
 @pytest.mark.parametrize(("inputs", "total", "questions"), [(4, 8, 1), (4, 4, 0), (8, 8, 0)])
