@@ -115,9 +115,11 @@ def test_a_task_that_loops_or_dies_keeps_its_results_and_its_place() -> None:
 def test_outcomes_are_kept_apart() -> None:
     code = LoadedCode({"log.py": partition_log})
     drops = {(one.function, one.before): one for one in code.mutants() if one.operator == "drop"}
+    # A mutant that hangs is UNKNOWN too, but whether it does depends on the machine's speed.
+    [crash] = (one for one in code.mutants() if (one.function, one.before) == ("next_batch", "keys is None"))
     expected = {
         drops["append_as_leader", "self._observe_leader_append(batch)"]: Outcome.CAUGHT,
-        drops["append_as_follower", "self._append(batch, batch is batches[0])"]: Outcome.UNKNOWN,
+        crash: Outcome.UNKNOWN,
         drops[
             "complete_waiting",
             "self.waiting = [entry for entry in self.waiting if self.high_watermark < entry.required_offset]",
