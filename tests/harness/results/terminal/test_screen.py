@@ -4,6 +4,8 @@ import io
 
 from fencepost.harness.results.terminal.layout import Rank
 from fencepost.harness.results.terminal.screen import Screen
+from fencepost.harness.results.terminal.violations import add_details
+from fencepost.harness.runtime.text.details import Detail, DetailKind
 from fencepost.harness.runtime.text.printer import Printer
 
 LONG = " ".join(["word"] * 30)
@@ -70,3 +72,10 @@ def test_a_traceback_keeps_its_lines():
     assert lines[2] == "               send()"
     assert " ".join(" ".join(lines[3:]).split()) == f"KeyError: {LONG}"
     assert max(map(len, lines)) == 80
+
+
+def test_a_long_traceback_keeps_its_exception():
+    traceback = ["Traceback:", *(f"  File app.py, line {line}" for line in range(60)), "KeyError: 'id'"]
+    lines = shown(lambda screen: add_details(screen, [Detail(DetailKind.LOGGED, one) for one in traceback]), "invalid")
+    assert len(lines) < len(traceback)
+    assert any("KeyError: 'id'" in line for line in lines)
