@@ -302,7 +302,7 @@ class Application(Guarantees):
         return not self._facts.lacks_feature and not self.reader.is_output(topic)
 
     def counts_restarts(self, topic: str) -> bool:
-        """A compacted topic holds the last value of each key, so a new process may write its state again."""
+        """A new process may write a dead letter again, and its state to a compacted topic, which keeps one value."""
         may_repeat = topic in self._facts.compacted or is_repeated_dead_letter(self.reader, topic)
         return self._checks_duplicates(topic) and not may_repeat
 

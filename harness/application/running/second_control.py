@@ -35,14 +35,16 @@ def expected_effects(plan: Plan, run: Run, result: ApplicationResult, watch: Pro
         first = first._replace(consumers=consumers[:1])
         course = _perform(plan, run, first, first.consumers, watch).course
     if course.observed is None or course.failures or course.stuck:
-        return _unfinished(consumers, course, "a second run without faults, with its input reversed and at once")
+        question = _unfinished(course, "a second run without faults, with its input reversed and at once")
+        return ExpectedEffects(consumers, unchecked=consumers, questions=[question])
     demands = plan.deployment.expected.effects
     expected = learn(first, course.observed.control, demands)
     if not relied_on(expected, demands):
         return expected
     course = _perform(plan, run, first._replace(input_us=_half_us(result.course)), (), watch).course
     if course.observed is None or course.failures or course.stuck:
-        return _unfinished(consumers, course, "a third run without faults, with half of the input")
+        question = _unfinished(course, "a third run without faults, with half of the input")
+        return expected._replace(questions=[*expected.questions, question])
     return with_sensitivity(expected, course.observed.control.traces, demands)
 
 
@@ -52,10 +54,9 @@ def _half_us(course: Course) -> int:
     return round(max(feed.due(written_us) / feed.per_second for feed in course.feeds) * 1_000_000 / 2)
 
 
-def _unfinished(consumers: Sequence[Consumer], course: Course, which: str) -> ExpectedEffects:
+def _unfinished(course: Course, which: str) -> str:
     why = next((gap.message for gap in course.gaps), "it stalled")
-    question = f"{which}, did not finish: {why}; correct that, or declare a pipeline"
-    return ExpectedEffects(consumers, unchecked=consumers, questions=[question])
+    return f"{which}, did not finish: {why}; correct that, or declare a pipeline"
 
 
 def _perform(

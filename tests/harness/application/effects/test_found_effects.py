@@ -11,6 +11,7 @@ import pytest
 from command_line import Command, in_process
 from locations import ROOT
 
+from fencepost.harness.application.running import second_control
 from fencepost.harness.application.virtual.launch import close_fork_servers
 
 pytest.importorskip("aiokafka")
@@ -126,6 +127,26 @@ def test_what_cannot_be_decided_is_a_question(
 ) -> None:
     result = result_of(fencepost, f"{keys}\n{FEED}{command(when, work)}")
     assert (result["verdict"], words in reasons(result)) == (verdict, True), reasons(result)
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize(
+    ("when", "keys", "verdict"), [("early", 'verify = "true"', "invalid"), ("late", "", "unknown")]
+)
+def test_an_unfinished_third_run_keeps_what_two_runs_have_shown(
+    fencepost: Command, monkeypatch: pytest.MonkeyPatch, when: str, keys: str, verdict: str
+) -> None:
+    perform = second_control._perform
+
+    def without_an_end(plan, run, first, staged, watch):
+        result = perform(plan, run, first, staged, watch)
+        if not staged:
+            result.course.observed = None
+        return result
+
+    monkeypatch.setattr(second_control, "_perform", without_an_end)
+    result = result_of(fencepost, f"{keys}\n{FEED}{command(when, f'{SUM}; {AUDIT}')}")
+    assert result["verdict"] == verdict, reasons(result)
 
 
 @pytest.mark.soak
