@@ -62,6 +62,15 @@ class _Side(MetadataTables):
             if entry[0] == "topic" and other.entries.get(entry) != topic_id
         ]
 
+    def orphaned_settings(self) -> list[ev.RecordFields]:
+        """Return the settings of topics that do not exist. ZooKeeper has them between two writes of a deletion."""
+        return [
+            fields
+            for _, kind, fields in self.last_records.values()
+            if kind == "ConfigRecord" and fields["resource_type"] == "topic" and fields["value"] is not None
+            if ("topic", fields["resource_name"]) not in self.entries
+        ]
+
 
 class MergedMetadataLog:
     """Translates events to the merged log. It may be called several times in a row with the same event."""
@@ -118,14 +127,16 @@ class MergedMetadataLog:
         return _with(event, end_offset=end_offset, records=self._differences()) if self._has_taken_over else None
 
     def _differences(self) -> list[Record]:
-        """Return the records that turn ZooKeeper's metadata into the quorum's, and remove topics that were not
-        migrated.
-        """
-        gone = self._zookeeper.topics_unlike(self._quorum)
-        removals = [
-            (QUORUM_BASE - len(gone) + place, "RemoveTopicRecord", {"topic_id": topic_id})
-            for place, topic_id in enumerate(gone)
+        """Return the records that turn ZooKeeper's metadata into the quorum's, which lacks half-deleted topics."""
+        gone: list[tuple[str, ev.RecordFields]] = [
+            ("RemoveTopicRecord", {"topic_id": topic_id}) for topic_id in self._zookeeper.topics_unlike(self._quorum)
         ]
+        gone += [
+            ("ConfigRecord", {**fields, "value": None})
+            for fields in self._zookeeper.orphaned_settings()
+            if not self._quorum.holds("ConfigRecord", fields)
+        ]
+        removals = [(QUORUM_BASE - len(gone) + place, *removal) for place, removal in enumerate(gone)]
         new = [
             (offset, kind, fields) for offset, kind, fields in self._early if not self._zookeeper.holds(kind, fields)
         ]

@@ -283,6 +283,20 @@ def test_the_merged_log_continues_with_zookeepers_metadata_after_a_rollback(hist
     assert offsets == sorted(set(offsets))
 
 
+@pytest.mark.parametrize(
+    ("is_deleted", "copied", "is_removed"), [(True, [], True), (True, [setting("1")], False), (False, [TOPIC], False)]
+)
+def test_the_settings_of_a_half_deleted_topic_end_at_the_handover_unless_copied(
+    history, is_deleted, copied, is_removed
+):
+    history.in_zookeeper(TOPIC, setting("1"))
+    if is_deleted:
+        history.in_zookeeper(("RemoveTopicRecord", {"topic_id": "orders@1"}))
+    history.in_quorum(*copied, MIGRATION)
+    *_, handover = map(MergedMetadataLog(Header.of(history.header)), history.recorder.events)
+    assert (setting(None) in [(kind, fields) for _, kind, fields in handover.records]) == is_removed
+
+
 # --- progress ---------------------------------------------------------------------------------------------------------
 
 
