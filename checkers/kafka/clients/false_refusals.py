@@ -14,7 +14,8 @@ continues.
 - A topic is unknown after all servers have recovered, but it was created before the heal and not deleted since.
 - A sequence is out of order, but since the client's last acknowledged write to the partition, none of its writes there
   has failed, and no leader has lacked one of its records. It is an expected loss if a later batch overtook the refused
-  one at a leader without state for the producer (KAFKA-14359).
+  one at a leader without state for the producer (KAFKA-14359), or if a second such leader has just stored the overtaken
+  batch, and so expects a sequence that the producer has already used.
 - A topic already exists, says a quick response after the recovery, but nobody had created it.
 - An election or a reassignment finds its topic invalid or unknown, but the topic was created and not deleted since.
   (A deposed controller may not know a topic, so an unknown one must have been created before any fault on a server.)
@@ -275,11 +276,16 @@ class FalseRefusals(BaseChecker):
 
     def _overtaking(self, event: Event) -> Cause:
         """A leader without state for a producer accepts any sequence, and then refuses the batches before it."""
-        if isinstance(event, ev.Produce) and event.error == "OUT_OF_ORDER_SEQUENCE_NUMBER":
-            for record in event.records[1:]:
-                if (append := self._unchecked.get(record)) is not None:
-                    words = f"Broker {append.node} had no state for the producer, and accepted {record} first"
-                    return Cause(OVERTAKEN_BATCH, words, (append.index,))
+        if not isinstance(event, ev.Produce) or event.error != "OUT_OF_ORDER_SEQUENCE_NUMBER":
+            return NO_CAUSE
+        misplaced = dict.fromkeys(event.records[1:], "first")
+        writer = event.process % self._clients, event.key
+        if writer in self._last_writes and writer not in self._in_doubt:
+            misplaced |= dict.fromkeys(_overtaken(self._last_writes[writer]), "after the batch that had overtaken it")
+        for record, when in misplaced.items():
+            if (append := self._unchecked.get(record)) is not None:
+                words = f"Broker {append.node} had no state for the producer, and accepted {record} {when}"
+                return Cause(OVERTAKEN_BATCH, words, (append.index,))
         return NO_CAUSE
 
     def _why_false(self, event: ev.KafkaOperation, key: str, is_late: bool) -> str | None:
@@ -337,6 +343,12 @@ class FalseRefusals(BaseChecker):
             for record in records
             for partition, entry in self.state.ledger.written(refused.key, record)
         )
+
+
+def _overtaken(write: ev.Produce) -> list[str]:
+    """Return the records of an acknowledged write that were stored after its last one."""
+    offsets = write.offsets or ()
+    return [record for record, offset in zip(write.records, offsets, strict=False) if offset > offsets[-1]]
 
 
 def _is_surely_valid(change: ev.AlterConfig | ev.AlterClient | ev.CreateAcl) -> bool:

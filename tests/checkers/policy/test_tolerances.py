@@ -666,6 +666,34 @@ def overtaken_batch(bug):
     return checked(history.header, history.events, "false-refusals")
 
 
+@scenario(causes.OVERTAKEN_BATCH, "NoFalseRefusal")
+def overtaken_batch_is_stored_last(bug):
+    """Beside: the leader had not forgotten the producer. After: another write succeeds, and the next is refused."""
+    history = Cluster()
+    history.asks("create-topic", "orders", {"partitions": 1}, OK, {"partitions": 1})
+
+    def produce(outcome: str, *records: str, **result: Any) -> None:
+        value = {"records": list(records), "acks": -1, "idempotent": True}
+        error = None if outcome == OK else "OUT_OF_ORDER_SEQUENCE_NUMBER"
+        history.add(INVOKE, "produce", process=0, key=KEY, value=value)
+        history.add(outcome, "produce", process=0, key=KEY, value=value | result, error=error)
+
+    def append(offset: int, sequence: int) -> None:
+        batch = {"base_offset": offset, "records": [f"a{sequence}"], "role": "leader", "producer": [7, 0, sequence]}
+        history.about("log-append", 1, batch, leader_epoch=0)
+
+    append(2, 1)
+    if bug != BESIDE:
+        history.about("producers-expired", 1, {"producer_ids": [7]})
+    append(3, 0)
+    produce(OK, "a0", "a1", offsets=[3, 2])
+    produce(INFO, "b")
+    if bug == AFTER:
+        produce(OK, "c")
+        produce(INFO, "d")
+    return checked(history.header, history.events, "false-refusals")
+
+
 @scenario(causes.POSTPONED, "LaggingFollowerRemoved")
 def paused_leader(bug):
     """The leader's followers lag for 4 s, of which it is paused for 3 s. Beside: a follower is paused instead."""
