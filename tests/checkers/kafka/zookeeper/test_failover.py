@@ -2,6 +2,7 @@
 
 import pytest
 from checked_history import broken_rules
+from written_history import WrittenHistory
 
 from fencepost.checkers.kafka.zookeeper.failover import Failover
 from fencepost.harness.simulation.execution import Execution
@@ -38,3 +39,20 @@ def test_a_controller_whose_session_ends_during_its_failover_does_not_serve_with
             controllers = [node.controller.parts for node in execution.cluster.nodes.values()]
             assert all(one.context.topics for one in controllers if one.is_active and not one.events.size)
         assert execution.injector.fired == [0, 1]
+
+
+@pytest.mark.parametrize(("replicas", "rules"), [([1, 2], ["FailoverRemovesDeadBrokers"]), ([1], [])])
+def test_a_controller_knows_only_the_assigned_replicas(replicas, rules):
+    history = WrittenHistory(mode="zk", zookeepers=[201], observations=["controller-ready"])
+    state = {"replicas": replicas, "isr": [1, 2], "leader": 1, "leader_epoch": 0, "partition_epoch": 0}
+    history.applied(
+        201,
+        3,
+        "dead",
+        (0, "TopicRecord", {"name": "orders", "topic_id": "t"}),
+        (1, "PartitionRecord", {"topic_id": "t", "partition": 0, **state}),
+        (2, "UnregisterBrokerRecord", {"broker_id": 2}),
+    )
+    history.observe("controller-claimed", 1, {"epoch_start_offset": 3, "next_offset": 4}, controller_epoch=2)
+    history.observe("controller-ready", 1, {"brokers": [1], "partitions": 1, "topics": 1}, controller_epoch=2)
+    assert broken_rules(history.header, history.recorder.events, Failover) == rules
