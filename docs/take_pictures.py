@@ -22,9 +22,9 @@ RECORDED = (
 #: Screenshot -> the command whose report it shows, or the page whose first failure it shows; and its height in pixels.
 REPORTS: dict[str, tuple[str | Path, int]] = {
     "skipped-order.png": (DOCS / "applications" / "tutorial.md", 478),
-    "lost-record.png": (DOCS / "clusters" / "tutorial.md", 478),
-    "kip-101.png": ("fencepost run --schedule kip-101 --bug KAFKA-1211", 870),
-    "zombie-controller.png": ("fencepost run --schedule zombie-controller --bug ZOMBIE-CTRL", 900),
+    "lost-record.png": (DOCS / "clusters" / "tutorial.md", 664),
+    "kip-101.png": ("fencepost run --schedule kip-101 --bug KAFKA-1211", 984),
+    "zombie-controller.png": ("fencepost run --schedule zombie-controller --bug ZOMBIE-CTRL", 822),
 }
 
 
