@@ -127,7 +127,7 @@ class FaultWindows(Consumer):
         self._fsync_delay_us: dict[Hashable, int] = {}
         #: The nodes whose wall clock was moved while their current process ran.
         self._moved_clocks: set[int] = set()
-        #: node -> the other ends of its links in `_windows`
+        #: node -> the other ends of its links in `_windows`. A broker that is the controller has a link to itself.
         self._linked: dict[int, set[int]] = {}
         self._down: dict[int, str] = {}
         #: node -> when its process last started; -> when it last started or resumed
@@ -188,8 +188,7 @@ class FaultWindows(Consumer):
         else:
             self._windows.add(fault, [(one, two) for one, two in fault.links], after_us, can_remain=True)
             for one, two in fault.links:
-                if one != two:
-                    self._linked.setdefault(one, set()).add(two)
+                self._linked.setdefault(one, set()).add(two)
         if has_trait(fault.f, Trait.MOVES_CLOCK):
             self.clock_error_us += clock_error_us
             self.clocks.add(fault, fault.nodes)

@@ -36,6 +36,13 @@ def test_a_window_lasts_until_its_last_fault_has_ended(ended: int, since_s: int)
     assert windows.describe(4 * SECOND) == f"{'link' if ended else 'hold'} on nodes [1, 2]"
 
 
+@pytest.mark.parametrize(("receiver", "since_s"), [(1, 9), (2, 0)])
+def test_a_held_message_disturbs_a_node_alone_only_if_it_is_also_the_receiver(receiver: int, since_s: int) -> None:
+    windows = windows_of(with_fault("hold-message", links=[[1, receiver]]))
+    assert windows.healthy_since([1, 3]) == since_s * SECOND
+    assert windows.healthy_since([2, 3]) == 0
+
+
 def test_the_effect_of_a_fault_outlasts_its_early_end() -> None:
     history = with_fault("slow-fsync", delay_us=SECOND)
     history.fault("ended-early", {"ended": 0}, at_us=3 * SECOND)
