@@ -43,12 +43,22 @@ class Checkpoints:
         self._taken: list[_Checkpoint] = []
         self._events_between = EVENTS_BETWEEN
 
+    def __len__(self) -> int:
+        return len(self._taken)
+
     def offer(self, execution: Execution) -> None:
-        """Save a checkpoint if enough events have happened since the last one."""
+        """Save a checkpoint if enough events have happened since the last one, and the cluster can be pickled."""
         events = len(execution.recorder.events)
         if self._taken and events - self._taken[-1].events < self._events_between:
             return
-        self._taken.append(_Checkpoint(execution.cluster.now_us, events, _pickled(execution)))
+        try:
+            pickled = _pickled(execution)
+        except (pickle.PicklingError, AttributeError):
+            # A pending callback is a local function. Running on from the previous checkpoint gives the same state.
+            if self._taken:
+                return
+            raise
+        self._taken.append(_Checkpoint(execution.cluster.now_us, events, pickled))
         if len(self._taken) > MAX_CHECKPOINTS:
             del self._taken[1::2]
             self._events_between *= 2

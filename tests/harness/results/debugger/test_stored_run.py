@@ -15,6 +15,8 @@ from fencepost.harness.results.debugger.stored_run import StoredRun
 from fencepost.harness.results.runs import run as runs
 from fencepost.harness.results.runs.replay import moment
 from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.simulation.features import features_of
+from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.errors import InputError
 from fencepost.histories.recorder import digest
 from fencepost.histories.store import read_json
@@ -98,11 +100,46 @@ def test_a_run_split_anywhere_is_the_same(small: Path) -> None:
 
 
 def test_checkpoints_are_thinned_out(small: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(checkpoints, "MAX_CHECKPOINTS", 4)
     monkeypatch.setattr(checkpoints, "EVENTS_BETWEEN", 5)
+    assert len(fencepost.open_run(small).checkpoints) > 4
+    monkeypatch.setattr(checkpoints, "MAX_CHECKPOINTS", 4)
     run = fencepost.open_run(small)
+    assert 2 <= len(run.checkpoints) <= 4
     assert run.at("violation").time_us == run.violations[0]["time_us"]
     assert run.at("1s").time_us == 1_000_000
+
+
+def _seeds_with_all_features(mode: str) -> list[int]:
+    """Return a few seeds that together have every feature of the mode."""
+    features = {seed: set(features_of(mode, seed)) for seed in range(500)}
+    missing, seeds = set().union(*features.values()), []
+    while missing:
+        seeds.append(max(features, key=lambda seed: len(features[seed] & missing)))
+        missing -= features[seeds[-1]]
+    return seeds
+
+
+@pytest.mark.parametrize(
+    ("mode", "seed"), [(mode, seed) for mode in ("kraft", "zk", "migration") for seed in _seeds_with_all_features(mode)]
+)
+def test_a_generated_run_of_each_feature_opens(mode: str, seed: int, tmp_path: Path) -> None:
+    spec = RunSpec(mode=mode, seed=seed, duration_us=5_000_000, draws_cluster=True)
+    run = fencepost.open_run(runs.store_run(runs.run(spec), tmp_path))
+    execution = run.checkpoints.run_before(run.end_us, list(run.events))
+    execution.run_to_end()
+    assert digest(execution.recorder.events) == digest(list(run.events))
+
+
+def test_no_checkpoint_is_taken_while_a_local_function_is_pending(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(checkpoints, "EVENTS_BETWEEN", 0)
+    execution, taken = Execution(SMALL_SPEC), checkpoints.Checkpoints()
+    taken.offer(execution)
+    execution.pending = lambda: None
+    taken.offer(execution)
+    assert len(taken) == 1
+    del execution.pending
+    taken.offer(execution)
+    assert len(taken) == 2
 
 
 def _changed(small: Path, tmp_path: Path, name: str, change: Any) -> Path:
