@@ -23,21 +23,24 @@ from fencepost.checkers.core.outcomes import Outcome
 from fencepost.checkers.core.routing import Handler
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.application import coverage, expiry, rules
-from fencepost.checkers.kafka.application.effects import Severity, effects_line
+from fencepost.checkers.kafka.application.effects import FoundPipeline, Severity, effects_line
 from fencepost.checkers.kafka.application.groups import commit_beyond_end
+from fencepost.checkers.kafka.application.identities import group_changes, shared_transactional_ids
 from fencepost.checkers.kafka.application.known_bugs import bug_behind
 from fencepost.checkers.kafka.application.pipelines import order
 from fencepost.checkers.kafka.application.pipelines.account import Account
 from fencepost.checkers.kafka.application.pipelines.baseline import Comparison
 from fencepost.checkers.kafka.application.pipelines.dead_letters import is_repeated_dead_letter, missing_dead_letter
 from fencepost.checkers.kafka.application.pipelines.findings import Finding, findings_in
-from fencepost.checkers.kafka.application.pipelines.found import FoundSides
+from fencepost.checkers.kafka.application.pipelines.found import found_accounts
+from fencepost.checkers.kafka.application.pipelines.members import MixedGroup, mixed_groups
 from fencepost.checkers.kafka.application.pipelines.recovery import Flow, change_in, flows_of
 from fencepost.checkers.kafka.application.pipelines.share_groups import accepts_of, exhausted_inputs
 from fencepost.checkers.kafka.application.pipelines.sides import Sides, stored_in, without_id_words
 from fencepost.checkers.kafka.application.progress import Progress
 from fencepost.checkers.kafka.application.requests import ApplicationReader
 from fencepost.checkers.kafka.application.rules import ALLOWANCES as ALLOWANCES
+from fencepost.checkers.kafka.application.stopping import stalls_before_stop
 from fencepost.checkers.kafka.application.story import story_of
 from fencepost.checkers.kafka.checker import Target, View
 from fencepost.checkers.kafka.guarantees.checker import Guarantees
@@ -77,6 +80,7 @@ class Application(Guarantees):
         rules.PRODUCER_PROGRESS,
         rules.SAME_OUTCOME,
         rules.OUTPUT_ENDS,
+        rules.OWN_TRANSACTIONAL_ID,
         rules.VERIFIED,
     )
     views = (View.WHOLE,)
@@ -92,6 +96,7 @@ class Application(Guarantees):
         super().__init__(header, state, ApplicationReader(header, state))
         self._facts = self.reader.facts
         self._end: Event | None = None
+        self._mixed_groups: list[MixedGroup] = []
 
     def handler_for(self, event: Event) -> Handler | None:
         return self._on_end if isinstance(event, ev.QuietEnd) else super().handler_for(event)
@@ -111,9 +116,11 @@ class Application(Guarantees):
             return super().finish()
         progress = self._check_progress(end)
         accounts = [Account(Sides(self.reader, pipeline), progress, end) for pipeline in facts.described]
+        undeclared = found_accounts(progress, end)
+        self._check_identities([*accounts, *(account for _, account in undeclared)])
         for account in accounts:
             self._check_pipeline(account)
-        accounts += self._check_effects(progress, end)
+        accounts += self._check_effects(undeclared, progress, end)
         self._check_dead_letter(accounts)
         flows = list(flows_of(accounts, progress))
         self._check_flows(flows, progress, end)
@@ -167,6 +174,17 @@ class Application(Guarantees):
         what = f"a failed record of {partition.topic} was sent again after records of other keys; --strict forbids that"
         if what not in self.notes:
             self.notes.append(Note.of(NoteKind.OVERTAKEN, partition.topic, what))
+
+    def _check_identities(self, accounts: Sequence[Account]) -> None:
+        self.compared(rules.OWN_TRANSACTIONAL_ID, len(self.reader.producer_inits) if self._facts.services[1:] else 0)
+        for _, damage in shared_transactional_ids(self.reader):
+            self.found(rules.OWN_TRANSACTIONAL_ID, damage)
+        self._mixed_groups = list(mixed_groups(self.reader, accounts))
+        self.notes += map(str, self._mixed_groups)
+        self.notes += dict.fromkeys(
+            f"{self._facts.name_of(change.new.instance)} joined another group after its restart, so it kept no offsets"
+            for change in group_changes(self.reader)
+        )
 
     def _note_untried_order(self) -> None:
         for topic in coverage.without_repeated_keys(self.reader):
@@ -351,7 +369,7 @@ class Application(Guarantees):
     def _check_pipeline(self, account: Account) -> None:
         sides, pipeline, expect = account.sides, account.sides.pipeline, self._facts.expect
         claim = self.turn_to(ClaimId(ClaimKind.PIPELINE, pipeline.name))
-        findings, gaps = [*findings_in(account), *order.reordered(account)], list(account.gaps)
+        findings, gaps = [*findings_in(account, self._mixed_groups), *order.reordered(account)], list(account.gaps)
         if expect == "each":
             compared = len(sides.inputs.keys() - sides.doubtful - sides.exempt)
             self.notes += [note for note in sides.notes if note not in self.notes]
@@ -369,8 +387,9 @@ class Application(Guarantees):
         if self._facts.halted_by is not None:  # only the input that it has passed is checked
             gaps.clear()
             claim.waive(NOT_OBSERVED.name, len(account.having(Outcome.PENDING)) or 1)
+        causes = [str(group) for group in self._mixed_groups if group.explains(account)]
         for gap in gaps:
-            self.gap(gap)
+            self.gap("; ".join([*causes, gap]))
         self.notes += order.keyless_notes(account)
         self.compared(rules.SKIPPED if expect == "each" else rules.SAME_OUTPUT, compared)
         self.compared(rules.EARLY_ACCEPT, accepts_of(account).compared)
@@ -379,20 +398,17 @@ class Application(Guarantees):
         if compared and not gaps:
             claim.covers.append(f"{claim.title} ({count(compared, 'record')}, {flags.expect(expect)})")
 
-    def _check_effects(self, progress: Progress, end: Event) -> list[Account]:
+    def _check_effects(
+        self, undeclared: Sequence[tuple[FoundPipeline, Account]], progress: Progress, end: Event
+    ) -> list[Account]:
         """Check the places that the harness has found, and return the accounts of those that count."""
         effects = self.reader.effects
         accounts = []
-        for found in effects.pipelines:
-            if any(
-                found.topic in own.outputs and found.source in (own.sources or [""]) for own in self._facts.described
-            ):
-                continue  # the declared pipeline wins
-            account = Account(FoundSides(self.reader, found), progress, end)
+        for found, account in undeclared:
             if found.missing != Severity.NOTE:
                 accounts.append(account)
                 self._count_found(account)
-            for finding in (*findings_in(account), *order.reordered(account)):
+            for finding in (*findings_in(account, self._mixed_groups), *order.reordered(account)):
                 self._weigh(finding, found.missing if finding.rule is rules.SKIPPED else found.extra, found.place)
         for source, place in effects.states:
             claim = self.turn_to(ClaimId(ClaimKind.PIPELINE, f"{source}:{place}"))
@@ -501,6 +517,10 @@ class Application(Guarantees):
         return progress
 
     def _report_progress(self, progress: Progress, end: Event) -> None:
+        progress.stalls += stalls_before_stop(progress)
+        if self._facts.was_stalled and not progress.stalls:
+            why = "the application made no progress within the time limit, and went on only when it was stopped"
+            self.gap(why, GapKind.UNFINISHED)
         for rule, damage in progress.stalls:
             if self._facts.environment_gap:
                 self.gap(f"the application made no progress, but {self._facts.environment_gap}", GapKind.ENVIRONMENT)

@@ -60,6 +60,7 @@ class Facts:
     first_event, last_event: requests before and after them are not the application's, nor are those of `own_client`.
     ended_us: when it exited or was asked to stop; None if that is not known, and progress is not checked.
     was_stopped: it did not end by itself.
+    was_stalled: Fencepost ended the run because it saw a stall.
     must_catch_up: it was to run until it had caught up.
     is_service: it was to run until it is stopped.
     has_failed: one of its processes exited with an error.
@@ -144,6 +145,7 @@ class Facts:
     reading: Sequence[str] = ()
     dead_letter: Sequence[str] = ()
     closed_us: Mapping[str, int] | None = None
+    was_stalled: bool = False
 
     @classmethod
     def of(cls, header: Header) -> Self:

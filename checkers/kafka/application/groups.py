@@ -161,9 +161,9 @@ def crash_rounds(reader: ApplicationReader, standing: Standing, since_us: int, h
     for read in partition.reads:
         is_own = read.instance in standing.group.instances
         if is_own and read.answer.time_us >= since_us and record.offset in read.offsets:
-            later = [index for own, index in facts.exits if own == read.instance and index > read.answer.index]
-            if later:
-                ends[min(later)] = read.answer.time_us
+            end = reader.ends.after(read.instance, read.answer.index)
+            if end is not None and end.is_exit:
+                ends[end] = read.answer.time_us
     may_meet_lock = healed_us and max(ends.values(), default=0) < healed_us + _LOCK_US
     return 0 if may_meet_lock else len(ends)
 

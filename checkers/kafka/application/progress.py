@@ -31,17 +31,20 @@ from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.notes import Note, NoteKind
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.application.groups import Standing, crash_rounds, standing_of, unfetched
+from fencepost.checkers.kafka.application.identities import group_changes
 from fencepost.checkers.kafka.application.logins import blame_of, open_refusals
 from fencepost.checkers.kafka.application.loops import LateOutput, Loop
 from fencepost.checkers.kafka.application.readers import last_work_us, unread_outside_groups
 from fencepost.checkers.kafka.application.requests import ApplicationReader, Window
 from fencepost.checkers.kafka.application.rules import CONSUMER_PROGRESS, OUTPUT_ENDS, PRODUCER_PROGRESS
-from fencepost.checkers.kafka.guarantees.damage import Blame, Damage, Party, reference
+from fencepost.checkers.kafka.application.stall_causes import CRASH_ROUNDS, why_stalled
+from fencepost.checkers.kafka.guarantees.damage import Damage, Party, reference
 from fencepost.checkers.kafka.guarantees.traffic import Send
 from fencepost.histories import flags
 from fencepost.histories.durations import rough_duration, seconds
 from fencepost.histories.partition_names import topic_of
 from fencepost.histories.plurals import count
+from fencepost.histories.vocabulary import AppProduce
 
 #: For a client's backoff and the start of a process.
 _MARGIN_MS = 10_000
@@ -52,11 +55,7 @@ _CLUSTER_TIMEOUTS = {"kraft": "broker.session.timeout.ms", "zk": "zookeeper.sess
 _WORKING_US = 1_000_000
 #: A producer that has not repeated a refused record for this long has given it up.
 _RETRY_PAUSE_US = 35_000_000
-#: So many exits at one record are a crash loop. A service that counts its attempts gives up after three or five.
-_CRASH_ROUNDS = 6
-_SET_ASIDE = "Skip a record that cannot be processed, or set it aside"
 _SEND_AGAIN = "Send again, with a new producer after a fatal error, or exit"
-_KEEP_POLLING = "Keep polling and committing, or exit"
 #: A write that fails with one of these errors is not meant to be repeated.
 _FINAL_ERRORS = frozenset(
     {
@@ -111,12 +110,18 @@ class Progress:
     #: The records that are still being written again and again.
     loops: list[Loop] = field(default_factory=list)
 
+    #: The groups that a later process has replaced with others.
+    replaced: list[str] = field(default_factory=list)
+
     def __post_init__(self) -> None:
         windows = [one for one in self.reader.faults.values() if one.event.time_us <= self.now_us]
         self.began_us = max((one.event.time_us for one in windows), default=0)
         self.healed_us = max((end_of(one, self.reader) for one in windows), default=0)
         self.limit_us = limit_us(self.reader)
+        self.replaced = [change.old.key for change in group_changes(self.reader)]
         for group in self.reader.groups.values():
+            if group.name in self.replaced:
+                continue
             standing = standing_of(self.reader, group, self.now_us, self.healed_us)
             self.standings.append(standing)
             if standing.left:
@@ -272,7 +277,7 @@ class Progress:
             self.notes.append(Note.of(NoteKind.WORK_LEFT, group.name, f"{left} when the application ended"))
         elif is_late:
             self._stall(standing, f"made no progress {self._waited(since_us)}")
-        elif (rounds := crash_rounds(self.reader, standing, since_us, self.healed_us)) >= _CRASH_ROUNDS:
+        elif (rounds := crash_rounds(self.reader, standing, since_us, self.healed_us)) >= CRASH_ROUNDS:
             self._stall(standing, f"exited {rounds} times at one record ({flags.RECOVER_WITHIN} allows more attempts)")
         elif facts.must_catch_up and has_exited_cleanly and not may_be_done:
             self._stall(standing, "had not caught up when the application exited")
@@ -307,7 +312,8 @@ class Progress:
     def lacks_output(self, standing: Standing) -> bool:
         """Whether a pipeline has fewer outputs than inputs. That shows unfinished work where no commit does."""
         reader, topics = self.reader, {each.topic for each in standing.partitions}
-        refused = max((len(send.records) or 1 for send in reader.refused_for_good()), default=0)
+        batches = (send.sent for send in reader.refused_for_good())
+        refused = max((batch.count_ for batch in batches if isinstance(batch, AppProduce)), default=0)
         return reader.facts.expect == "each" and any(
             one.sinks
             and topics.intersection(one.sources)
@@ -357,7 +363,7 @@ class Progress:
         damage = Damage(
             f"Group {standing.group.name}{service} {what}. It has {count(standing.left, 'record')} left, "
             f"the first at offset {record.offset} of {partition.key}",
-            self._blame(standing),
+            why_stalled(self.reader, standing, self._stalled_since_us(standing), self.healed_us, self.has_ended),
             partition.log.event,
             [*record.send.events, *(event.index for event in membership[-3:])],
             standing.group.name,
@@ -365,49 +371,6 @@ class Progress:
             stalled=standing.behind,
         )
         self.stalls.append((CONSUMER_PROGRESS, damage))
-
-    def _blame(self, standing: Standing) -> Blame:
-        since_us = self._stalled_since_us(standing)
-        refusals = open_refusals(self.reader, standing.group.instances)
-        if refusals and refusals[-1].time_us > max((step.time_us for step in standing.advances), default=0):
-            return blame_of(refusals[-1])
-        if sum(send.sent.time_us > since_us for send in self.reader.refused_for_good()) > 1:
-            why = "it keeps sending a record that has a final error"
-            return Party.APPLICATION.blamed(why, "Give such a record up, or exit with the error")
-        if crash_rounds(self.reader, standing, since_us, self.healed_us) >= _CRASH_ROUNDS:
-            return Party.APPLICATION.blamed("each new process fetched those records again, and exited", _SET_ASIDE)
-        assigned = [one for one in standing.group.membership if one.f == "app-assignment" and one.time_us > since_us]
-        # A consumer that is expelled joins again over the same connection. A new process has another.
-        if len(assigned) > len({one.connection for one in assigned}) + 1:
-            return Party.APPLICATION.blamed(
-                f"its consumers rebalanced {count(len(assigned), 'time')}, and committed nothing new",
-                "If the records of one poll take longer than max.poll.interval.ms, poll fewer or raise it",
-            )
-        if len(assigned) > 2 * len(standing.group.instances):
-            return Party.APPLICATION.blamed(
-                f"{len(assigned)} new consumers joined, and none got past that record", _SET_ASIDE
-            )
-        if standing.is_looping:
-            return Party.APPLICATION.blamed(
-                "it fetches that record again and again, and does not get past it", _SET_ASIDE
-            )
-        if standing.left_us is not None:
-            return Party.APPLICATION.blamed(
-                f"its last consumer left the group at {seconds(standing.left_us)}", _KEEP_POLLING
-            )
-        if self.has_ended and not self.reader.facts.was_stopped:
-            return Party.APPLICATION.blamed("it ended by itself", "Keep polling after an error or an empty poll")
-        if standing.has_jumped:
-            why = "its consumer went on behind records that it had not fetched, as auto.offset.reset=latest does"
-            return Party.APPLICATION_OR_LIBRARY.blamed(why, "Set auto.offset.reset=earliest")
-        if standing.is_delivered:
-            return Party.APPLICATION_OR_LIBRARY.blamed("the records were fetched, but not committed", _KEEP_POLLING)
-        assert standing.oldest is not None
-        partition, record = standing.oldest
-        if any(record.offset in read.offsets and read.instance in standing.group.instances for read in partition.reads):
-            why = "it fetched that record, but did not commit it, and stopped fetching"
-            return Party.APPLICATION_OR_LIBRARY.blamed(why, _KEEP_POLLING)
-        return Party.APPLICATION_OR_LIBRARY.blamed("the records were there, but were not fetched", _KEEP_POLLING)
 
     # --- producers ----------------------------------------------------------------------------------------------------
 

@@ -20,6 +20,7 @@ from fencepost.checkers.core.observations import NEVER, weak_settings
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.kafka.application.effects import FoundEffects, Severity
 from fencepost.checkers.kafka.application.facts import Facts
+from fencepost.checkers.kafka.application.process_ends import ProcessEnds
 from fencepost.checkers.kafka.application.share_outcomes import SharedPartition
 from fencepost.checkers.kafka.guarantees.traffic import (
     Batch,
@@ -104,6 +105,7 @@ class ApplicationReader(Reader):
     commit_answers, calls: the completions of its commits, and all steps towards a dependency.
     dependencies: those that it has called, apart from the token endpoint.
     logins: those with OAuth.
+    producer_inits: its successful InitProducerId requests.
     shared: partition -> share group -> what became of its records.
     """
 
@@ -125,6 +127,7 @@ class ApplicationReader(Reader):
         self.commit_attempts: list[ev.AppCommit] = []
         self.failed_calls: list[ev.DependencyStep] = []
         self.logins: list[ev.AppLogin] = []
+        self.producer_inits: list[ev.AppInitProducer] = []
         self.dependencies: dict[str, None] = {}
         self.errors: list[ev.AppRequest] = []
         self.commit_answers: list[ev.AppCommit] = []
@@ -181,10 +184,14 @@ class ApplicationReader(Reader):
             facts.own_client is None or request.client_id != facts.own_client
         )
 
+    @property
+    def ends(self) -> ProcessEnds:
+        """The ends of its processes so far."""
+        return ProcessEnds(self.stops, self.facts.exits)
+
     def is_same_process(self, earlier: Send, later: Send) -> bool:
-        exits = (index for instance, index in self.facts.exits if instance == earlier.owner)
-        has_exited = any(earlier.sent.index < index <= later.sent.index for index in exits)
-        return (earlier.owner, earlier.life) == (later.owner, later.life) and not has_exited
+        has_ended = self.has_ended_since(earlier.owner, earlier.sent.index, later.sent.index)
+        return (earlier.owner, earlier.life) == (later.owner, later.life) and not has_ended
 
     def refused_for_good(self) -> list[Send]:
         """Return the application's batches that have got the error of a `sticky` fault, in their order."""
@@ -194,9 +201,8 @@ class ApplicationReader(Reader):
 
     def has_ended_since(self, instance: int | None, index: int, before: int = NEVER) -> bool:
         """Whether a process of an instance has been stopped by a fault, or has exited, between these events."""
-        stops = () if instance is None else self.stops.get(instance, ())
-        ends = [*(stop.index for stop in stops), *(end for own, end in self.facts.exits if own == instance)]
-        return any(index < end <= before for end in ends)
+        end = self.ends.after(instance, index)
+        return end is not None and end.event <= before
 
     def keys_of(self, send: Send) -> Sequence[str | None]:
         """Return the key of each record of a batch; nothing if they are not known."""
@@ -383,6 +389,7 @@ class ApplicationReader(Reader):
             case ev.AppFetchOffsets():  # it resolves a transaction whose acknowledgement is lost
                 self._commit(event, event)
             case ev.AppInitProducer():
+                self.producer_inits.append(event)
                 self.open_transactions.pop(event.instance, None)
             case ev.AppJoin() | ev.AppLeave() | ev.AppAssignment():
                 self._group(event).membership.append(event)

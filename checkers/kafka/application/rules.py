@@ -43,6 +43,9 @@ PRODUCER_PROGRESS = Rule(
 SAME_OUTCOME = Rule(
     "SameOutcome", "After the faults, new input fares as it does in a run without faults.", "manual", assumes=()
 )
+OWN_TRANSACTIONAL_ID = Rule(
+    "NoSharedTransactionalId", "No two services use the same transactional id.", "KIP-98", assumes=()
+)
 OUTPUT_ENDS = Rule("OutputEnds", "After the input has ended, no record is written for ever.", "manual", assumes=())
 VERIFIED = Rule(
     "VerifySucceeds", "The command of `--verify` succeeds, and a test's assertions hold.", "manual", assumes=()
@@ -59,8 +62,9 @@ ALLOWANCES = {
     "skips": (SKIPPED, EARLY_ACCEPT, EXHAUSTED_INPUT),
     "early-accepts": (EARLY_ACCEPT,),
 }
-#: The worst first: a loss, a repeated or wrong effect, and a wrong order. Stalls follow.
+#: The worst first: a cause of other findings, a loss, a repeated or wrong effect, and a wrong order. Stalls follow.
 _BY_HARM = (
+    (OWN_TRANSACTIONAL_ID,),
     (LOST, SKIPPED, EXHAUSTED_INPUT, EARLY_ACCEPT, COMMIT_AHEAD),
     (TWICE, REPEATED, ABORTED, SAME_OUTPUT, OUTPUT_ENDS, VERIFIED),
     (ORDER, KEY_ORDER),

@@ -11,6 +11,7 @@ from fencepost.checkers.core.story import Act, StoryStep
 from fencepost.checkers.kafka.application import expiry
 from fencepost.checkers.kafka.application.pipelines.sides import stored_in, stored_topic
 from fencepost.checkers.kafka.application.requests import ApplicationReader
+from fencepost.checkers.kafka.application.stopping import ONLY_AT_THE_STOP
 from fencepost.checkers.kafka.guarantees.damage import Damage
 from fencepost.checkers.kafka.guarantees.traffic import Partition, Read, Send, Stored
 from fencepost.histories import vocabulary as ev
@@ -150,8 +151,8 @@ class _Teller:
         first, last = (own[0].first, own[-1].last) if own else (0, NEVER)
         last = self._damage.event.index if self._damage.stalled else last
         exits = [
-            StoryStep(index - 1, index, Act.OTHER, f"{self._who(one)} exited", one, "", True)
-            for one, index in self._reader.facts.exits
+            StoryStep(end.event - 1, end.event, Act.OTHER, f"{self._who(end.instance)} exited", end.instance, "", True)
+            for end in self._reader.ends.exits
         ]
         faults = [_step(one.event, Act.FAULT, self._fault_words(one.event)) for one in self._reader.faults.values()]
         moves = sorted(self._assignments(own))
@@ -162,7 +163,7 @@ class _Teller:
             yield self._stall(own, moves)
         if own and (own[-1].act is not Act.COMMIT or all(one.act is not Act.WRITE for one in own)):
             # What ended its work may come after its last step, as a kill does after an early commit.
-            yield from [one for one in faults if one.first > last][:1]
+            yield from sorted(step for step in (*faults, *exits) if step.first > last)[:1]
 
     def _stall(self, own: Sequence[StoryStep], moves: Sequence[StoryStep]) -> StoryStep:
         group, fetches = f"group {self._damage.key}", [one for one in own if one.act is Act.FETCH]
@@ -170,6 +171,8 @@ class _Teller:
             words = "it was still unread at the end"
         elif self._input is None:
             words = f"{group} had records left at the end"
+        elif self._damage.blame == ONLY_AT_THE_STOP:
+            words = "that came only after Fencepost had begun to stop it"
         elif len(fetches) == 1 and moves and moves[-1].first > fetches[-1].last:
             words = f"{group} never fetched it again, and never committed past it"
         else:

@@ -407,6 +407,7 @@ class LiveCluster:
             return
         self.course.must_catch_up = True
         self.course.stuck = status.behind
+        self.course.was_stalled = status.is_stalled
         self.assert_valid()
         raise AssertionError(f"the application did not catch up: {status.words}")
 

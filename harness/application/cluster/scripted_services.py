@@ -213,7 +213,10 @@ class ScriptedServices(RunningServices):
             if unusual.fills_limit:
                 self._may_halt_from = self._events
         feeder.allow(step.amount_us, _SPEEDS.get(step.action) or step.amount_us / step.period_us)
-        return self._until(lambda _: feeder.is_waiting) and feeder.failure is None
+        is_written = self._until(lambda _: feeder.is_waiting)
+        if feeder.writer.written is not None:
+            self._progress.note_droppable(len(feeder.writer.written.droppable))
+        return is_written and feeder.failure is None
 
     def _drain(self) -> bool:
         """Wait until the feeds' HTTP requests have ended, and a fresh status shows all input as committed."""

@@ -347,6 +347,7 @@ class RunningServices:
             self._watch.at(0, words if words and status.is_back else status.words)
             if self._has_stalled(status):
                 self._course.stuck = status.behind
+                self._course.was_stalled = True
                 return False
             if is_done(status):
                 return True

@@ -102,6 +102,11 @@ class ProgressWatch:
         if len(exits) != len(reader.facts.exits):
             reader.facts = replace(reader.facts, exits=exits)
 
+    def note_droppable(self, records: int) -> None:
+        """Expect no output for so many unusual inputs."""
+        reader = self._history.reader
+        reader.facts = replace(reader.facts, droppable=[None] * records)
+
     def retire(self, instance: int) -> None:
         """Do not wait for this instance to rejoin its groups."""
         self._retired.add(instance)
@@ -227,9 +232,14 @@ class ProgressWatch:
             limit_us=progress.limit_us,
         )
 
+    @property
+    def _accepted_us(self) -> int:
+        """When the last request of a finished feed succeeded, which starts the recovery timeout; 0 without one."""
+        return max((request.answered_us for request in self._course.fed.requests if request.is_accepted), default=0)
+
     def _quiet_us(self, progress: Progress, standings: Sequence[Standing], calm_from_us: int) -> int:
         """Return for how long it has been quiet. Time under a fault does not count, because it could not work then."""
-        quiet_us = progress.now_us - max(self._history.active_us, calm_from_us)
+        quiet_us = progress.now_us - max(self._history.active_us, self._accepted_us, calm_from_us)
         idle_us = progress.now_us - (self._idle_from_us or progress.now_us)
         # One that writes heartbeats is never quiet, so only its offsets can show that it is done.
         if _has_offsets(progress, standings) and idle_us >= _PATIENCE_US:
@@ -256,7 +266,7 @@ class ProgressWatch:
             yield Wait(State.WRITING, words=f"a producer has not succeeded since the faults; it may take {limit}")
         if not all(standing.is_assigned for standing in standings):
             yield Wait(State.JOINING, words="waiting for a group to get its partitions")
-        if not self._history.active_us:
+        if not (self._history.active_us or self._accepted_us):
             yield Wait(State.STARTING, words="waiting for the application to read or write")
         if not self._history.has_all_logs:
             yield Wait(State.NO_LEADER, words="waiting for a partition to get a leader")
@@ -290,7 +300,9 @@ class ProgressWatch:
             return False
         sinks = [topic for sources, outputs in self._history.reader.facts.topics if not sources for topic in outputs]
         written = self._history.ids_in(sinks)
-        # If no request has an output, the ids are probably not the same, and waiting would not help.
+        if not written:
+            return bool(sinks) or not self._history.active_us
+        # If no record has the id of a request, the ids are probably not the same, and waiting would not help.
         return bool(accepted & written and accepted - written)
 
     def _has_hidden_work(self, progress: Progress) -> bool:

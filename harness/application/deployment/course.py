@@ -182,6 +182,8 @@ class Course:
     output: list[str] = field(default_factory=list)
     #: The instances that had stalled when it was stopped.
     stuck: Sequence[int] = ()
+    #: The run was ended because the recovery timeout had passed without progress.
+    was_stalled: bool = False
 
     @property
     def expected(self) -> Expectations:
@@ -268,6 +270,7 @@ def _final_facts(execution: WireExecution, course: Course, gaps: Iterable[Gap]) 
         gap_kinds=kinds,
         ended_us=course.ended_us or (healed_us[-1] if healed_us else execution.cluster.now_us),
         was_stopped=course.processes.was_stopped,
+        was_stalled=course.was_stalled,
         has_failed=bool(course.failures),
         environment_gap=course.environment_gap,
         exits=[list(ended) for record in course.processes.supervisors for ended in record.exits],

@@ -56,7 +56,7 @@ class Profile:
     timeouts_us: those that its clients send: of a write, a session and a transaction.
     brokers: their ids.
     has_spare_broker: all partitions stay writable while any one broker is down.
-    committing: the groups that commit offsets.
+    committing: the groups that commit offsets before they are stopped.
     steps: like `points`, by point and instance, and also with the group of a commit and the calls to dependencies.
     dependencies: those that it calls.
     reading: the partitions from which it gets records.
@@ -101,6 +101,7 @@ def profile_of(result: ApplicationResult) -> Profile:
     for topic, kinds in internal.items():
         if any(isinstance(one, kinds) for one in requests):
             used |= {key for key in leaders if key.startswith(topic)}
+    at_work = [request for request in requests if not facts.was_stopped or request.time_us <= (facts.ended_us or 0)]
     return Profile(
         points=dict(points),
         partitions=tuple(sorted(used)),
@@ -109,7 +110,7 @@ def profile_of(result: ApplicationResult) -> Profile:
         brokers=tuple(result.run.header.brokers),
         has_spare_broker=all(len(leaders[key].replicas) > (leaders[key].min_isr or 1) for key in used & leaders.keys()),
         mode=result.run.spec.mode,
-        committing=tuple(sorted({one.key for one in requests if isinstance(one, AppCommit)})),
+        committing=tuple(sorted({one.key for one in at_work if isinstance(one, AppCommit)})),
         reading=tuple(sorted({request.key for request in requests if isinstance(request, AppFetch)})),
         groups=tuple(_working_groups(requests)),
         steps=_steps(requests) + _calls(events),

@@ -85,6 +85,27 @@ class Account:
         """Return the inputs with this outcome."""
         return [entry for entry in self.entries if entry.outcome is outcome]
 
+    @property
+    def overdue(self) -> list[Entry]:
+        """The inputs that had no output after the recovery timeout, and got one when the application was stopped."""
+        progress, sides = self.progress, self.sides
+        if progress.stalls or not sides.reader.facts.was_stopped or sides.reader.facts.ended_us is None:
+            return []
+
+        def is_late(output: Stored | None) -> bool:
+            return output is not None and output.send.sent.time_us > progress.now_us
+
+        work_us = [step.time_us for standing in progress.standings for step in standing.advances]
+        work_us += [output.send.sent.time_us for entry in self.entries for output in entry.outputs if output]
+        idle_us = progress.now_us - max((time_us for time_us in work_us if time_us <= progress.now_us), default=0)
+        if min(progress.calm_us, idle_us) < progress.limit_us:
+            return []
+        return [
+            entry
+            for entry in self.having(Outcome.PROCESSED)
+            if entry.outputs and (entry.name in sides.after_stop or all(map(is_late, entry.outputs)))
+        ]
+
     def position_at(self, record: Stored) -> Position:
         return self._positions[str(record.send.sent.key)]
 
@@ -186,6 +207,7 @@ class Account:
         sent_us = [send.sent.time_us for each in sides.reader.of_topics(sides.pipeline.sinks) for send in each.sends]
         if sides.pipeline.place:  # it may be a table, which no request to Kafka shows
             sent_us = list(sides.reader.effects.accepted_us.values())
+        sent_us = sent_us or list((sides.reader.facts.accepted_us or {}).values())
         idle_us = progress.now_us - max([progress.healed_us, *sent_us])
         if sides.reader.facts.has_failed:
             return []
@@ -254,6 +276,8 @@ class Account:
         """Say why some inputs were not reached, and what to do."""
         facts = self.sides.reader.facts
         if facts.has_failed:
+            if facts.was_stopped and not self.sides.reader.ends.exits:
+                return "the run was cut short"
             return f"it had failed, and {flags.RESTARTS} would start it again"
         if facts.must_catch_up and self.progress.unseen:
             return (

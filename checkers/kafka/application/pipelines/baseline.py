@@ -14,8 +14,10 @@ from collections.abc import Hashable, Iterable, Iterator, Sequence
 from typing import TypeVar
 
 from fencepost.checkers.core.observations import NEVER
+from fencepost.checkers.core.outcomes import Outcome
 from fencepost.checkers.kafka.application.groups import Standing
 from fencepost.checkers.kafka.application.pipelines.account import Account
+from fencepost.checkers.kafka.application.pipelines.blame import crash_after_commit
 from fencepost.checkers.kafka.application.pipelines.findings import Finding
 from fencepost.checkers.kafka.application.pipelines.sides import IDS, incomplete_output, other_outputs, stored_in
 from fencepost.checkers.kafka.application.rules import KEY_ORDER, REPEATED, SAME_OUTPUT, SKIPPED
@@ -70,6 +72,7 @@ class Comparison:
             self.gaps.append(f"the application had not processed all input when it ended{advice}")
         if facts.baseline is None:
             self._require_output()
+            self._require_no_loss_by_exit()
         if facts.expect != "final" and (why := incomplete_output(reader, sinks)) is not None:
             self.gaps.append(why)
             self._is_done = False
@@ -90,6 +93,15 @@ class Comparison:
         if empty and (others or not self.compared):
             wrote = f", but it wrote to {', '.join(others)}" if others else ""
             self.gaps.append(f"the application had no output in {', '.join(empty)}{wrote}; check {flags.PIPELINE}")
+
+    def _require_no_loss_by_exit(self) -> None:
+        """An input that is lost in each run without faults would count as filtered out."""
+        dropped = [entry.record for entry in self._account.having(Outcome.DROPPED) if entry.record is not None]
+        if dropped and not self._reader.faults and all(crash_after_commit(self._reader, record) for record in dropped):
+            self.gaps.append(
+                f"{count(len(dropped), 'record')} of {self._account.sides.source} had no output, and the application "
+                "exited after it had committed past them, so this run cannot serve as a baseline; correct that exit"
+            )
 
     def _pairs(self, topic: str) -> list[_Pair]:
         """Return the records of a topic. Each is known by the batch that wrote it (`send`), and its `place` there."""
@@ -182,7 +194,7 @@ class Comparison:
         """Say what had happened to the instance that wrote the first wrong record, or else to any, with its events."""
         reader, owner = self._reader, first and first.send.owner
         before = NEVER if first is None else first.send.sent.index
-        ends = [*((one, stop.index) for one, stops in reader.stops.items() for stop in stops), *reader.facts.exits]
+        ends = [(end.instance, end.event) for end in reader.ends]
         sends = (send for partition in reader.finish() for send in partition.sends if send.owner is not None)
         moves = [
             (one.instance, one.index)

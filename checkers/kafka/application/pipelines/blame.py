@@ -22,6 +22,8 @@ from itertools import pairwise
 
 from fencepost.checkers.core.observations import NEVER
 from fencepost.checkers.kafka.application import expiry
+from fencepost.checkers.kafka.application.groups import fetch_position
+from fencepost.checkers.kafka.application.process_ends import ProcessEnd
 from fencepost.checkers.kafka.application.requests import ApplicationReader
 from fencepost.checkers.kafka.guarantees.damage import Blame, Party
 from fencepost.checkers.kafka.guarantees.traffic import Commit, Partition, Read, Send, Stored
@@ -36,16 +38,18 @@ _RETRIED = ("NOT_LEADER_OR_FOLLOWER", "NOT_ENOUGH_REPLICAS", "UNKNOWN_TOPIC_OR_P
 
 
 def _if_not_one_to_one(reader: ApplicationReader) -> str:
-    is_declared_so = reader.facts.expect == "each" and not reader.has_tokens_as_ids
-    return f"If it is meant to filter or to fan out, use {flags.expect('baseline')}" if is_declared_so else ""
+    if reader.has_tokens_as_ids:
+        return f"If it is meant to filter or to fan out, declare its {flags.PIPELINE} with {flags.expect('baseline')}"
+    is_one_to_one = reader.facts.expect == "each"
+    return f"If it is meant to filter or to fan out, use {flags.expect('baseline')}" if is_one_to_one else ""
 
 
-def _partition_of(reader: ApplicationReader, record: Stored) -> Partition:
+def partition_of(reader: ApplicationReader, record: Stored) -> Partition:
     return next(each for each in reader.finish() if record.send in each.sends)
 
 
 def _deliveries(reader: ApplicationReader, record: Stored) -> list[Event]:
-    return [read.answer for read in _partition_of(reader, record).reads if record.offset in read.offsets]
+    return [read.answer for read in partition_of(reader, record).reads if record.offset in read.offsets]
 
 
 def repeated(reader: ApplicationReader, record: Stored | None, outputs: Sequence[Stored], topic: str) -> Blame:
@@ -58,19 +62,19 @@ def repeated(reader: ApplicationReader, record: Stored | None, outputs: Sequence
     if not outputs:
         return _repeated_effect(reader, record, allow)
     one, other = (output.send for output in outputs)
-    is_reread = record is not None and _was_read_again(_deliveries(reader, record), one, other)
+    is_reread = record is not None and _was_read_again(reader, _deliveries(reader, record), one, other)
     # A library's retry keeps the record's timestamp. The application's own gets a new one.
     is_restamped = one.stamps[outputs[0].place] != other.stamps[outputs[1].place]
-    is_same = outputs[0].record == outputs[1].record and one.life == other.life and one.owner == other.owner
+    is_same = outputs[0].record == outputs[1].record and reader.is_same_process(one, other)
     if is_same and not one.is_acknowledged and not is_restamped:
         if one.is_idempotent:
             return Party.LIBRARY.blamed("the producer is idempotent, but its retry was appended too")
         return Party.SETTING.blamed(
             "the producer retried its output without idempotence", "Set enable.idempotence=true"
         )
-    if record is None and one.life != other.life:
+    if record is None and reader.has_ended_since(one.owner, one.sent.index, other.sent.index):
         return Party.APPLICATION.blamed(
-            "it was stopped after sending the record, and sent it again after its restart",
+            "it ended after sending the record, and sent it again after its restart",
             f"An outbox cannot avoid that; {allow}",
         )
     if is_same and not one.is_acknowledged and not is_reread:
@@ -103,17 +107,17 @@ def _repeated_effect(reader: ApplicationReader, record: Stored | None, allow: st
     return Party.APPLICATION.blamed("it read the record once, and its id is there twice", f"Write it once, or {allow}")
 
 
-def _was_read_again(deliveries: Sequence[Event], first: Send, second: Send) -> bool:
+def _was_read_again(reader: ApplicationReader, deliveries: Sequence[Event], first: Send, second: Send) -> bool:
     """Whether another delivery of the input can have caused the second output."""
     if len(deliveries) < 2:
         return False
-    is_other_process = (first.owner, first.life) != (second.owner, second.life)
+    is_other_process = not reader.is_same_process(first, second)
     return is_other_process or any(first.sent.index < delivery.index < second.sent.index for delivery in deliveries)
 
 
 def reordered(reader: ApplicationReader, early: Stored, passed: Stored) -> Blame:
     """Explain why the output `early` has overtaken the output `passed` of an earlier input."""
-    first = next(send for send in _partition_of(reader, passed).sends if passed.record in send.records)
+    first = next(send for send in partition_of(reader, passed).sends if passed.record in send.records)
     if first.number < early.send.number and not first.is_idempotent:
         return Party.SETTING.blamed(
             "without idempotence, a failed batch was retried after a later one", "Set enable.idempotence=true"
@@ -184,7 +188,7 @@ def _fetch_by_successor(reader: ApplicationReader, send: Send, record: Stored) -
         return None
     groups = [group.instances for group in reader.groups.values() if send.owner in group.instances]
     successors = {send.owner}.union(*groups)
-    for read in _partition_of(reader, record).reads:
+    for read in partition_of(reader, record).reads:
         is_again = record.offset in read.offsets and read.instance in successors
         if is_again and reader.has_ended_since(send.owner, send.sent.index, read.answer.index):
             return read
@@ -196,11 +200,11 @@ def _never_read(reader: ApplicationReader, record: Stored) -> tuple[Blame, tuple
     if record.offset == reader.expired.get(str(record.send.sent.key)):
         why = "retention had deleted the records before it, and the consumer went on at the end of the log"
         return Party.SETTING.blamed(why, "Set auto.offset.reset=earliest"), ()
-    deletion = expiry.deletion_of(_partition_of(reader, record), record.offset)
+    deletion = expiry.deletion_of(partition_of(reader, record), record.offset)
     if deletion is not None and not _deliveries(reader, record):
         why = f"retention deleted them before any consumer had fetched them: {expiry.reason_of(deletion)}"
         return Party.SETTING.blamed(why, expiry.advice_for(deletion)), (deletion.index,)
-    if _was_passed_by_reset(_partition_of(reader, record), record.offset):
+    if _was_passed_by_reset(partition_of(reader, record), record.offset):
         if not reader.commit_attempts and not reader.facts.committing:
             why = "it commits no offsets, and its next consumer began behind the record"
             return Party.APPLICATION.blamed(why, "Keep its position, in a group or beside its output"), ()
@@ -208,12 +212,10 @@ def _never_read(reader: ApplicationReader, record: Stored) -> tuple[Blame, tuple
         return Party.SETTING.blamed(why, "Set auto.offset.reset=earliest; a later --seed hits a group with offsets"), ()
     if _deliveries(reader, record):
         return None
-    has_begun_later = all(read.from_offset > record.offset for read in _partition_of(reader, record).reads)
+    has_begun_later = all(read.from_offset > record.offset for read in partition_of(reader, record).reads)
     if has_begun_later and not _passing_commits(reader, record, before=reader.facts.first_event):
         return Party.SETTING.blamed("the consumer began behind it", "Set auto.offset.reset=earliest"), ()
-    return Party.APPLICATION.blamed(
-        "its consumer went past it, but had never fetched it", "Seek and commit only up to what was processed"
-    ), ()
+    return Party.APPLICATION.blamed("its consumer went past it, but had never fetched it"), ()
 
 
 def _overtaken_ids(reader: ApplicationReader, sinks: list[str]) -> set[str]:
@@ -256,14 +258,14 @@ def _after_delivery(
 
     def is_explained(record: Stored) -> bool:
         is_at_end = reader.facts.was_stopped and record.offset > worked_to.get(record.send.sent.key, -1)
-        return is_at_end or _crash_after_commit(reader, record) is not None
+        return is_at_end or bool(crash_after_commit(reader, record) or _interruption(reader, record))
 
     first = records[0]
     lasts = {one.send.sent.key: one for one in records}
     commits = tuple(commit.event.index for commit in _passing_commits(reader, first)[:1])
     advice = "Commit an offset only after its output is stored; auto-commit does not wait for that"
     calls = _failed_calls(reader, first)
-    crash = _crash_after_commit(reader, first)
+    crash = crash_after_commit(reader, first)
     if crash is None and (interrupted := _interrupted_calls(reader, first)):
         why = f"it ended after a call to {interrupted[-1].key}, got the record again, and did not finish it"
         return Party.APPLICATION.blamed(why, "Make the calls for one record one transaction"), commits
@@ -272,16 +274,64 @@ def _after_delivery(
         why = f"{_call_words(reader, calls[0])}, and it went on without the output"
         remedy = "Repeat a call that has failed, or exit; commit only after it has succeeded"
         return Party.APPLICATION.blamed(why, remedy), (calls[0].index, *commits)
+    if crash is None and (unread := _unread_state(reader, first)):
+        why = f"that process began its work before it had read {unread} to the end, and went on without an output"
+        return Party.APPLICATION.blamed(
+            why, "Load a topic up to its end offset; an empty poll or an error is not its end"
+        ), commits
     if not all(map(is_explained, (first, *lasts.values()))):
         why = "it fetched the record and went on without an output, and no crash explains that"
         return Party.APPLICATION.blamed(why, _if_not_one_to_one(reader)), commits
+    if crash is None and (interruption := _interruption(reader, first)):
+        return Party.APPLICATION.blamed(f"it fetched the record before {interruption}, and no output followed"), commits
     if crash is None:
         why = "it committed past the record, and had written no output when it was stopped at the end of the run"
-        return Party.APPLICATION.blamed(why, ". ".join(filter(None, (advice, _if_not_one_to_one(reader))))), commits
-    commit, stop = crash
+        return Party.APPLICATION.blamed(why, _if_not_one_to_one(reader)), commits
+    commit, end = crash
     who = reader.facts.name_of(commit.instance)
-    why = f"{who} committed past it at {seconds(commit.time_us)}, and ended before it had written"
-    return Party.APPLICATION.blamed(f"{why} the output", advice), (commit.index, stop.index)
+    why = f"{who} committed past it at {seconds(commit.time_us)}, and {'exited' if end.is_exit else 'ended'}"
+    return Party.APPLICATION.blamed(f"{why} before it had written the output", advice), (commit.index, end.event)
+
+
+def _interruption(reader: ApplicationReader, record: Stored) -> str | None:
+    """Return what has happened to a process after it had fetched a record: its end, a rebalance, or nothing."""
+    reads = [read for read in partition_of(reader, record).reads if record.offset in read.offsets]
+    if any(reader.has_ended_since(read.instance, read.answer.index) for read in reads):
+        return "its process ended"
+    for group in reader.groups.values():
+        for event in group.membership:
+            is_move = isinstance(event, ev.AppAssignment) and record.send.sent.key in event.partitions
+            is_at_work = event.time_us <= (reader.facts.ended_us or NEVER)
+            if (
+                is_move
+                and is_at_work
+                and any(read.instance in group.instances and read.answer.index < event.index for read in reads)
+            ):
+                return "a rebalance"
+    return None
+
+
+def _unread_state(reader: ApplicationReader, record: Stored) -> str | None:
+    """Return a partition of the setup that the service loads without faults, and had not when it got this record."""
+    facts = reader.facts
+    *_, delivery = (read for read in partition_of(reader, record).reads if record.offset in read.offsets)
+    life = range(reader.ends.lifetime(delivery.instance, delivery.answer.index).start, delivery.answer.index)
+    for key in facts.reading:
+        state = reader.partitions.get(key)
+        if (
+            state is None
+            or state.log is None
+            or not state.log.batches
+            or state.commits
+            or state.topic in reader.checked_inputs
+        ):
+            continue
+        own = [read for read in state.reads if read.instance == delivery.instance]
+        is_of_setup = all(send.sent.index < facts.first_event for send in state.sends)
+        position = fetch_position([read for read in own if read.answer.index in life])
+        if is_of_setup and (own or not state.reads) and position < state.log.end_offset:
+            return key
+    return None
 
 
 def _interrupted_calls(reader: ApplicationReader, record: Stored) -> list[ev.DependencyStep]:
@@ -289,7 +339,7 @@ def _interrupted_calls(reader: ApplicationReader, record: Stored) -> list[ev.Dep
 
     There are none if a call has failed after that fetch, which explains the missing output too.
     """
-    *earlier, last = (read for read in _partition_of(reader, record).reads if record.offset in read.offsets)
+    *earlier, last = (read for read in partition_of(reader, record).reads if record.offset in read.offsets)
     if any(call.index > last.answer.index for call in _failed_calls(reader, record)):
         return []
     ended = [read for read in earlier if reader.has_ended_since(read.instance, read.answer.index, last.answer.index)]
@@ -305,7 +355,7 @@ def _failed_calls(reader: ApplicationReader, record: Stored | None) -> list[ev.D
     """Return the calls to a dependency that failed while an instance had this record, and had not committed it."""
     if record is None or not reader.failed_calls:
         return []
-    reads = [read for read in _partition_of(reader, record).reads if record.offset in read.offsets]
+    reads = [read for read in partition_of(reader, record).reads if record.offset in read.offsets]
     end = min((one.event.index for one in _passing_commits(reader, record)), default=NEVER)
     return [
         call
@@ -341,17 +391,17 @@ def _after_attempt(reader: ApplicationReader, send: Send, record: Stored | None)
 
 
 def _passing_commits(reader: ApplicationReader, record: Stored, before: int = NEVER) -> list[Commit]:
-    commits = (one for listed in _partition_of(reader, record).commits.values() for one in listed)
+    commits = (one for listed in partition_of(reader, record).commits.values() for one in listed)
     return sorted(
         (one for one in commits if one.offset > record.offset and one.event.index < before),
         key=lambda one: one.event.index,
     )
 
 
-def _crash_after_commit(reader: ApplicationReader, record: Stored) -> tuple[ev.AppCommit, Event] | None:
-    """Return the first attempt to commit past a record, and the stop of that process, if it was stopped."""
+def crash_after_commit(reader: ApplicationReader, record: Stored) -> tuple[ev.AppCommit, ProcessEnd] | None:
+    """Return the first attempt to commit past a record, and the end of that process, if it has ended."""
     for commit in reader.commit_attempts:
         if commit.offsets.get(record.send.sent.key or "", -1) > record.offset:
-            stops = reader.stops.get(commit.instance, ())
-            return next(((commit, stop) for stop in stops if stop.index > commit.index), None)
+            end = reader.ends.after(commit.instance, commit.index)
+            return end and (commit, end)
     return None

@@ -24,7 +24,7 @@ class Failures:
             if not is_obeyed and fault.f != "add-partition":
                 end_us = end_of(window, reader) + (0 if hits_instance else progress.limit_us)
                 self._spans_us.append((fault.time_us, NEVER if fault.remains else end_us))
-        self._exits = [index for _, index in reader.facts.exits]
+        self._exits = [end.event for end in reader.ends.exits]
 
     def came_between(self, first: Event | None, last: Event) -> bool:
         """Return whether there was one between two events. None is the start of the run."""

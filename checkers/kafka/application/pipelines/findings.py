@@ -6,10 +6,20 @@ from typing import NamedTuple
 from fencepost.checkers.core.details import NO_DETAILS, Details
 from fencepost.checkers.core.outcomes import Outcome
 from fencepost.checkers.core.rule import Rule
+from fencepost.checkers.kafka.application.identities import change_of_group
 from fencepost.checkers.kafka.application.pipelines import blame, share_groups
 from fencepost.checkers.kafka.application.pipelines.account import Account, Entry
+from fencepost.checkers.kafka.application.pipelines.members import MixedGroup
 from fencepost.checkers.kafka.application.pipelines.sides import IDS, stored_topic
-from fencepost.checkers.kafka.application.rules import ABORTED, EARLY_ACCEPT, REPEATED, SKIPPED
+from fencepost.checkers.kafka.application.rules import (
+    ABORTED,
+    CONSUMER_PROGRESS,
+    EARLY_ACCEPT,
+    PRODUCER_PROGRESS,
+    REPEATED,
+    SKIPPED,
+)
+from fencepost.checkers.kafka.application.stopping import ONLY_AT_THE_STOP
 from fencepost.checkers.kafka.guarantees.damage import NAMED_RECORDS, Blame, Damage, Party, reference
 from fencepost.checkers.kafka.guarantees.traffic import Stored
 from fencepost.histories import flags
@@ -31,7 +41,7 @@ class Finding(NamedTuple):
     is_unexplained: bool = False
 
 
-def findings_in(account: Account) -> Iterator[Finding]:
+def findings_in(account: Account, mixed_groups: Sequence[MixedGroup] = ()) -> Iterator[Finding]:
     """Yield the skipped, aborted and repeated inputs."""
     sides, pipeline = account.sides, account.sides.pipeline
     allowed = [one for one in account.having(Outcome.DROPPED) if one.is_unexplained]
@@ -39,8 +49,18 @@ def findings_in(account: Account) -> Iterator[Finding]:
         inputs = [(one.name, one.record) for one in skipped]
         topics = pipeline.outputs if account.is_traced else []
         of_share_group = share_groups.why_skipped(account, skipped[0].record)
-        words, events = of_share_group or blame.skipped(sides.reader, inputs, topics, account.worked_to)
+        words, events = (
+            of_share_group
+            or _lost_with_group(account, skipped[0].record)
+            or blame.skipped(sides.reader, inputs, topics, account.worked_to)
+        )
+        words = next((group.blame for group in mixed_groups if group.explains(account)), words)
         yield Finding(SKIPPED, damage_to(account, skipped, "skipped", words, events), pipeline.sources + pipeline.sinks)
+    if overdue := account.overdue:
+        damage = damage_to(account, overdue, "made no progress with", ONLY_AT_THE_STOP, (), " within the time limit")
+        yield Finding(
+            CONSUMER_PROGRESS if pipeline.sources else PRODUCER_PROGRESS, damage, pipeline.sources + pipeline.sinks
+        )
     if early := share_groups.accepts_of(account).early:
         words = Party.APPLICATION.blamed("a crash in between would lose the output", share_groups.ACCEPT_LATER)
         events = (early[0][1].index, *(index for one in early[0][0].outputs if one for index in one.send.events))
@@ -55,6 +75,21 @@ def findings_in(account: Account) -> Iterator[Finding]:
         alike.setdefault((entry.topic, entry.is_unexplained), []).append(entry)
     for (topic, is_unexplained), entries in alike.items():
         yield Finding(REPEATED, _repeated(account, entries), [*pipeline.sources, topic], is_unexplained)
+
+
+def _lost_with_group(account: Account, record: Stored | None) -> tuple[Blame, tuple[int, ...]] | None:
+    """Explain an input that the old group had not committed, and that the new one never fetched."""
+    reader = account.sides.reader
+    if record is None or not (
+        change := change_of_group(reader, stored_topic(record), account.sides.pipeline.instances)
+    ):
+        return None
+    reads = account.position_at(record).deliveries(record.offset)
+    is_fetched_again = any(not reader.has_ended_since(read.instance, read.answer.index) for read in reads)
+    commits = blame.partition_of(reader, record).commits.get(change.old.key, ())
+    if is_fetched_again or any(commit.offset > record.offset for commit in commits):
+        return None
+    return change.blame, (change.new.index,)
 
 
 def damage_to(
@@ -109,6 +144,10 @@ def _repeated(account: Account, entries: Sequence[Entry]) -> Damage:
             "A share group delivers at least once; "
             f"make the work idempotent, or accept this with {flags.allow('duplicates')}",
         )
+    elif first.record and (
+        change := change_of_group(account.sides.reader, stored_topic(first.record), account.sides.pipeline.instances)
+    ):
+        words = change.blame
     elif first.is_unexplained and first.record and _was_handed_over(account, first.record):
         words = Party.APPLICATION.blamed(
             "the record was delivered again after a rebalance, without a crash or error",

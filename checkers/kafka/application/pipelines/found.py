@@ -4,9 +4,12 @@ from collections.abc import Sequence
 
 from fencepost.checkers.kafka.application.effects import FoundPipeline
 from fencepost.checkers.kafka.application.facts import Pipeline
+from fencepost.checkers.kafka.application.pipelines.account import Account
 from fencepost.checkers.kafka.application.pipelines.sides import Sides, stored_in
+from fencepost.checkers.kafka.application.progress import Progress
 from fencepost.checkers.kafka.application.requests import ApplicationReader
 from fencepost.checkers.kafka.guarantees.damage import reference
+from fencepost.histories.event import Event
 
 
 class FoundSides(Sides):
@@ -55,3 +58,15 @@ class FoundSides(Sides):
 
     def mismatch(self, missing: list[str]) -> str | None:
         return None  # the runs without faults have shown that this is the right place
+
+
+def found_accounts(progress: Progress, end: Event) -> list[tuple[FoundPipeline, Account]]:
+    """Return each found place with its account, unless a declared pipeline has the same sides."""
+    reader = progress.reader
+    return [
+        (found, Account(FoundSides(reader, found), progress, end))
+        for found in reader.effects.pipelines
+        if not any(
+            found.topic in own.outputs and found.source in (own.sources or [""]) for own in reader.facts.described
+        )
+    ]

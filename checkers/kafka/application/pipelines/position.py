@@ -26,7 +26,11 @@ class Position:
         own = [read for read in partition.reads if read.instance in instances]
         groups = {one.key for one in reader.commit_attempts if one.instance in instances} if own else partition.commits
         self._reads = own or partition.reads
-        self._commits = [commits for group, commits in partition.commits.items() if group in groups]
+        self._commits = [
+            commits
+            for group, commits in partition.commits.items()
+            if group in groups and group not in progress.replaced
+        ]
         joined = {name for name, group in reader.groups.items() if not own or set(group.instances) & set(instances)}
         self.shares = [one for name, one in reader.shared.get(partition.key, {}).items() if name in joined]
         self._deliveries: dict[int, list[Read]] = {}

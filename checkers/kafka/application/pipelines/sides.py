@@ -70,6 +70,7 @@ class Sides:
     refused: the ids in the batches that the brokers refuse for good. A client gives them all the same error.
     exempt: the ids for which any output is right, or none.
     optional: the ids that need no output.
+    after_stop: the ids whose outputs the harness found only after it had stopped the application.
     most: how many outputs an input may have.
     doubtful: the ids of the inputs whose outputs cannot be told.
     unmatched: the number of outputs that belong to no input. Each may be that of an input which seems to be skipped.
@@ -93,6 +94,7 @@ class Sides:
         self.accepted: set[str] = set()
         self.doubtful: set[str] = set()
         self.optional: set[str] = set()
+        self.after_stop: set[str] = set()
         self.most = 1
         self.unmatched = 0
         self.refused_requests = 0
@@ -248,7 +250,7 @@ class Sides:
         reader, facts = self.reader, self.reader.facts
         if not self.pipeline.sinks and facts.output_ids is None:
             return f"the ids of {flags.OUTPUT_IDS} were not read, so the pipeline was not tested"
-        if not self.pipeline.sinks and not self.outputs and not (reader.stops or reader.failed_calls):
+        if not self.pipeline.sinks and not self.outputs and not (reader.ends or reader.failed_calls):
             return f"{flags.OUTPUT_IDS} printed no id; check that it reads what the application writes"
         if self.inputs.keys() <= self.exempt and self.pipeline.sources:
             return f"{self.source} has no committed record with an id, so the pipeline was not tested"
@@ -296,7 +298,7 @@ class Sides:
                 )
         exists = any(topic in reader.created for topic in self.pipeline.sinks)
         has_no_output = self.pipeline.sinks and not reader.of_topics(self.pipeline.outputs)
-        may_be_misnamed = others or not (exists or reader.stops or reader.failed_calls)
+        may_be_misnamed = others or not (exists or reader.ends or reader.failed_calls or self.accepted)
         if has_no_output and may_be_misnamed:
             wrote = f", but it wrote to {', '.join(others)}" if others else ""
             return f"the application never wrote to {self.sink}{wrote}; check the topics of {flags.PIPELINE}"

@@ -179,6 +179,7 @@ REPORTED = {
     "ConsumerProgress",
     "ProducerProgress",
     "OutputEnds",
+    "NoSharedTransactionalId",
     "NoCommitBeyondEnd",
     "SameOutcome",
     "VerifySucceeds",
