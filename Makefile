@@ -71,7 +71,7 @@ soak-examples: $(VENV)/.installed-dev
 	  $(BIN)/python -m pytest -q -n auto --dist loadfile tests/checkers/linearizability/test_agreement.py \
 	  tests/checkers/linearizability/test_near_linear.py tests/checkers/linearizability/test_compiled.py \
 	  tests/checkers/linearizability/test_check.py tests/checkers/anomalies/transactions/test_cycles.py \
-	  tests/harness/results/checking/test_columnar.py \
+	  tests/harness/results/checking/test_columnar.py tests/harness/results/checking/test_compiled_reading.py \
 	  tests/checkers/test_anomaly_models.py tests/checkers/anomalies/test_weak_consistency.py \
 	  tests/checkers/anomalies/transactions/test_exact.py tests/project/test_documents_property.py \
 	  tests/harness/advice/failures/test_guarantees.py tests/harness/advice/cluster/test_facts.py \
@@ -138,7 +138,7 @@ $(BIN)/python:
 
 # The C extensions are built with the package, and again when their sources change. Without a compiler they are skipped.
 NATIVE := $(wildcard checkers/linearizability/native/*.[ch] checkers/anomalies/transactions/native/*.[ch] \
-  harness/real/hosts/*.c harness/application/skipping/native/*.[ch] harness/application/processes/native/*.c)
+  histories/native/*.[ch] harness/real/hosts/*.c harness/application/skipping/native/*.[ch] harness/application/processes/native/*.c)
 PIP = $(BIN)/python -m pip install --quiet --disable-pip-version-check
 # The lock is complete. Asked to resolve it, pip 23.2 takes the newest release of what is required with an extra,
 # and then refuses that release for having no hash.

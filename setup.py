@@ -1,7 +1,7 @@
 """The parts of the build that depend on the checkout: the locations of the packages, and the optional C extensions.
 
-The extensions are the linearizability search, the kernel for weak isolation levels and, on Linux, the libraries
-for real servers, --skip-waits and `hosts`.
+The extensions are the reader of histories, the linearizability search, the kernel for weak isolation levels and, on
+Linux, the libraries for real servers, --skip-waits and `hosts`.
 
 Git on Windows and the source distribution lack the symbolic links in src/fencepost. The packages are then taken
 from the links' targets, so that such a checkout installs the same files.
@@ -27,6 +27,7 @@ def extension(name: str, folder: str, libraries: list[str]) -> Extension:
 
 
 extensions = [
+    extension("histories._reader", "histories/native", []),
     extension("checkers.linearizability._search", "checkers/linearizability/native", []),
     extension("checkers.anomalies.transactions._kernel", "checkers/anomalies/transactions/native", []),
 ]

@@ -2,7 +2,8 @@
 
     python -m benchmarks.linearizability [NAME ...] [--porcupine [FOLDER]] [--no-pure] [--timeout 60]
 
-A time is the mean CPU time, over all threads, from a list of operations to a verdict. Each engine runs in its own
+The first table measures the whole command on files (see `whole_command`); the NAME `command` selects it. In the second,
+a time is the mean CPU time, over all threads, from a list of operations to a verdict. Each engine runs in its own
 process. Its memory is the growth of that process's peak during the check.
 
 `--porcupine` needs Go. Our driver in benchmarks/porcupine checks the same operations, with the release of Porcupine
@@ -26,6 +27,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from benchmarks.cases import CASES, Case, porcupine_data
+from benchmarks.whole_command import FILE_CASES, print_table
 from fencepost.checkers.linearizability import Operation, compiled, linearizable
 from fencepost.harness.runtime.budget import WallBudget
 
@@ -150,6 +152,10 @@ def _ratio(ours: Measured, theirs: Measured) -> str:
     return f"{'>' if theirs.verdict == 'unknown' else ''}{theirs.seconds / ours.seconds:,.1f}".rjust(10)
 
 
+def _is_named(case_name: str, names: list[str]) -> bool:
+    return not names or any(name in case_name for name in names)
+
+
 def main(arguments: list[str] | None = None) -> None:
     """Print the table."""
     parser = argparse.ArgumentParser(prog="python -m benchmarks.linearizability")
@@ -172,10 +178,14 @@ def main(arguments: list[str] | None = None) -> None:
     engines = [name for name, is_in in (("compiled", compiled.is_available()), ("pure", not options.no_pure)) if is_in]
     with tempfile.TemporaryDirectory() as folder, _process() as for_files:
         binary = build_driver(Path(folder)) if options.porcupine else None
+        if commands := [case for case in FILE_CASES if _is_named(case.name, options.names)]:
+            print_table(commands, binary, Path(folder), options.timeout)
+        if not any(_is_named(case.name, options.names) for case in cases):
+            return
         columns = engines + ["Porcupine"] * (binary is not None)
         print(f"{'history':42}" + "".join(f"{name:>33}" for name in columns) + "     ratio" * (binary is not None))
         for place, case in enumerate(cases):
-            if options.names and not any(name in case.name for name in options.names):
+            if not _is_named(case.name, options.names):
                 continue
             found = []
             for engine in engines:

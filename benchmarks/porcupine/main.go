@@ -3,6 +3,8 @@
 // Usage: main MODEL TIMEOUT_SECONDS REPEAT_SECONDS < HISTORY. Each line is one operation, with tab-separated fields:
 // client, call, return (-1 for crashed), function, key, argument, second argument, result. Strings are not quoted.
 // The check is repeated for REPEAT_SECONDS. Prints the mean CPU seconds of one check, over all threads, and the verdict.
+//
+// Or: main MODEL TIMEOUT_SECONDS file HISTORY.jsonl. This checks a file of Jepsen's events once, and prints the verdict.
 package main
 
 import (
@@ -188,6 +190,8 @@ func model(name string) porcupine.Model {
 		return porcupine.Model{Partition: byKey, Init: func() interface{} { return "0" }, Step: register}
 	case "counter":
 		return porcupine.Model{Init: func() interface{} { return int64(0) }, Step: counter}
+	case "counters":
+		return porcupine.Model{Partition: byKey, Init: func() interface{} { return int64(0) }, Step: counter}
 	case "mutex":
 		return porcupine.Model{Init: func() interface{} { return false }, Step: mutex}
 	case "queue":
@@ -206,6 +210,13 @@ func model(name string) porcupine.Model {
 }
 
 func main() {
+	words := map[porcupine.CheckResult]string{porcupine.Ok: "valid", porcupine.Illegal: "invalid", porcupine.Unknown: "unknown"}
+	timeout := time.Duration(number(os.Args[2])) * time.Second
+	if os.Args[3] == "file" {
+		verdict := porcupine.CheckOperationsTimeout(model(os.Args[1]), readJSONLines(os.Args[4]), timeout)
+		fmt.Println(strings.ToUpper(words[verdict]))
+		return
+	}
 	history := []porcupine.Operation{}
 	lines := bufio.NewScanner(os.Stdin)
 	lines.Buffer(make([]byte, 1<<20), 1<<20)
@@ -221,12 +232,10 @@ func main() {
 		}
 		history = append(history, operation)
 	}
-	timeout := time.Duration(number(os.Args[2])) * time.Second
 	repeat, err := strconv.ParseFloat(os.Args[3], 64)
 	if err != nil {
 		panic(err)
 	}
-	words := map[porcupine.CheckResult]string{porcupine.Ok: "valid", porcupine.Illegal: "invalid", porcupine.Unknown: "unknown"}
 	verdict, runs, began := porcupine.Unknown, 0, cpuSeconds()
 	for runs == 0 || cpuSeconds()-began < repeat {
 		verdict = porcupine.CheckOperationsTimeout(model(os.Args[1]), history, timeout)

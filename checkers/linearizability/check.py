@@ -28,6 +28,8 @@ from fencepost.checkers.linearizability.search.portfolio import PartSearch, Port
 #: A quick search (the probe) usually decides a part with fewer than `_SMALL_PART` operations. The probe may explore
 #: `_PROBE_WORK` configurations per operation. Calls of the model take most of its time.
 _SMALL_PART, _PROBE_WORK = 100, 32
+#: In a long history, larger parts get a shorter probe if the model has small states. No limit can interrupt a probe.
+_LONG_HISTORY, _LARGEST_PROBED, _LONG_PROBE_WORK = 50_000, 1_000_000, 8
 #: The evidence of a finished search. It is built once, because checking a small history takes only microseconds.
 _SEARCHED = Evidence({"histories": 1})
 
@@ -69,6 +71,7 @@ def linearizable(
         raise ValueError("the compiled engine was not built here: install with a C compiler, or pass engine='pure'")
     chosen = compiled.ENGINE if is_compiled else _pure_engine()
     left: list[SearchablePart] = []
+    probes_all = is_compiled and len(given) > _LONG_HISTORY and getattr(model, "has_small_states", False)
     try:
         parts = chosen.parts(given, model, per_key, budget.spend)
         for place, part in enumerate(paced(parts, budget.spend)):
@@ -79,6 +82,9 @@ def linearizable(
                 return Analysis(
                     INVALID, len(given), partial(_check_parts, parts, left, chosen, model, budget, specialised)
                 )
+            if probes_all and _SMALL_PART <= part.size <= _LARGEST_PROBED:
+                budget.spend(0)
+                probe = chosen.probe(part, _LONG_PROBE_WORK * part.size)
             if probe is not Progress.ACCEPTED:
                 left.append(part)
     except Exhausted as exhausted:

@@ -18,17 +18,36 @@ def evidence_of(operations: Sequence[Operation], model: Model, failed: Iterable[
 
     failed: the function name of each operation that certainly had no effect, and is therefore not in `operations`.
     """
-    failures = Counter(failed)
-    is_evidence = getattr(model, "tells", _returned)
-    answers = sum(map(is_evidence, operations))
-    evidence = Evidence()
-    evidence.check("answers", answers)
-    evidence.leave_out("failed operations", failures.total())
-    indeterminate = Counter(one.f for one in operations if one.ret is None and model.readonly(one))
-    evidence.leave_out("indeterminate reads", indeterminate.total())
-    if not answers:
-        evidence.gap(_UNTESTED + _untested_reason(operations, [*indeterminate, *failures]))
-    return evidence
+    tally = EvidenceTally(model)
+    tally.add(operations, failed)
+    return tally.evidence(operations)
+
+
+class EvidenceTally:
+    """Counts the evidence of `evidence_of` batch by batch."""
+
+    def __init__(self, model: Model) -> None:
+        self._model = model
+        self._answers = 0
+        self._failures = Counter[str]()
+        self._indeterminate_reads = Counter[str]()
+
+    def add(self, operations: Sequence[Operation], failed: Iterable[str]) -> None:
+        """Count some operations, and the functions of some failed calls."""
+        self._answers += sum(map(getattr(self._model, "tells", _returned), operations))
+        self._failures.update(failed)
+        crashed = [operation for operation in operations if operation.ret is None]
+        self._indeterminate_reads.update(read.f for read in filter(self._model.readonly, crashed))
+
+    def evidence(self, operations: Sequence[Operation]) -> Evidence:
+        """Return the evidence, once all of these operations were added."""
+        evidence = Evidence()
+        evidence.check("answers", self._answers)
+        evidence.leave_out("failed operations", self._failures.total())
+        evidence.leave_out("indeterminate reads", self._indeterminate_reads.total())
+        if not self._answers:
+            evidence.gap(_UNTESTED + _untested_reason(operations, [*self._indeterminate_reads, *self._failures]))
+        return evidence
 
 
 def _returned(operation: Operation) -> bool:

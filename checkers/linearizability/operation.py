@@ -17,9 +17,12 @@ transition shows that a hint is wrong.
     near_linear(operations, spend) -> PartOutcome | None
         Decides one part without a search, in about linear time, or returns None. It must call `spend(0)` every few
         milliseconds (see `paced`), which raises `Exhausted` at the time limit.
+    has_small_states: bool
+        Whether the compiled search of an easy part is faster than `near_linear`. In a long history it is tried first.
 """
 
-from collections.abc import Hashable, Iterable, Sequence
+from array import array
+from collections.abc import Hashable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any, NamedTuple, Protocol, overload
 
@@ -113,6 +116,36 @@ class Columns(Sequence[Operation]):
             None if column is None else column[place] for column in (self.argument, self.result, self.process, self.key)
         ]
         return Operation(self.call[place], None if ret == NEVER else ret, self.f[place], *optional)
+
+
+class GrowingColumns(Columns):
+    """Columns that are filled batch by batch."""
+
+    def __init__(self) -> None:
+        columns: tuple[Any, ...] = array("q"), array("q"), [], [], [], [], []
+        super().__init__(*columns)
+        self._columns = columns
+
+    def extend(self, operations: Sequence[Operation]) -> None:
+        """Add operations whose times fit 64 bits."""
+        if operations:
+            calls, returns, *others = zip(*operations, strict=True)
+            self._columns[0].fromlist(list(calls))
+            self._columns[1].fromlist([NEVER if ret is None else ret for ret in returns])
+            for column, values in zip(self._columns[2:], others, strict=True):
+                column.extend(values)
+
+    def __getitem__(self, place: Any) -> Any:
+        if type(place) is slice:
+            return super().__getitem__(place)
+        call, returns, f, argument, result, process, key = self._columns
+        ret = None if returns[place] == NEVER else returns[place]
+        fields = call[place], ret, f[place], argument[place], result[place], process[place], key[place]
+        return tuple.__new__(Operation, fields)
+
+    def __iter__(self) -> Iterator[Operation]:
+        returns = (None if ret == NEVER else ret for ret in self.ret)
+        return map(Operation._make, zip(self.call, returns, *self._columns[2:], strict=True))
 
 
 @dataclass(frozen=True, slots=True)

@@ -66,6 +66,7 @@ class ReadContext:
     time_scale: the factor that makes all times whole numbers, once it is known.
     time_like_fields, probable_process: the unread fields that look like a time, and the one that looks like a process.
     watch_events: those of a report of etcd.
+    shares_values: equal lists and maps may be one object, because nobody will change them.
     """
 
     names: NameMapping = field(default_factory=NameMapping)
@@ -84,6 +85,7 @@ class ReadContext:
     probable_process: Any = None
     watch_events: list[WatchEvent] = field(default_factory=list)
     doubts: list[Doubt] = field(default_factory=list)
+    shares_values: bool = False
 
     @property
     def gaps(self) -> tuple[str, ...]:

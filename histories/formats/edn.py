@@ -22,6 +22,7 @@ from collections.abc import Iterator
 from itertools import islice
 from typing import Any
 
+from fencepost.histories.formats.scanning import BETWEEN_FORMS, Notation
 from fencepost.histories.formats.source import MAX_DEPTH, TOO_DEEP, Lines
 
 #: The maximum length of a multi-line string, in characters. A missing quotation mark must not swallow the file.
@@ -120,14 +121,17 @@ class _Frame:
         self.items: list[Any] = []
 
 
-def read_forms(lines: Lines) -> Iterator[tuple[int, Any]]:
+def read_forms(lines: Lines, pauses: bool = False) -> Iterator[tuple[int, Any]]:
     """Yield each form with the line at which it begins. Raises HistoryError.
 
     If the text is a single vector or list, yield its elements as they are read.
+    pauses: also yield `BETWEEN_FORMS`.
     """
     reader = _Reader(lines, streamed=True)
     for line in lines:
         yield from reader.feed(line)
+        if pauses and reader.is_between_forms:
+            yield lines.number, BETWEEN_FORMS
     reader.finish()
 
 
@@ -151,6 +155,12 @@ class _Reader:
         self._tag = 0
         #: The start of a string that continues on the next line, and its line number.
         self._text, self._text_line = "", 0
+
+    @property
+    def is_between_forms(self) -> bool:
+        """Whether a whole map on the next line would be yielded, and would change nothing here."""
+        is_outside = not self._stack or self._stack[-1].streamed
+        return is_outside and not (self._first or self._ended or self._tag or self._text)
 
     def feed(self, text: str) -> Iterator[tuple[int, Any]]:
         """Read more text, and yield the forms that it completes."""
@@ -231,8 +241,7 @@ class _Reader:
                 raise self._lines.error(f"this string has no end within {MAX_TEXT} characters", begun)
             self._text, self._text_line = token, begun
             return _NOTHING, begun
-        content = token[1:-1]
-        return (_ESCAPE.sub(_unescaped, content) if "\\" in content else content), begun
+        return _content(token), begun
 
     def _close(self, token: str) -> tuple[Any, int]:
         """Return the collection that this token closes, and its first line."""
@@ -288,6 +297,10 @@ def _character(name: str) -> Any:
     return _CHARACTERS.get(name, _NOTHING)
 
 
+def _content(string: str) -> str:
+    return _ESCAPE.sub(_unescaped, string[1:-1]) if "\\" in string else string[1:-1]
+
+
 def _unescaped(match: re.Match[str]) -> str:
     escape = match[1]
     return chr(int(escape[1:], 16)) if len(escape) == 5 else _ESCAPED.get(escape, escape)
@@ -317,6 +330,15 @@ def _sorted(items: list[Any]) -> list[Any]:
     except TypeError:
         return sorted(items, key=repr)
 
+
+def _decode_atom(token: str) -> Any:
+    value = _content(token) if token[0] == '"' else _NAMED.get(token, _atom(token))
+    if value is _NOTHING:
+        raise ValueError(token)
+    return value
+
+
+EDN_NOTATION = Notation(True, _decode_atom, TextKey, lambda items: Elements(_sorted(items)))
 
 # --- writing ----------------------------------------------------------------------------------------------------------
 

@@ -17,18 +17,19 @@ and strings that were read from EDN keep their notation.
 """
 
 from collections.abc import Iterable, Iterator
+from functools import partial
 from typing import IO, Any
 
 from fencepost.histories.foreign.operations import NEMESIS, HistoryOp
-from fencepost.histories.formats.edn import Keyword, read_forms, write_form
-from fencepost.histories.formats.fields import fields_of, operations_of
+from fencepost.histories.formats.edn import EDN_NOTATION, Keyword, read_forms, write_form
+from fencepost.histories.formats.fields import fields_of, scanned_operations
 from fencepost.histories.formats.json_keywords import keyword, with_keywords
 from fencepost.histories.formats.source import Lines
 
 
 def read_edn(lines: Lines) -> Iterator[HistoryOp]:
     """Yield the operations. Raises HistoryError."""
-    return operations_of(lines, read_forms(lines))
+    return scanned_operations(lines, partial(read_forms, lines), EDN_NOTATION)
 
 
 def write_edn(ops: Iterable[HistoryOp], file: IO[str]) -> None:

@@ -2,10 +2,11 @@
 
 import json
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from itertools import chain, islice
 from typing import Any
 
+from fencepost.histories import compiled
 from fencepost.histories.errors import HistoryError
 from fencepost.histories.event import COMPLETIONS, INFO, INVOKE
 from fencepost.histories.foreign.names import normalize_name
@@ -14,6 +15,7 @@ from fencepost.histories.foreign.outcomes import CLIENT_FUNCTIONS
 from fencepost.histories.foreign.time_values import parse_time
 from fencepost.histories.formats.markers import holds_operation, is_marker
 from fencepost.histories.formats.renamed import renamed
+from fencepost.histories.formats.scanning import BETWEEN_FORMS, Notation, Scanner
 from fencepost.histories.formats.source import Lines
 from fencepost.histories.formats.times import FIRST_TIME, LAST_TIME, time_of, with_time_field
 from fencepost.histories.notation import literal
@@ -29,9 +31,22 @@ UNNAMED = "txn"
 _WHOLE = re.compile(r"\s*-?[0-9]{1,20}\s*")
 
 
-def operations_of(lines: Lines, objects: Iterable[tuple[int, Any]]) -> Iterator[HistoryOp]:
+def scanned_operations(
+    lines: Lines, read: Callable[[bool], Iterable[tuple[int, Any]]], notation: Notation
+) -> Iterator[HistoryOp]:
+    """Yield the operations of a text. The C part reads its ordinary lines, if it was built. Raises HistoryError.
+
+    read: the Python reader. Its argument says whether it must pause for the scanner.
+    """
+    scanner = None if compiled.extension() is None else Scanner(lines, notation)
+    return operations_of(lines, read(scanner is not None), scanner)
+
+
+def operations_of(
+    lines: Lines, objects: Iterable[tuple[int, Any]], scanner: Scanner | None = None
+) -> Iterator[HistoryOp]:
     """Yield the operation for each line number and its fields. Markers are skipped. Raises HistoryError."""
-    ops = with_time_field(_operations(lines, objects), lines)
+    ops = with_time_field(chain.from_iterable(_Reader(lines, scanner).batches(objects)), lines)
     first = [*islice(ops, 1)]
     if first and first[0].time is None and first[0].extra.get(REAL_TIME) is False:
         lines.remark(f'the lines have "{REAL_TIME}" false: only the operations of one process are ordered')
@@ -43,49 +58,76 @@ def _in_session(op: HistoryOp) -> SessionOp:
     return SessionOp._make(op._replace(extra={name: value for name, value in op.extra.items() if name != REAL_TIME}))
 
 
-def _operations(lines: Lines, objects: Iterable[tuple[int, Any]]) -> Iterator[HistoryOp]:
-    reader = _Reader(lines)
-    is_renaming, is_named, new = bool(lines.reading.names.fields), _NAMED.issuperset, tuple.__new__
-    position = 0
-    for number, data in objects:
-        if type(data) is dict and is_named(data) and not is_renaming:  # fast path: every field as Jepsen writes it
-            get = data.get
-            index, time, type_, process, f = get("index", position), get("time"), get("type"), get("process"), get("f")
-            if (
-                type(process) is int
-                and type(index) is int
-                and index >= 0
-                and isinstance(f, str)
-                and (time is None or (type(time) is int and FIRST_TIME <= time <= LAST_TIME))
-                and type_ in TYPES
-            ):
-                yield new(
-                    HistoryOp,
-                    (index, time, _TYPES[type_], process, f, get("key"), get("value"), get("error"), _NOTHING, number),
-                )
-                position += 1
-                continue
-        op = reader.operation(number, position, data)
-        if op is not None:
-            yield op
-            position += 1
-    if not position and reader.refusal is not None:
-        raise reader.refusal
-
-
 class _Reader:
-    """Reads the lines whose fields need interpretation.
+    """Converts the maps of one file to operations."""
 
-    refusal: the error for the first marker. It applies if the file has nothing but markers.
-    """
-
-    def __init__(self, lines: Lines) -> None:
+    def __init__(self, lines: Lines, scanner: Scanner | None) -> None:
         self._lines = lines
+        self._scanner = scanner
+        self._position = 0
         #: The functions that were invoked without a process.
         self._unnamed: set[str] = set()
-        self.refusal: HistoryError | None = None
+        #: The error for the first marker. It applies if the file has nothing but markers.
+        self._refusal: HistoryError | None = None
 
-    def operation(self, number: int, position: int, written: Any) -> HistoryOp | None:
+    def batches(self, objects: Iterable[tuple[int, Any]]) -> Iterator[Iterable[HistoryOp]]:
+        """Yield the operations in batches. Each must be used up before the next is asked for."""
+        remaining = iter(objects)
+        for first in remaining:
+            yield self._until_pause(chain([first], remaining))
+            if self._scanner is not None:
+                for events, maps in self._scanner.batches(lambda: self._position):
+                    self._position += len(events)
+                    yield events
+                    yield self._until_pause(maps)
+        if not self._position and self._refusal is not None:
+            raise self._refusal
+
+    def _until_pause(self, objects: Iterable[tuple[int, Any]]) -> Iterator[HistoryOp]:
+        is_renaming, is_named, new = bool(self._lines.reading.names.fields), _NAMED.issuperset, tuple.__new__
+        for number, data in objects:
+            if type(data) is dict and is_named(data) and not is_renaming:  # every field as Jepsen writes it
+                get = data.get
+                index, time, type_, process, f = (
+                    get("index", self._position),
+                    get("time"),
+                    get("type"),
+                    get("process"),
+                    get("f"),
+                )
+                if (
+                    type(process) is int
+                    and type(index) is int
+                    and index >= 0
+                    and isinstance(f, str)
+                    and (time is None or (type(time) is int and FIRST_TIME <= time <= LAST_TIME))
+                    and type_ in TYPES
+                ):
+                    yield new(
+                        HistoryOp,
+                        (
+                            index,
+                            time,
+                            _TYPES[type_],
+                            process,
+                            f,
+                            get("key"),
+                            get("value"),
+                            get("error"),
+                            _NOTHING,
+                            number,
+                        ),
+                    )
+                    self._position += 1
+                    continue
+            if data is BETWEEN_FORMS:
+                return
+            op = self._operation(number, self._position, data)
+            if op is not None:
+                yield op
+                self._position += 1
+
+    def _operation(self, number: int, position: int, written: Any) -> HistoryOp | None:
         """Return the operation with these fields, or None for a marker. `position` is the default for its index."""
         lines = self._lines
         if not isinstance(written, dict):
@@ -99,7 +141,7 @@ class _Reader:
         if type_ is None and not is_marker(given, data, lines.reading.names):
             raise self._type_error(number, data)
         if type_ is None or (type_ == INFO and self._is_remark(data)):
-            self.refusal = self.refusal or (None if type_ else self._type_error(number, data))
+            self._refusal = self._refusal or (None if type_ else self._type_error(number, data))
             lines.skip(json.dumps(written, default=str, skipkeys=True), number)
             return None
         process, f = self._process(number, data), self._function(number, data)

@@ -9,18 +9,19 @@ An object may span several lines, and the objects may be in one JSON array.
 
 import json
 from collections.abc import Iterable, Iterator
+from functools import partial
 from typing import IO
 
 from fencepost.histories.foreign.operations import HistoryOp
-from fencepost.histories.formats.fields import fields_of, operations_of
+from fencepost.histories.formats.fields import fields_of, scanned_operations
 from fencepost.histories.formats.json_keywords import marked, unmarked
-from fencepost.histories.formats.json_values import read_values
+from fencepost.histories.formats.json_values import JSON_NOTATION, read_values
 from fencepost.histories.formats.source import Lines
 
 
 def read_json_lines(lines: Lines) -> Iterator[HistoryOp]:
     """Yield the operations. Raises HistoryError."""
-    return operations_of(lines, read_values(lines, unmarked))
+    return scanned_operations(lines, partial(read_values, lines, unmarked), JSON_NOTATION)
 
 
 def write_json_lines(ops: Iterable[HistoryOp], file: IO[str]) -> None:

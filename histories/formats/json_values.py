@@ -6,7 +6,8 @@ from collections import Counter
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from fencepost.histories.formats.json_keywords import has_marks
+from fencepost.histories.formats.json_keywords import has_marks, unmarked
+from fencepost.histories.formats.scanning import BETWEEN_FORMS, Notation
 from fencepost.histories.formats.source import MAX_DEPTH, TOO_DEEP, Lines, is_comment
 
 #: Decodes the keywords in a value (see `json_keywords`).
@@ -16,18 +17,24 @@ _TEXT = re.compile(r'"[^"\\]*+(?:\\.[^"\\]*+)*+"?')
 _BLANKS = re.compile(r"\s*")
 
 
-def read_values(lines: Lines, unmark: Unmark | None = None) -> Iterator[tuple[int, Any]]:
+def read_values(lines: Lines, unmark: Unmark | None = None, pauses: bool = False) -> Iterator[tuple[int, Any]]:
     """Yield each value with the line at which it begins. Raises HistoryError.
 
     Only a few objects are in memory at a time, but an array is read as a whole. Comment lines are skipped.
+    pauses: also yield `BETWEEN_FORMS`.
     """
+    if not pauses:
+        yield from _plain_blocks(lines)
+    yield from _line_by_line(lines, unmark, pauses)
+
+
+def _plain_blocks(lines: Lines) -> Iterator[tuple[int, Any]]:
     for first, block in lines.blocks():
         values = _plain_objects(block)
         if values is None:
             lines.put_back(block)
             break
         yield from enumerate(values, first)
-    yield from _line_by_line(lines, unmark)
 
 
 def _plain_objects(block: str) -> list[Any] | None:
@@ -53,8 +60,12 @@ def _plain_objects(block: str) -> list[Any] | None:
     return values if unaccounted == 0 else None
 
 
-def _line_by_line(lines: Lines, unmark: Unmark | None) -> Iterator[tuple[int, Any]]:
-    for line in lines:
+def _line_by_line(lines: Lines, unmark: Unmark | None, pauses: bool) -> Iterator[tuple[int, Any]]:
+    while True:
+        if pauses:
+            yield lines.number, BETWEEN_FORMS
+        if not (line := next(lines, "")):
+            return
         if line[0] == "{":  # one object on one line
             try:
                 value, end = _SCAN(line, 0)
@@ -190,6 +201,14 @@ def _no_constant(text: str) -> None:
     raise ValueError(f"{text} is not JSON")
 
 
+def _decode_atom(token: str) -> Any:
+    value = _DECODER.decode(token)
+    if token.startswith('"\\') and value.startswith((":", '"')):
+        raise ValueError("only the whole line shows whether this is an encoded keyword or key")
+    return unmarked(value)
+
+
+JSON_NOTATION = Notation(False, _decode_atom)
 #: Created once, because creating a decoder takes as long as reading a line.
 _DECODER = json.JSONDecoder(parse_constant=_no_constant)
 _SCAN: Callable[[str, int], tuple[Any, int]] = vars(_DECODER)["scan_once"]

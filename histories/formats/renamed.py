@@ -35,7 +35,7 @@ _SPELLINGS = {
 def renamed(data: dict[Any, Any], reading: ReadContext) -> dict[Any, Any]:
     """Return the fields of one line under Jepsen's names."""
     names = reading.names
-    if not names.fields and not _has_spelling(tuple(data)):
+    if not names.fields and not has_spelling(tuple(data)):
         return data
     type_ = data.get("type") or next(
         (value for name, value in data.items() if (names.field(name) or normalize_name(str(name))) == "type"), None
@@ -52,7 +52,8 @@ def renamed(data: dict[Any, Any], reading: ReadContext) -> dict[Any, Any]:
 
 
 @lru_cache(maxsize=1_024)
-def _has_spelling(names: tuple[Any, ...]) -> bool:
+def has_spelling(names: tuple[Any, ...]) -> bool:
+    """Return whether one of these names is another spelling of a field of Jepsen."""
     return any(
         table.get(normalize_name(name), name) != name
         for name in names

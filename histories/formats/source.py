@@ -120,6 +120,25 @@ class Lines:
             self.number += block.count("\n", 0, -1) + 1
             yield first, block
 
+    def scanned_by(self, scan: Callable[[bytes], tuple[int, int]]) -> Iterator[None]:
+        """Offer the next lines to a faster reader until it leaves one, and yield after each piece that it has taken.
+
+        scan: reads whole lines from the start of some bytes, and returns how many bytes and lines it has read.
+        """
+        # A line that crosses the end of the buffer is read as usual. Then the scanner gets the rest of the new buffer.
+        while (line := next(self.look_ahead(1), "")) and len(line) < _PIECE_BYTES and scan(line.encode())[0]:
+            next(self)
+            yield
+            if not self._ahead and isinstance(self._file, io.BufferedReader):
+                try:
+                    size, count = scan(self._file.peek())
+                except _READ_ERRORS as error:
+                    raise self._read_error(error, self.number + 1) from None
+                self._file.read(size)
+                self.number += count
+                self._unpaced_bytes += size
+                yield
+
     def put_back(self, block: str) -> None:
         """Undo the reading of the latest block, so that it can be read line by line."""
         self._ahead.extend(io.StringIO(block, newline="\n"))
@@ -307,7 +326,7 @@ def open_lines(source: Source, name: str | None = None, reading: ReadContext | N
         path = _file(Path(source))
         try:
             is_limited = reading is not None and reading.pace is not None and path.is_fifo()
-            file = open(path, "rb", opener=_without_waiting if is_limited else None)  # noqa: SIM115  # `Lines` closes it
+            file = open(path, "rb", _BUFFER_BYTES, opener=_without_waiting if is_limited else None)  # noqa: SIM115  # `Lines` closes it
             lines = Lines(_paced(file, reading), name or str(path), file, reading)
             if path.parent not in (Path(source), Path(source).parent):
                 lines.remark(f"{source} holds several runs: {path} is read")

@@ -15,7 +15,7 @@ put or a write returns, a constant timeout, and the argument of a read that has 
 """
 
 from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from fencepost.histories.errors import InputError, LineError
@@ -45,6 +45,21 @@ def read_answers(calls: Sequence[Call], checkable: Checkable, reading: ReadConte
     Raises InputError if the user has given a meaning that does not fit.
     """
     found = list(calls)
+    for command, meaning, places in _answering_commands(calls, checkable, reading):
+        for place, call in zip(places, command.read(meaning or command.evident_meaning(calls)), strict=True):
+            found[place] = call
+    return found
+
+
+def has_answers(calls: Sequence[Call], checkable: Checkable, reading: ReadContext) -> bool:
+    """Return whether `read_answers` has anything to read."""
+    return any(_answering_commands(calls, checkable, reading))
+
+
+def _answering_commands(
+    calls: Sequence[Call], checkable: Checkable, reading: ReadContext
+) -> Iterator[tuple["_Command", ResultMeaning | None, list[int]]]:
+    """Yield each command that has answers, with the meaning that the user gave them, and the places of its calls."""
     for f in dict.fromkeys(call.f for call in calls):
         meaning, own = reading.names.result_meaning(f), checkable.get(f, {})
         if not (meaning or own or (f not in checkable and _REFUSABLE.intersection(synonyms(f)))):
@@ -53,9 +68,7 @@ def read_answers(calls: Sequence[Call], checkable: Checkable, reading: ReadConte
         places = [place for place, call in enumerate(calls) if call.f == f and call.type == OK]
         command = _Command(f, [calls[place] for place in places], own, reading)
         if meaning or command.has_answers:
-            for place, call in zip(places, command.read(meaning or command.evident_meaning(calls)), strict=True):
-                found[place] = call
-    return found
+            yield command, meaning, places
 
 
 class _Command:

@@ -35,10 +35,7 @@ def check_completions(calls: Sequence[Call], repeating: Collection[str], reading
     Raises HistoryError if a completion contradicts its invocation.
     """
     checked = list(calls)
-    commands = {
-        f: next((name for name in synonyms(f) if name in repeating or name in _REFUSABLE), None)
-        for f in {call.f for call in calls}
-    }
+    commands = {f: _command_name(f, repeating) for f in {call.f for call in calls}}
     for place, call in enumerate(calls):
         result = call.result
         if result is None or call.type != OK or (result == call.argument and result is not False):
@@ -51,6 +48,20 @@ def check_completions(calls: Sequence[Call], repeating: Collection[str], reading
         elif isinstance(call.argument, list):
             _compare_transaction(call)
     return checked
+
+
+def is_plain_completion(call: Call, repeating: Collection[str]) -> bool:
+    """Return whether `check_completions` leaves every call of this kind as it is (see `CallTable`)."""
+    result = call.result
+    if result is None or call.type != OK or (result == call.argument and result is not False):
+        return True
+    if (f := _command_name(call.f, repeating)) is None:
+        return not isinstance(call.argument, list)
+    return (result is True and not isinstance(call.argument, bool)) or (type(result) is int and f not in repeating)
+
+
+def _command_name(f: str, repeating: Collection[str]) -> str | None:
+    return next((name for name in synonyms(f) if name in repeating or name in _REFUSABLE), None)
 
 
 def _command(call: Call, f: str, repeats: bool, reading: ReadContext) -> Call:

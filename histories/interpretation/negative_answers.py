@@ -70,6 +70,15 @@ class NegativeAnswers:
         """
         return _History(self, calls, reading, name_of).read()
 
+    def is_plain(self, call: Call, reading: ReadContext) -> bool:
+        """Return whether `read` leaves every call of this kind as it is (see `samples`)."""
+        if call.type == OK:
+            return call.result is not None or call.f not in self.lookups
+        if isinstance(call.result, str) and call.result != call.argument:  # it may be the error
+            return False
+        meaning = error_meaning(call)
+        return meaning is Meaning.OTHER or (meaning is Meaning.MISMATCH and reading.negative_answers != IGNORE_ANSWERS)
+
 
 def error_meaning(call: Call) -> Meaning:
     """Return what the error of a call says about the object."""
@@ -78,7 +87,7 @@ def error_meaning(call: Call) -> Meaning:
 
 def _error_of(call: Call) -> Any:
     """Return the error, with its details. Without a field `error`, it is the first other field that says something."""
-    if call.type == OK:
+    if call.type == OK or (call.error is not None and not call.extra_ok):
         return call.error
     others = [call.extra_ok[name] for name in _ERROR_FIELDS if name in call.extra_ok]
     if call.error is not None:

@@ -29,6 +29,7 @@ from fencepost.histories.foreign.time_names import DURATION, EVENT, OTHER, SECON
 from fencepost.histories.foreign.time_values import NUMBER, parse_time, unix_unit
 from fencepost.histories.notation import literal
 from fencepost.histories.suggestions import ignoring
+from fencepost.histories.tables import CallTable
 
 _MISSING_TIMES = (
     "some lines have no time, and the order of the lines may not be real time, so real-time order was not "
@@ -98,6 +99,18 @@ def account_for_order(ops: Sequence[HistoryOp], used: Collection[str], reading: 
             _beside_times(lines, name, times, reading)
         else:
             _instead_of_times(lines, name, times, reading)
+
+
+def is_order_evident(calls: CallTable, reading: ReadContext) -> bool:
+    """Return whether `account_for_order` would find nothing in the events of a regular history."""
+    first, last = calls.extent.first_time, calls.extent.last_time
+    if first == last:
+        return not calls.first_extras
+    units = {unix_unit(time // (reading.time_scale or 1)) for time in (first, last)}
+    return len(units - {None}) < 2 and all(
+        time_name(name) is None and value is not None and (type(value) is int or parse_time(value) is None)
+        for name, value in calls.first_extras.items()
+    )
 
 
 def _is_joined(lines: Sequence[HistoryOp]) -> bool:

@@ -7,6 +7,7 @@ compares them with another build of the kernel, such as one with sanitizers.
 
 import importlib.util
 import json
+import re
 import sys
 import tempfile
 from contextlib import suppress
@@ -110,6 +111,10 @@ def json_text(random: Random, rows: list[Row]) -> str:
     return "".join(f"{json.dumps(event)}\n" for event in events)
 
 
+def edn_text(random: Random, rows: list[Row]) -> str:
+    return re.sub(r'"(\w+)":?', r":\1", json_text(random, rows)).replace("null", "nil")
+
+
 def damaged(random: Random, text: str) -> str:
     lines = text.splitlines(keepends=True) or [""]
     at = random.randrange(len(lines))
@@ -143,7 +148,7 @@ def compare_engines(folder: Path, seed: int, size: int, is_damaged: bool = False
         spoil(random, rows)
     if seed % 3 == 2 and size < 100:
         rows = diverging_rows(random, size)
-    text = random.choice([plume_text, json_text])(random, rows)
+    text = random.choice([plume_text, json_text, edn_text])(random, rows)
     (path := folder / "history").write_bytes((damaged(random, text) if is_damaged else text).encode())
     level = random.choice([*columns.LEVELS, *["causal-cerone", "strong-session-causal"] * 2])
     compiled, pure = _result(path, level, "compiled"), _result(path, level, "pure")

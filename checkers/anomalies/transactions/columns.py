@@ -8,13 +8,13 @@ the two engines may show different ones.
 Python gives the same verdict if there was no C compiler, with options that add anomalies or assumptions, or if a value
 is written twice, read but never written, a Boolean, or a number such as 1.0.
 
-Reading is [fastest](figures.md#isolation-levels-beside-awdit) from a file in Plume's format, or in JSON Lines that are
-in the order of time and have only Jepsen's fields. Causal consistency takes up to quadratic time for each order that is
+Reading is [fastest](figures.md#isolation-levels-beside-awdit) from a file in Plume's format, or from EDN or JSON Lines
+that are in the order of time and have only Jepsen's fields.
+Causal consistency takes up to quadratic time for each order that is
 tried, if reads are very stale or if a file lists thousands of sessions one after the other.
 """
 
 import importlib
-from collections.abc import Iterable
 from numbers import Number
 from typing import Any, NamedTuple
 
@@ -32,7 +32,7 @@ from fencepost.checkers.linearizability.models.reading import hashable
 from fencepost.histories.event import FAIL, INFO, OK
 
 #: Increase this whenever the extension's interface changes. A stale build with another number is ignored.
-_INTERFACE = 2
+_INTERFACE = 3
 #: These are as in native/kernel.h.
 _OUTCOMES = (OK, INFO, FAIL)
 _KINDS = ("G1c", NONMONOTONIC, FRACTURED, CAUSALITY)
@@ -120,18 +120,21 @@ class Columns:
         if not self._history.add(number, process, _OUTCOMES.index(outcome), operations):
             raise NotCoveredError
 
-    def add_events(self, batches: Iterable[list[Any]]) -> EventCounts:
-        """Pair and add all events of a history. They have Jepsen's fields, and are sorted by index and by time."""
-        still_open: dict[Any, tuple[int, Any]] = {}
-        counts = None
-        for batch in batches:
-            if (counts := self._history.add_events(batch, still_open)) is None:
-                break
-        if counts is None:
+    def add_event(self, event: Any) -> None:
+        """Add the next event, as a map with Jepsen's fields. The events must be sorted by index and by time."""
+        if not self._history.add_event(event):
             raise NotCoveredError
-        for process, (number, operations) in still_open.items():
-            self.add(number, process, INFO, operations)
-        return EventCounts(*counts)
+
+    def add_lines(self, text: bytes, is_edn: bool) -> tuple[int, int]:
+        """Add the events of the ordinary lines with which the text begins. Return how many bytes and lines."""
+        taken: tuple[int, int] | None = self._history.add_lines(text, is_edn)
+        if taken is None:
+            raise NotCoveredError
+        return taken
+
+    def end_events(self) -> EventCounts:
+        """Add the transactions that are still open as indeterminate."""
+        return EventCounts(*self._history.end_events())
 
     def add_plume(self, lines: str) -> None:
         """Add whole lines in Plume's format."""

@@ -9,8 +9,9 @@ is indeterminate, so its operation has no return and no result. But some failure
 Each `Reader` says which of these its model understands (see `negative_answers`).
 """
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
+from functools import partial
 from typing import Any
 
 from fencepost.checkers.core.budget import paced
@@ -20,13 +21,15 @@ from fencepost.checkers.linearizability.operation import Operation, Recorded
 from fencepost.histories.errors import HistoryError, LineError
 from fencepost.histories.foreign.context import ReadContext
 from fencepost.histories.foreign.names import normalize_name, synonyms
-from fencepost.histories.interpretation.answers import Checkable
-from fencepost.histories.interpretation.completions import REPEATING
+from fencepost.histories.interpretation.answers import Checkable, has_answers
+from fencepost.histories.interpretation.completions import REPEATING, is_plain_completion
 from fencepost.histories.interpretation.negative_answers import NegativeAnswers
 from fencepost.histories.interpretation.pipeline import interpret_calls
+from fencepost.histories.interpretation.samples import Sample
 from fencepost.histories.notation import literal
 from fencepost.histories.pairing import FAIL, INFO, OK, Call
 from fencepost.histories.suggestions import function_advice, ignoring
+from fencepost.histories.tables import CallTable
 
 
 @dataclass(frozen=True, slots=True)
@@ -37,9 +40,10 @@ class Reader:
     functions: the conversion of each function; common synonyms of the names also match.
     fields: the extra fields that the model reads.
     repeating: functions whose completion repeats the argument, in addition to `REPEATING`.
-    validate: raises HistoryError if the calls do not fit together.
+    validate: raises HistoryError if the calls do not fit together. It may get only one call of each kind (`samples`).
     negative_answers: the negative answers that the model understands, if there are any.
-    add_gaps: adds notes and gaps for calls that can be read in more than one way, and for unused values.
+    add_gaps: adds notes and gaps for calls that can be read in more than one way, and for unused values. It must
+        have nothing to say if no call has a value.
     refine: changes the list of operations by what only the whole history shows.
     answers: the meanings of commands' results that the model can check, each with the function that it then has.
     answering: the conversions of those functions.
@@ -69,6 +73,36 @@ class Reader:
 
     def read(self, calls: Sequence[Call], reading: ReadContext, per_key: bool | None = None) -> Recorded:
         """Return the operations, and record notes and counts in `reading`. For `per_key`, see `interpret_calls`."""
+        calls, earlier_gaps = self._interpreted(calls, reading, per_key)
+        unused = UnusedValues(self.model, self.numbering, reading)
+        operations = self._converted(paced(calls, reading.spend), unused, reading)
+        if self.refine is not None:
+            self.refine(operations, reading)
+        operations.gaps = list(reading.gaps[earlier_gaps:])
+        return operations
+
+    def batches(self, calls: Sequence[Call], reading: ReadContext, per_key: bool | None = None) -> Iterator[Recorded]:
+        """Yield the operations of `read` in batches. Of a `CallTable`, few calls are objects at any time."""
+        if isinstance(calls, CallTable) and self.refine is None:
+            sample = Sample(calls, self._function_synonyms, per_key)
+            if chosen := sample.choose(partial(self._is_plain, reading), partial(self._needs_all, reading)):
+                unused = UnusedValues(self.model, self.numbering, reading)
+                for batch in sample.merged(self._interpreted(chosen, reading, per_key)[0]):
+                    reading.spend()
+                    yield self._converted(batch, unused, reading)
+                return
+        yield self.read(list(paced(calls, reading.spend)), reading, per_key)
+
+    def _is_plain(self, reading: ReadContext, call: Call) -> bool:
+        is_positive = self.negative_answers is None or self.negative_answers.is_plain(call, reading)
+        return is_positive and is_plain_completion(call, REPEATING.union(self.repeating))
+
+    def _needs_all(self, reading: ReadContext, sample: list[Call]) -> bool:
+        has_values = any(call.argument is not None or call.result is not None for call in sample)
+        return (has_values and self.add_gaps is not None) or has_answers(sample, self.answers, reading)
+
+    def _interpreted(self, calls: Sequence[Call], reading: ReadContext, per_key: bool | None) -> tuple[list[Call], int]:
+        """Return the calls as the conversions take them, and the number of gaps before those of this model."""
         spelled = self._function_synonyms(calls)
         for theirs, ours in spelled.items():
             reading.note(f"the function {theirs} is read as {ours}")
@@ -77,27 +111,29 @@ class Reader:
         calls = interpret_calls(calls, reading, per_key, self.fields, REPEATING.union(self.repeating), self.answers)
         if self.validate is not None:
             self.validate(calls)
-        operations = Recorded()
-        earlier = len(reading.gaps)
+        earlier_gaps = len(reading.gaps)
         if self.negative_answers is not None:
             calls = self.negative_answers.read(calls, reading)
         if self.add_gaps is not None:
             self.add_gaps(calls, reading)
-        conversions, unused = {**self.functions, **self.answering}, UnusedValues(self.model, self.numbering, reading)
-        for call in paced(calls, reading.spend):
+        return calls, earlier_gaps
+
+    def _converted(self, calls: Iterable[Call], unused: UnusedValues, reading: ReadContext) -> Recorded:
+        operations, conversions = Recorded(), {**self.functions, **self.answering}
+        for call in calls:
             operation = conversions[call.f](call)
             if operation is None:
                 operations.failed.append(call.f)
-            else:
-                operations.append(operation)
-                if self.add_gaps is None:
-                    unused.account_for(call, operation, conversions[call.f])
-                # Count the arguments that the conversion has dropped, so that the user learns of them.
-                if operation.argument is None and call.argument and hashable(call.argument) != operation.result:
-                    reading.left_out[f"arguments of {call.f}"] += 1
-        if self.refine is not None:
-            self.refine(operations, reading)
-        operations.gaps = list(reading.gaps[earlier:])
+                continue
+            operations.append(operation)
+            argument, result = call.argument, call.result
+            if argument is operation.argument and (result is operation.result or result is argument):
+                continue
+            if self.add_gaps is None:
+                unused.account_for(call, operation, conversions[call.f])
+            # Count the arguments that the conversion has dropped, so that the user learns of them.
+            if operation.argument is None and argument and hashable(argument) != operation.result:
+                reading.left_out[f"arguments of {call.f}"] += 1
         return operations
 
     def name_of(self, f: str) -> str | None:
@@ -131,11 +167,13 @@ class Reader:
 
 def operation_of(call: Call, argument: Any = None, result: Any = None) -> Operation:
     """Return the call as an operation with this argument and result. An indeterminate call gets no result."""
+    ret, key = call.ret, call.key
     if call.type == INFO:
-        return Operation(call.call, None, call.f, hashable(argument), None, call.process, hashable(call.key))
-    return Operation(
-        call.call, call.ret, call.f, hashable(argument), hashable(result), call.process, hashable(call.key)
-    )
+        ret = result = None
+    # This runs for each operation. The test saves three calls, and `tuple.__new__` is twice as fast as the constructor.
+    if type(argument) not in _PLAIN or type(result) not in _PLAIN or type(key) not in _PLAIN:
+        argument, result, key = hashable(argument), hashable(result), hashable(key)
+    return tuple.__new__(Operation, (call.call, ret, call.f, argument, result, call.process, key))
 
 
 def done(call: Call) -> Any:
@@ -145,6 +183,8 @@ def done(call: Call) -> Any:
     such as true after 3, is only an acknowledgment and is ignored.
     """
     invoked, completed = call.argument, call.result
+    if invoked is completed:
+        return invoked
     if invoked is None or (call.type == OK and completed is not None and _is_alike(invoked, completed)):
         return completed
     return invoked
@@ -199,7 +239,7 @@ def refused_as(call: Call, *errors: str) -> bool:
 def pair_of(call: Call, meaning: str) -> tuple[Any, Any]:
     """Return the command's value as a pair. Raises HistoryError if it is not one; `meaning` describes the pair."""
     value = done(call)
-    if not isinstance(value, list | tuple) or len(value) != 2:
+    if not isinstance(value, (list, tuple)) or len(value) != 2:
         raise LineError(f"line {call.line}: the value of {call.f} should be {meaning}, but is {literal(value)}")
     return value[0], value[1]
 
@@ -213,7 +253,7 @@ def hashable(value: Any) -> Any:
     kind = value.__class__
     if kind is int or kind is str or value is None:  # fast path for the most common values
         return value
-    if isinstance(value, list | tuple):
+    if isinstance(value, (list, tuple)):
         return tuple(value) if _PLAIN.issuperset(map(type, value)) else tuple(hashable(element) for element in value)
     if isinstance(value, dict):
         return tuple(sorted(((hashable(key), hashable(held)) for key, held in value.items()), key=rank))

@@ -14,7 +14,7 @@ The checker seeks an order of the operations in which each is legal. `KINDS` reg
 from collections.abc import Hashable, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
-from typing import Any
+from typing import Any, ClassVar
 
 from fencepost.checkers.core.budget import Spend
 from fencepost.checkers.linearizability.models.base import unknown_function
@@ -52,6 +52,7 @@ class Register(EffectModel):
     name: str = "register"
     initial: Any = None
     cas: bool = False
+    has_small_states: ClassVar[bool] = True
 
     def init(self) -> Hashable:
         return self.initial  # type: ignore[no-any-return]
@@ -92,7 +93,7 @@ class Register(EffectModel):
 
     def tells(self, operation: Operation) -> bool:
         """Whether its result could contradict the model, so that it counts as a test."""
-        return operation.f != "write" and not operation.crashed
+        return operation.f != "write" and operation.ret is not None
 
 
 REGISTER = Register()

@@ -155,6 +155,8 @@ def _with_refusals(blocks: list[Block], refused: list[Operation], spend: Spend) 
     call of an operation that is `below` it, and before the return of one that has `reached` it. Each failed
     compare-and-set needs a moment in its interval with another level than the one that it expected.
     """
+    if not refused:
+        return PartOutcome(NAME, True)
     links = [link for block in in_order(blocks, spend) for link in block.values]
     levels = {link.value: level for level, link in enumerate(links)}
     ladder = Ladder(0, len(links) - 1, spend)

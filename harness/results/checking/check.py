@@ -15,7 +15,7 @@ the report says if that passes.
 import gc
 import os
 from collections import Counter
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from copy import copy
 from dataclasses import dataclass, field, fields, replace
@@ -24,14 +24,14 @@ from itertools import islice
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from fencepost.checkers.core.budget import Budget, Exhausted
+from fencepost.checkers.core.budget import Budget, Exhausted, paced
 from fencepost.checkers.core.claims import ClaimId, ClaimKind
 from fencepost.checkers.core.decision import INVALID, Evidence, verdict_of
 from fencepost.checkers.linearizability.check import linearizable
 from fencepost.checkers.linearizability.counterexample import Counterexample, Frontier
-from fencepost.checkers.linearizability.evidence import evidence_of
+from fencepost.checkers.linearizability.evidence import EvidenceTally
 from fencepost.checkers.linearizability.models import MODELS, make_model
-from fencepost.checkers.linearizability.operation import Operation
+from fencepost.checkers.linearizability.operation import GrowingColumns, Operation
 from fencepost.harness.results.checking.doubts import disagreement, unread_values
 from fencepost.harness.results.checking.initial_values import (
     COMMON_INITIAL,
@@ -56,9 +56,10 @@ from fencepost.histories.formats import read_operations
 from fencepost.histories.interpretation.initial import InitialByKey
 from fencepost.histories.interpretation.invocations import with_invocations
 from fencepost.histories.interpretation.negative_answers import OPTION as ANSWERS_OPTION
-from fencepost.histories.interpretation.order_fields import account_for_order
+from fencepost.histories.interpretation.order_fields import account_for_order, is_order_evident
 from fencepost.histories.interpretation.pipeline import interpret_calls
 from fencepost.histories.pairing import FAIL, Call, Clock, has_only_session_order, pair
+from fencepost.histories.tables import CallTable, EventTable
 
 if TYPE_CHECKING:
     from fencepost.checkers.anomalies.report import AnomalyReport
@@ -116,7 +117,12 @@ def run_check(request: CheckRequest, budget: Budget, watch: ProgressListener = N
     options = model_options(request)
     watched = _ReportingBudget(budget, watch)
     new_reading = partial(
-        ReadContext, request.names, lambda: watched.spend(0), initial=request.initial, negative_answers=negative_answers
+        ReadContext,
+        request.names,
+        lambda: watched.spend(0),
+        initial=request.initial,
+        negative_answers=negative_answers,
+        shares_values=True,
     )
     reading = new_reading()
     outcome = _PartialReport(
@@ -283,7 +289,7 @@ def _check(
 
 def _check_calls(
     request: CheckRequest,
-    calls: list[Call],
+    calls: Sequence[Call],
     options: dict[str, Any],
     reading: ReadContext,
     budget: Budget,
@@ -295,17 +301,33 @@ def _check_calls(
         _anomalies(request, calls, options, reading, budget, outcome)
 
 
-def _calls(request: CheckRequest, options: dict[str, Any], reading: ReadContext, watch: ProgressListener) -> list[Call]:
-    lines = _watched(_lines(request, reading), reading, watch)
+def _paired(events: EventTable, name: str, used_fields: Sequence[str], reading: ReadContext) -> Sequence[Call]:
+    if (table := events.paired()) is not None:
+        if not is_order_evident(table, reading):
+            account_for_order(list(paced(events, reading.spend)), used_fields, reading)
+        reading.notes += table.notes()
+        return table
+    lines = list(paced(events, reading.spend))
     if has_only_session_order(lines):
         reading.gap(_NO_TIMES, ReadGapKind.REAL_TIME)
-    account_for_order(lines, fields_read(request.model, options), reading)
+    account_for_order(lines, used_fields, reading)
     try:
-        calls = pair(lines, request.name, reading.notes)
+        return pair(lines, name, reading.notes)
     except HistoryError as error:
-        if (name := reading.probable_process) is None:
+        if (process := reading.probable_process) is None:
             raise
-        raise HistoryError(f"{error}; if the field {name} names the process, add --field {name}=process") from None
+        raise HistoryError(
+            f"{error}; if the field {process} names the process, add --field {process}=process"
+        ) from None
+
+
+def _calls(
+    request: CheckRequest, options: dict[str, Any], reading: ReadContext, watch: ProgressListener
+) -> Sequence[Call]:
+    events = _watched(_lines(request, reading), reading, watch)
+    calls = _paired(events, request.name, fields_read(request.model, options), reading)
+    if request.model not in MODELS:
+        calls = list(paced(calls, reading.spend))
     reading.spend()
     if not request.only:
         return calls
@@ -331,25 +353,30 @@ def _gc_disabled() -> Iterator[None]:
             gc.enable()
 
 
-def _watched(ops: Iterator[HistoryOp], reading: ReadContext, watch: ProgressListener) -> list[HistoryOp]:
-    lines: list[HistoryOp] = []
+def _watched(ops: Iterator[HistoryOp], reading: ReadContext, watch: ProgressListener) -> EventTable:
+    lines, count = EventTable(), 0
     while piece := [*islice(ops, _LINES_PER_CHECK)]:
-        lines += piece
+        lines.extend(piece)
+        count += len(piece)
         reading.spend()
-        watch.at(len(lines))
+        watch.at(count)
         if of_nemesis := [op.process for op in piece].count(NEMESIS):
             reading.left_out["lines of the nemesis"] += of_nemesis
     return lines
 
 
 def _linearizability(
-    request: CheckRequest, calls: list[Call], reading: ReadContext, budget: Budget, outcome: _PartialReport
+    request: CheckRequest, calls: Sequence[Call], reading: ReadContext, budget: Budget, outcome: _PartialReport
 ) -> None:
     whole = request.per_key is False
     model = make_model(request.model, reading.initial, whole)
     with _gc_disabled():
-        operations = MODELS[request.model].read.read(calls, reading, request.per_key)
-    outcome.evidence = evidence_of(operations, model, operations.failed)
+        operations: GrowingColumns | list[Operation] = GrowingColumns() if isinstance(calls, CallTable) else []
+        tally = EvidenceTally(model)
+        for batch in MODELS[request.model].read.batches(calls, reading, request.per_key):
+            operations.extend(batch)
+            tally.add(batch, batch.failed)
+    outcome.evidence = tally.evidence(operations)
     analysis = linearizable(
         operations, model, per_key=not whole, budget=budget, engine=request.engine, require_evidence=False
     )
@@ -393,7 +420,7 @@ def _with_history_times(value: Any, written: Callable[[int], int]) -> Any:
 
 def _anomalies(
     request: CheckRequest,
-    calls: list[Call],
+    calls: Sequence[Call],
     options: dict[str, Any],
     reading: ReadContext,
     budget: Budget,
@@ -401,7 +428,7 @@ def _anomalies(
 ) -> None:
     with _gc_disabled():
         interpreted = interpret_calls(calls, reading, request.per_key, fields_read(request.model, options))
-        if request.model in ("list-append", "rw-register") and not reading.doubts:
+        if request.model in ("list-append", "rw-register") and not reading.doubts and isinstance(calls, list):
             calls.clear()  # the analysis can reuse the memory of the values that were dropped
         calls = interpreted
         if request.model == "rw-register" and isinstance(reading.initial, InitialByKey):

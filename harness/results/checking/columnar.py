@@ -4,27 +4,23 @@ It takes only regular histories, and refuses nothing itself. At the first line t
 NotCoveredError, and the general reader begins again. So both give the same errors, notes and counts.
 """
 
-from collections.abc import Iterator
 from contextlib import closing
-from itertools import islice
+from functools import partial
 from pathlib import Path
-from typing import Any
 
 from fencepost.checkers.anomalies.transactions.columns import Columns, NotCoveredError
 from fencepost.harness.runtime.progress_listener import ProgressListener
-from fencepost.histories.errors import HistoryError
 from fencepost.histories.foreign.context import ReadContext
 from fencepost.histories.foreign.logical_time import NO_DISTINCT_TIMES, TIES_IN_FILE_ORDER
 from fencepost.histories.foreign.time_values import unix_unit
+from fencepost.histories.formats.edn import read_forms
 from fencepost.histories.formats.json_keywords import unmarked
 from fencepost.histories.formats.json_values import read_values
-from fencepost.histories.formats.recognise import JSON_LINES, PLUME, recognise
+from fencepost.histories.formats.recognise import EDN, JSON_LINES, PLUME, recognise
+from fencepost.histories.formats.scanning import BETWEEN_FORMS
 from fencepost.histories.formats.source import Lines, open_lines
 from fencepost.histories.formats.transactions import plume, sessions
 from fencepost.histories.pairing import nemesis_note
-
-#: The events that are added at once.
-_BATCH = 128
 
 
 def read_columns(
@@ -35,9 +31,13 @@ def read_columns(
     if names.fields or names.functions or names.ignored_results or names.ignored_arguments or names.result_meanings:
         raise NotCoveredError
     with closing(open_lines(path, reading=reading)) as lines:
-        if (add := {PLUME: _add_plume, JSON_LINES: _add_events}.get(format_ or recognise(lines))) is None:
+        format_ = format_ or recognise(lines)
+        if format_ == PLUME:
+            _add_plume(lines, columns, watch)
+        elif format_ in (EDN, JSON_LINES):
+            _add_events(lines, format_ == EDN, columns, watch)
+        else:
             raise NotCoveredError
-        add(lines, columns, watch)
         reading.notes[:0] = lines.notes()
 
 
@@ -54,18 +54,16 @@ def _add_plume(lines: Lines, columns: Columns, watch: ProgressListener) -> None:
     reading.note(sessions.ONLY_SESSIONS)
 
 
-def _add_events(lines: Lines, columns: Columns, watch: ProgressListener) -> None:
-    reading, values = lines.reading, read_values(lines, unmarked)
-
-    def batches() -> Iterator[list[Any]]:
-        while batch := [event for _, event in islice(values, _BATCH)]:
-            yield batch
+def _add_events(lines: Lines, is_edn: bool, columns: Columns, watch: ProgressListener) -> None:
+    reading = lines.reading
+    for _, form in read_forms(lines, pauses=True) if is_edn else read_values(lines, unmarked, pauses=True):
+        if form is not BETWEEN_FORMS:
+            columns.add_event(form)
             watch.at(lines.number)
-
-    try:
-        of_nemesis, first_time, last_time, has_ties = columns.add_events(batches())
-    except HistoryError:  # an earlier line of its batch may have another error
-        raise NotCoveredError from None
+            continue
+        for _ in lines.scanned_by(partial(columns.add_lines, is_edn=is_edn)):
+            watch.at(lines.number)
+    of_nemesis, first_time, last_time, has_ties = columns.end_events()
     if of_nemesis:
         reading.left_out["lines of the nemesis"] += of_nemesis
         reading.note(nemesis_note(of_nemesis))

@@ -47,6 +47,12 @@ void add_step(History *h, Id transaction, bool is_write, Code key, Code value) {
     h->is_mixed |= transaction != h->transactions - 1;
 }
 
+/* Adds a whole transaction. */
+void add_steps(History *h, Code process, Code number, uint8_t outcome, const Step *steps, Id count) {
+    Id transaction = add_transaction(h, session_of(h, process), number, outcome);
+    for (Id at = 0; at < count; at++) add_step(h, transaction, steps[at].is_write, steps[at].key, steps[at].value);
+}
+
 /* Moves each item of a column to the index that `by_step` has for it. */
 static void rearrange(History *h, void *column, size_t size) {
     resize(h, &h->spare, (size_t)h->steps, size);

@@ -12,13 +12,14 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "../../../../histories/native/tokens.h"
+
 typedef int32_t Id;
 typedef int64_t Code;
 
 /* INITIAL is the source of a read of the initial state. */
 enum { NONE = -1, INITIAL = -2 };
-/* These two are numbered as in columns.py. */
-enum { OK, INFO, FAIL };
+/* This and the outcomes of tokens.h are numbered as in columns.py. */
 typedef enum { NOTHING, EARLIER_READS, ALL_READS, CAUSAL_PAST } Visibility;
 /* In place of the reader of an edge that no visibility has caused. */
 enum { READS_FROM = -1, SESSION = -2 };
@@ -54,7 +55,12 @@ typedef struct {
     uint64_t words[BLOCK_WORDS];
 } Bits;
 
-/* The events of JSON Lines so far. has_ties: an invocation has the time of the completion before it. */
+typedef struct {
+    Code key, value;
+    bool is_write;
+} Step;
+
+/* The events of a file so far. has_ties: an invocation has the time of the completion before it. */
 typedef struct {
     Code count, of_nemesis, next_index, first_time, last_time;
     bool has_just_completed, has_ties;
@@ -67,8 +73,14 @@ typedef struct {
     /* Maps each object that is not its own code to one. Its method `of` does so for lists too. */
     PyObject *codes;
     Events events;
+    /* The open invocation of each process, and the object of `hold`. */
+    PyObject *open, *held;
+    /* The tokens and the steps of the event that is being read. */
+    Line line;
+    Step *event_steps;
+    Id event_step_room;
     /* The address of each pointer that has memory. */
-    void *owned[48];
+    void *owned[49];
     int owned_count;
 
     /* By step. `source` is the other transaction whose write a read has returned, INITIAL, or NONE. */
@@ -140,12 +152,19 @@ void insert(History *h, Table *table, Slot *slot, Slot entry);
 Id add_transaction(History *h, Id session, Code number, uint8_t outcome);
 Id session_of(History *h, Code code);
 void add_step(History *h, Id transaction, bool is_write, Code key, Code value);
+void add_steps(History *h, Code process, Code number, uint8_t outcome, const Step *steps, Id count);
 void finish_columns(History *h);
 
 /* objects.c */
 Code code_of(History *h, PyObject *value);
-bool add_object(History *h, PyObject *number, PyObject *process, uint8_t outcome, PyObject *steps, PyObject *invoked);
-bool add_event(History *h, PyObject *event, PyObject *open);
+PyObject *hold(History *h, PyObject *object);
+Step *room_for_steps(History *h, Id count);
+Id read_steps(History *h, PyObject *given);
+
+/* events.c */
+bool add_event(History *h, PyObject *map);
+const char *add_lines(History *h, const char *text, const char *end);
+void end_events(History *h);
 
 /* plume.c */
 bool read_plume(History *h, const char *text, const char *end);

@@ -2,7 +2,7 @@
 
 #include "kernel.h"
 
-enum { INTERFACE = 2 };
+enum { INTERFACE = 3 };
 
 /* A method that has failed leaves the object BUSY, so that half of a history cannot be checked. */
 typedef enum { BUSY, FILLING, FINISHED } Phase;
@@ -25,17 +25,37 @@ static PyObject *add(Object *self, PyObject *arguments) {
     unsigned char outcome;
     if (!PyArg_ParseTuple(arguments, "OObO", &number, &session, &outcome, &steps)) return NULL;
     ENTER(self, FILLING);
-    if (!add_object(h, number, session, outcome, steps, steps)) Py_RETURN_FALSE;
+    Id count = read_steps(h, steps);
+    if (count == NONE) Py_RETURN_FALSE;
+    add_steps(h, code_of(h, session), code_of(h, number), outcome, h->event_steps, count);
     self->phase = FILLING;
     Py_RETURN_TRUE;
 }
 
-static PyObject *add_events(Object *self, PyObject *arguments) {
-    PyObject *events, *open;
-    if (!PyArg_ParseTuple(arguments, "O!O!", &PyList_Type, &events, &PyDict_Type, &open)) return NULL;
+static PyObject *add_map(Object *self, PyObject *event) {
     ENTER(self, FILLING);
-    for (Py_ssize_t at = 0; at < PyList_GET_SIZE(events); at++)
-        if (!add_event(h, PyList_GET_ITEM(events, at), open)) Py_RETURN_NONE;
+    if (!add_event(h, event)) Py_RETURN_FALSE;
+    self->phase = FILLING;
+    Py_RETURN_TRUE;
+}
+
+static PyObject *add_text(Object *self, PyObject *arguments) {
+    const char *text;
+    Py_ssize_t size;
+    int is_edn;
+    if (!PyArg_ParseTuple(arguments, "y#p", &text, &size, &is_edn)) return NULL;
+    ENTER(self, FILLING);
+    h->line.is_edn = is_edn;
+    Code earlier = h->events.count;
+    const char *rest = add_lines(h, text, text + size);
+    if (!rest) Py_RETURN_NONE;
+    self->phase = FILLING;
+    return Py_BuildValue("nL", rest - text, (long long)(h->events.count - earlier));
+}
+
+static PyObject *close_events(Object *self, PyObject *Py_UNUSED(ignored)) {
+    ENTER(self, FILLING);
+    end_events(h);
     self->phase = FILLING;
     long long of_nemesis = h->events.of_nemesis, first = h->events.first_time, last = h->events.last_time;
     return Py_BuildValue("LLLN", of_nemesis, first, last, PyBool_FromLong(h->events.has_ties));
@@ -121,12 +141,15 @@ static PyObject *create(PyTypeObject *type, PyObject *arguments, PyObject *Py_UN
     if (!self) return NULL;
     self->history.codes = Py_NewRef(codes);
     self->history.spend = Py_NewRef(spend);
-    if (!begin(self)) Py_CLEAR(self);
+    if (!(self->history.open = PyDict_New()) || !begin(self)) Py_CLEAR(self);
     return (PyObject *)self;
 }
 
 static void destroy(Object *self) {
     release(&self->history);
+    PyMem_Free(self->history.line.tokens);
+    Py_XDECREF(self->history.open);
+    Py_XDECREF(self->history.held);
     Py_DECREF(self->history.codes);
     Py_DECREF(self->history.spend);
     Py_TYPE(self)->tp_free(self);
@@ -134,7 +157,9 @@ static void destroy(Object *self) {
 
 static PyMethodDef methods[] = {
     {"add", (PyCFunction)add, METH_VARARGS, NULL},
-    {"add_events", (PyCFunction)add_events, METH_VARARGS, NULL},
+    {"add_event", (PyCFunction)add_map, METH_O, NULL},
+    {"add_lines", (PyCFunction)add_text, METH_VARARGS, NULL},
+    {"end_events", (PyCFunction)close_events, METH_NOARGS, NULL},
     {"add_plume", (PyCFunction)add_plume, METH_O, NULL},
     {"end_plume", (PyCFunction)end_plume, METH_O, NULL},
     {"finish", (PyCFunction)finish, METH_VARARGS, NULL},

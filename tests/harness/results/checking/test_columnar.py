@@ -2,16 +2,13 @@
 
 import os
 import signal
-import subprocess
-import sys
-import sysconfig
 from pathlib import Path
 from random import Random
 
 import pytest
 import register_files
+from compiler import run_with_sanitizers
 from isolation_axioms import random_history, satisfied
-from locations import ROOT
 from register_files import causal_rows, compare_engines, json_text
 
 from fencepost import check_history
@@ -114,11 +111,4 @@ def test_a_signal_ends_the_kernel() -> None:
 
 @pytest.mark.soak
 def test_under_the_sanitizers(tmp_path: Path) -> None:
-    runtime = subprocess.check_output(["cc", "-print-file-name=libasan.so"], text=True).strip()
-    if not os.path.isabs(runtime):
-        pytest.skip("the compiler has no AddressSanitizer")
-    flags = "-shared -fPIC -g -O1 -Wall -Werror -fsanitize=address,undefined -fno-sanitize-recover=all"
-    sources, kernel = (ROOT / "checkers/anomalies/transactions/native").glob("*.c"), tmp_path / "_kernel.so"
-    subprocess.run(["cc", *flags.split(), f"-I{sysconfig.get_path('include')}", *sources, "-o", kernel], check=True)
-    variables = os.environ | {"LD_PRELOAD": runtime, "ASAN_OPTIONS": "detect_leaks=0", "PYTHONMALLOC": "malloc"}
-    subprocess.run([sys.executable, register_files.__file__, kernel, "600"], env=variables, check=True)
+    run_with_sanitizers("checkers/anomalies/transactions/native", tmp_path / "_kernel.so", register_files.__file__, 600)

@@ -1,0 +1,23 @@
+"""Loads the C extension (`native/`) that reads ordinary lines of a history, and holds them compactly.
+
+It is optional, and changes no result. With `FENCEPOST_PURE=1` in the environment it is not used.
+"""
+
+import importlib
+import os
+from typing import Any
+
+#: Increase this whenever the extension's interface changes. A stale build with another number is ignored.
+_INTERFACE = 1
+
+_reader: Any
+try:
+    _reader = importlib.import_module("fencepost.histories._reader")
+except ImportError:
+    _reader = None
+
+
+def extension() -> Any:
+    """Return the extension's module, or None if it was not built or is not wanted."""
+    is_wanted = os.environ.get("FENCEPOST_PURE", "") in ("", "0")
+    return _reader if is_wanted and getattr(_reader, "INTERFACE", None) == _INTERFACE else None

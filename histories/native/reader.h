@@ -1,0 +1,19 @@
+/* What the two classes of the extension `_reader` share. */
+
+#define PY_SSIZE_T_CLEAN
+#include "tokens.h"
+
+/* The further fields of `HistoryOp`. */
+enum { EXTRA = NAMED_FIELDS, LINE, EVENT_FIELDS };
+
+extern PyTypeObject scanner_type, table_type;
+/* TYPE_NAMES as strings. */
+extern PyObject *type_strings[EVENT_TYPES];
+
+/* Returns an instance of a NamedTuple. It takes over the references to the items, each of which may be NULL after an
+ * error. */
+PyObject *named_tuple(PyObject *type, PyObject **items, int count);
+/* A converter for PyArg_ParseTuple that accepts a subclass of tuple. */
+int as_tuple_type(PyObject *given, void *type);
+/* Appends a new reference, which may be NULL after an error. Returns whether that succeeded. */
+bool append_new(PyObject *list, PyObject *item);

@@ -1,0 +1,114 @@
+"""Holds the events and the calls of a long history in C (`native/table.c`), and makes their objects only on demand.
+
+The table pairs only a *regular* history: each line has a process, the lines are in the order of their times or have
+none, and nothing is wrong. `pairing.pair` pairs or refuses all others, and gives the same calls for a regular one.
+"""
+
+from collections.abc import Iterator, Mapping, Sequence
+from itertools import chain
+from typing import Any, NamedTuple, overload
+
+from fencepost.histories import compiled
+from fencepost.histories.foreign.logical_time import NO_DISTINCT_TIMES, PLAIN_CLOCK, TIES_IN_FILE_ORDER, Clock
+from fencepost.histories.foreign.operations import HistoryOp
+from fencepost.histories.pairing import Call, nemesis_note
+
+#: So many calls are made at once. Their objects stay in the processor's cache.
+_BATCH = 512
+
+
+class Extent(NamedTuple):
+    """The counts and the times of a regular history. Without times, the first and the last are equal."""
+
+    calls: int
+    nemesis_lines: int
+    first_time: int
+    last_time: int
+    moments_per_unit: int
+
+
+class CallTable(Sequence[Call]):
+    """The calls of a regular history, in the order of their invocations.
+
+    Calls are of one *kind* if they have the same function, outcome and error, and agree in these points: the types of
+    the key, the argument and the result, with those of a list's first and last items down two levels; which of these
+    lists are pairs; whether the result equals the argument; whether both are pairs that begin alike; and whether there
+    are extra fields. True and false count as two types.
+
+    first_extras: the first value of each extra field.
+    """
+
+    def __init__(self, table: Any, extent: Extent, first_extras: dict[Any, Any]) -> None:
+        self._table = table
+        self.extent = extent
+        self.first_extras = first_extras
+        self._clock = Clock(extent.moments_per_unit, extent.first_time) if extent.moments_per_unit > 1 else PLAIN_CLOCK
+
+    def __len__(self) -> int:
+        return self.extent.calls
+
+    @overload
+    def __getitem__(self, number: int) -> Call: ...
+
+    @overload
+    def __getitem__(self, number: slice) -> list[Call]: ...
+
+    def __getitem__(self, number: int | slice) -> Call | list[Call]:
+        chosen = range(self.extent.calls)[number]
+        if isinstance(chosen, range):
+            return [self[each] for each in chosen]
+        call: Call = self._table.calls(chosen, chosen + 1, self._clock, {}, False)[0]
+        return call
+
+    def __iter__(self) -> Iterator[Call]:
+        return chain.from_iterable(batch for _, batch in self.batches({}, splits_keys=False))
+
+    def batches(self, new_names: Mapping[str, str], splits_keys: bool) -> Iterator[tuple[int, list[Call]]]:
+        """Yield all calls in lists, each with the number of its first call.
+
+        new_names: for the functions that are renamed. splits_keys: whether values are [key value].
+        """
+        for start in range(0, len(self), _BATCH):
+            yield start, self._table.calls(start, start + _BATCH, self._clock, dict(new_names), splits_keys)
+
+    def first_of_each_kind(self) -> list[int]:
+        """Sort the calls into kinds, and return the number of the first call of each."""
+        numbers: list[int] = self._table.classify()
+        return numbers
+
+    def select(self, is_plain: Sequence[bool], splits_keys: bool) -> list[int]:
+        """Return the numbers of the calls whose kind is not plain, and of each key's first plain call to succeed."""
+        others, first_returns = self._table.select(bytes(is_plain), splits_keys)
+        return [*others, *first_returns.values()]
+
+    def notes(self) -> list[str]:
+        """Return the notes that `pair` has for this history."""
+        notes = [nemesis_note(self.extent.nemesis_lines)] if self.extent.nemesis_lines else []
+        if self.extent.first_time == self.extent.last_time:
+            notes.append(NO_DISTINCT_TIMES)
+        elif self.extent.moments_per_unit > 1:
+            notes.append(TIES_IN_FILE_ORDER)
+        return notes
+
+
+class EventTable:
+    """The events of any history. From the first one that the C part cannot hold, they stay objects."""
+
+    def __init__(self) -> None:
+        extension = compiled.extension()
+        self._table = None if extension is None else extension.Table(HistoryOp, Call)
+        self._rest: list[HistoryOp] = []
+
+    def __iter__(self) -> Iterator[HistoryOp]:
+        return chain(self._table or (), self._rest)
+
+    def extend(self, events: list[HistoryOp]) -> None:
+        """Add the next events."""
+        held = 0 if self._table is None or self._rest else self._table.extend(events)
+        self._rest += events[held:]
+
+    def paired(self) -> CallTable | None:
+        """Return the calls, or None if the history is not regular. Call this once, after the last event."""
+        first_extras: dict[Any, Any] = {}
+        extent = None if self._table is None or self._rest else self._table.pair(first_extras)
+        return None if extent is None else CallTable(self._table, Extent(*extent), first_extras)
