@@ -12,6 +12,7 @@ _SECTIONS = {
     "Storage": ("described.storage", "described.volumes"),
     "Memory and probes": ("described.staying_up",),
     "Stores of other programs": ("described.stores",),
+    "One cluster": ("described.identities",),
     "ZooKeeper": ("docker.ensemble",),
     "Machines": ("described.machines", "described.scheduling", "reading.addresses"),
     "StatefulSets": ("manifests.stateful_sets",),

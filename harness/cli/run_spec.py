@@ -8,6 +8,7 @@ describes a cluster, the seed generates one.
 from dataclasses import replace
 from typing import NamedTuple
 
+from fencepost.harness.advice.cluster.releases import with_release_timeouts
 from fencepost.harness.advice.cluster_files.described.fitted import real_racks
 from fencepost.harness.advice.cluster_files.described.placement import WeakPartitions, weak_partitions
 from fencepost.harness.advice.cluster_files.described.topics import MIN_ISR, DescribedTopic, weakest, with_topic
@@ -45,7 +46,7 @@ from fencepost.histories.user_rule import require_code
 from fencepost.model.bugs.catalogue import composer_with
 from fencepost.model.configuration.effective import AS_CONFIGURED, SHORTENED
 from fencepost.model.configuration.key_settings import unmodelled_risks
-from fencepost.model.configuration.known import TRANSACTION_VERSION
+from fencepost.model.configuration.known import TRANSACTION_VERSION, version_of
 from fencepost.model.configuration.migration import Precondition
 from fencepost.model.configuration.properties_file import PropertyError
 from fencepost.model.configuration.shape import Shape
@@ -141,6 +142,7 @@ def build_spec(
     if not any_release:
         release, remarks = simulated_release(options.kafka_version, configuration, spec.mode)
         spec, differences = spec.with_release(release), [*differences, *remarks]
+        spec = with_release_timeouts(spec, version_of(description.release))
     answer = _run_options(spec, configuration, options)
     if spec.mode == "migration":
         answer = _with_preconditions(answer, configuration.cluster.preconditions, lists_preconditions)

@@ -12,6 +12,7 @@ from typing import Any
 from fencepost.harness.advice.assessing.assessment import Advice, Assessment
 from fencepost.harness.advice.assessing.improvements import Improvement
 from fencepost.harness.advice.cluster_files.described.facts import Fact
+from fencepost.harness.advice.failures.pauses import pause_limits
 from fencepost.harness.advice.results.outcome import PERMANENT_US, UNTIL_REPAIRED_US, DataLoss
 from fencepost.harness.advice.results.rows import ROWS
 from fencepost.harness.advice.results.table import RowResult, Table
@@ -42,11 +43,22 @@ def advice_data(advice: Advice, times: int) -> dict[str, Any]:
     return {
         "verdict": advice.verdict,
         "rows": rows_data(table, times),
+        "rows_left_out": advice.left_out,
+        "example_cluster": advice.example and asdict(advice.example),
+        "failover_after_pause": [
+            {
+                "role": limit.role,
+                "setting": limit.setting,
+                "seconds": limit.timeout_us * times / 1_000_000,
+                "earliest_seconds": limit.earliest_us * times / 1_000_000,
+            }
+            for limit in pause_limits(advice.groups[0].subject.spec)
+        ],
         "mildest_loss": next((name for name, row in table.items() if row.loss), None),
         "groups": [_group(group, times) for group in advice.groups],
         "gates": None if advice.gate_verdict is None else _gates(advice),
         "threats": [_threat(advice, name, row) for name, row in table.items() if ROWS[name].threat],
-        "facts": [_fact(fact) for fact in advice.deployment.facts],
+        "facts": [fact_data(fact) for fact in advice.deployment.facts],
         "retention": _retention(advice),
         "away": away.to_data(),
         "other_rules": advice.other_rules,
@@ -97,6 +109,7 @@ def rows_data(table: Table, times: int) -> list[dict[str, Any]]:
             "writes": _downtime(row, row.writes_us, times),
             "groups": _downtime(row, row.groups_us, times),
             "controller": _downtime(row, row.controller_us, times),
+            "metadata_can_change": row.metadata_can_change,
             "example": row.losing[0].example if row.losing else None,
             "evidence": row.evidence.to_json(),
             "faults": list(row.losing[0].faults) if row.losing else [],
@@ -105,7 +118,8 @@ def rows_data(table: Table, times: int) -> list[dict[str, Any]]:
     ]
 
 
-def _fact(fact: Fact) -> dict[str, Any]:
+def fact_data(fact: Fact) -> dict[str, Any]:
+    """Return an entry of the JSON field `facts`."""
     return {
         "name": fact.name.value,
         "holds": fact.holds,

@@ -16,12 +16,13 @@ from fencepost.checkers.core.decision import INVALID, UNKNOWN, VALID
 from fencepost.harness.advice.answer.summary import Summary
 from fencepost.harness.advice.assessing.assessment import Advice
 from fencepost.harness.advice.cluster_files.described.topics import KAFKAS_TOPICS
-from fencepost.harness.advice.names import SHORT_NAME, some_topics
+from fencepost.harness.advice.failures.pauses import pause_limits
+from fencepost.harness.advice.names import SHORT_NAME, some, some_topics
 from fencepost.harness.advice.results.outcome import PERMANENT_US, UNTIL_REPAIRED_US
-from fencepost.harness.advice.results.rows import EXPIRY, RANDOM
+from fencepost.harness.advice.results.rows import EXPIRY, GC_PAUSE, RANDOM
 from fencepost.harness.advice.results.table import RowResult
 from fencepost.harness.advice.wording.fact_words import assumed_line
-from fencepost.harness.advice.wording.words import GATE_WORDS, downtime_words
+from fencepost.harness.advice.wording.words import GATE_WORDS, downtime_words, pause_words
 from fencepost.harness.runtime.text.words import joined
 from fencepost.histories.escaping import printable
 from fencepost.histories.plurals import count
@@ -154,7 +155,7 @@ def _page_with_changes(advice: Advice, summary: Summary, around: Surroundings, w
     attempts += [(explained, forms[-1]) for explained in reversed(range(1, min(len(whole), MOST_LINES)))]
     for explained, (columns, most, has_legend) in attempts:
         page = _Page(width)
-        lines = _condensed(table, around.times, page, columns, most) + page.wrapped(_LEGEND if has_legend else "")
+        lines = _condensed(advice, around.times, page, columns, most) + page.wrapped(_LEGEND if has_legend else "")
         _add_essentials(page, advice, summary, around.cluster, lines)
         changes = _add_changes(page, [*whole[:explained], *brief[explained:]])
         warnings = _add_warnings(page, summary)
@@ -170,12 +171,21 @@ def _replay(around: Surroundings) -> list[AnswerLine]:
 
 
 def _add_essentials(page: _Page, advice: Advice, summary: Summary, cluster: str, table: list[AnswerLine]) -> None:
+    if advice.example:
+        page.add(_ACTIONS, page.wrapped(advice.example.sentence))
     page.add(_ACTIONS, [AnswerLine(line.text, summary.verdict, True) for line in page.wrapped(summary.headline)])
     if summary.still_lost:
         page.add(_ACTIONS, page.wrapped(f"{summary.still_lost}.", "  "))
     page.add(_GATES, list(_gates(advice, page)))
     page.add(_TABLE, [*page.wrapped(f"{cluster}; {_topics(advice)}", most=3), *table])
+    page.add(_TABLE, page.wrapped(_stopped_metadata(advice), most=2))
+    page.add(_TABLE, page.wrapped(", ".join(advice.left_out), "left out: ", most=None))
     page.add(_TABLE, page.wrapped(assumed_line(advice.deployment), "assumed: ", 2))
+
+
+def _stopped_metadata(advice: Advice) -> str:
+    stopping = [name for name, row in advice.table.items() if row.stops_metadata]
+    return f"metadata cannot change in: {some(stopping, 2)}" if stopping else ""
 
 
 def _add_changes(page: _Page, needed: Sequence[str]) -> int:
@@ -229,6 +239,8 @@ def _gates(advice: Advice, page: _Page) -> Iterator[AnswerLine]:
         if named:
             parts.append(f"{label}: {' '.join(named)}")
     yield from (AnswerLine(line.text, verdict) for line in page.wrapped("; ".join(parts), most=3))
+    if verdict == UNKNOWN and advice.example and advice.example.gap:
+        yield from page.wrapped(advice.example.gap, "  ")
 
 
 def _data(row: RowResult) -> str:
@@ -250,9 +262,7 @@ def _stop(row: RowResult, time_us: int | None) -> str | None:
     return _UNKNOWN if row.doubts_about_downtime else None
 
 
-def _condensed(
-    table: dict[str, RowResult], times: int, page: _Page, columns: int, most: int | None
-) -> list[AnswerLine]:
+def _condensed(advice: Advice, times: int, page: _Page, columns: int, most: int | None) -> list[AnswerLine]:
     """Rows with the same outcome share a line.
 
     columns, most: as in `_TABLE_FORMS`.
@@ -261,6 +271,9 @@ def _condensed(
     def downtimes_us(row: RowResult) -> tuple[int | None, ...]:
         return (row.writes_us, row.groups_us)[:columns]
 
+    table = advice.table
+    pause = pause_words(pause_limits(advice.groups[0].subject.spec)[0].timeout_us, times)
+    labels = {name: _name(name, row) for name, row in table.items()} | {GC_PAUSE: f"{GC_PAUSE} (failover from {pause})"}
     alike: dict[tuple[str | None, ...], list[str]] = {}
     # These two would each take a line for their downtime. The shortest table has them only for a new outcome.
     outcomes = {_data(row) for name, row in table.items() if name not in (RANDOM, EXPIRY)}
@@ -275,7 +288,7 @@ def _condensed(
             longest_us = max(downtimes_us(table[name])[column] or 0 for name in names)
             pause = f"pause {downtime_words(longest_us, times)}" if longest_us else "go on"
             cells.append(stop or pause)
-        rows.append(([str(data), *cells], ", ".join(_name(name, table[name]) for name in names)))
+        rows.append(([str(data), *cells], ", ".join(labels[name] for name in names)))
     widths = [max(len(cells[place]) for cells, _ in rows) + 2 for place in range(1 + columns)]
     lines = []
     for cells, failures in rows:

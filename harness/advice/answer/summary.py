@@ -11,9 +11,10 @@ from dataclasses import dataclass, replace
 
 from fencepost.checkers.core.decision import INVALID, UNKNOWN, VALID
 from fencepost.harness.advice.assessing.assessment import Advice
-from fencepost.harness.advice.assessing.changes import FACTORS
+from fencepost.harness.advice.assessing.changes import CONTROLLERS, FACTORS, ZOOKEEPERS
 from fencepost.harness.advice.cluster.flaws import removed_replica_warning
 from fencepost.harness.advice.cluster_files.described.facts import FactName
+from fencepost.harness.advice.failures.pauses import pause_limits
 from fencepost.harness.advice.fixes.order import order_warning
 from fencepost.harness.advice.fixes.remedies import Remedies
 from fencepost.harness.advice.results.outcome import UNTIL_REPAIRED_US
@@ -23,7 +24,7 @@ from fencepost.harness.advice.retention.findings import Harm
 from fencepost.harness.advice.wording.consumers import retention_line
 from fencepost.harness.advice.wording.fact_words import WORDING, fault_lines, faults, question_lines
 from fencepost.harness.advice.wording.sentence import Sentence
-from fencepost.harness.advice.wording.words import when
+from fencepost.harness.advice.wording.words import pause_words, when
 from fencepost.model.configuration.cluster.precedence import MIN_ISR
 
 #: The levels of risk, worst first. JSON has them as `risk`.
@@ -53,6 +54,8 @@ _ROWS_AT_RISK = {
 }
 #: These decide how many brokers have a record when it is acknowledged.
 _OF_COPIES = ("acks", MIN_ISR, *FACTORS)
+#: The default before Kafka 2.5, which KIP-537 raised because of needless failovers.
+_SHORT_SESSION_US = 6_000_000
 _OF_HARMS = {
     Harm.DELETES: "retention deletes records that must last",
     Harm.FILLS: "retention keeps more than the disks hold",
@@ -89,12 +92,13 @@ class Summary:
 
 
 def summary_of(
-    advice: Advice, without_effect: Sequence[str], remedies: Remedies, others: Sequence[str] = ()
+    advice: Advice, without_effect: Sequence[str], remedies: Remedies, others: Sequence[str] = (), times: int = 1
 ) -> Summary:
     """Return the answer's first line and the actions that follow it.
 
     without_effect: remarks on lines of the input that have no effect.
     others: such remarks on settings that may be defaults.
+    times: the factor by which times were shortened.
     """
     found = [one for group in advice.groups for one in group.problems if not one.changes]
     found.sort(key=lambda problem: problem.headline is None)  # only the gravest have a headline
@@ -116,6 +120,7 @@ def summary_of(
     warnings = (
         removed_replica_warning(advice.release, [group.subject for group in advice.groups]),
         *(one.text for one in sorted(advice.outlook.having(Harm.WARNING), key=lambda finding: not finding.shortage)),
+        _short_session(advice, times),
         remedies.warning,
         order_warning(remedies.order),
     )
@@ -134,12 +139,20 @@ def summary_of(
     )
 
 
+def _short_session(advice: Advice, times: int) -> str | None:
+    """Warn of a session that an ordinary GC pause can outlast."""
+    limit = pause_limits(advice.groups[0].subject.spec)[0]
+    if limit.timeout_us * times > _SHORT_SESSION_US:
+        return None
+    return f"a GC pause of {pause_words(limit.timeout_us, times)} ends a broker's session; raise {limit.setting}"
+
+
 def _causes(advice: Advice, risk: str, remedies: Remedies) -> list[str]:
     """Return the needed changes that answer the headline, the best first. It follows `_problem` and `_headline`."""
     deployment = advice.deployment
     of_facts = {line.whole: fact.name for line, fact in zip(fault_lines(deployment), faults(deployment), strict=True)}
     problems = [problem for group in advice.groups for problem in group.problems]
-    if deployment.is_false(FactName.ENSEMBLE):
+    if deployment.split:
         return list(of_facts)
     if risk == BROKEN:
         gravest = next(problem for problem in problems if problem.headline)
@@ -160,7 +173,10 @@ def _causes(advice: Advice, risk: str, remedies: Remedies) -> list[str]:
         shared = [text for text, name in of_facts.items() if name in MACHINE_ROWS]
         return [*helping, *shared, *of_problems, *(problem.text for problem in problems)]
     if _problem(advice, risk) is not None:
-        return [*of_facts, *of_problems]
+        of_quorum = [
+            line.whole for line, own in remedies.needed.items() if own.changes[-1].name in (CONTROLLERS, ZOOKEEPERS)
+        ]
+        return [*of_facts, *of_problems, *of_quorum]
     if filling := advice.outlook.having(Harm.MAY_FILL):
         return [filling[0].text]
     if risk != NOT_ASSESSED:
@@ -182,7 +198,7 @@ def _risk(advice: Advice) -> str:
     losing = {name for name, row in table.items() if row.loss}
     levels = (
         (BROKEN, any(one.headline for group in advice.groups for one in group.problems)),
-        (BROKEN, advice.deployment.is_false(FactName.ENSEMBLE)),
+        (BROKEN, advice.deployment.split),
         (RETENTION, advice.outlook.having(Harm.DELETES)),
         (ONE, losing & ONE_FAILURE),
         # A record was acknowledged while at most one broker had it, and these topics lose data in some row.
@@ -209,6 +225,8 @@ def _headline(advice: Advice, risk: str, has_actions: bool) -> tuple[str, str]:
     if gate == INVALID:
         return INVALID, f"A gate fails, although {_WORDS[risk]}."
     verdict, start = (UNKNOWN, "Change advised") if has_actions else (VALID, "No change needed")
+    if advice.left_out:
+        start += " for the chosen rows"
     if risk == NOT_ASSESSED:
         verdict, start = UNKNOWN, "Not fully assessed"
     if gate is None and advice.verdict == INVALID:
@@ -219,8 +237,8 @@ def _headline(advice: Advice, risk: str, has_actions: bool) -> tuple[str, str]:
 def _problem(advice: Advice, risk: str) -> str | None:
     """The gravest reason why a change is needed, if there is one."""
     table = advice.table
-    if advice.deployment.is_false(FactName.ENSEMBLE):
-        return WORDING[FactName.ENSEMBLE].problem
+    if advice.deployment.split:
+        return WORDING[advice.deployment.split].problem
     if risk == BROKEN:
         return next(one.headline for group in advice.groups for one in group.problems if one.headline)
     if risk == RETENTION:
@@ -231,4 +249,6 @@ def _problem(advice: Advice, risk: str) -> str | None:
         return WORDING[wrong[0].name].problem
     if "broker" in table and (table["broker"].writes_us or 0) >= UNTIL_REPAIRED_US:
         return "writes stop for as long as one broker is down"
+    if "controller" in table and table["controller"].stops_metadata:
+        return "the quorum loses its majority with one member, and then metadata cannot change"
     return None

@@ -19,6 +19,7 @@ from fencepost.harness.advice.assessing.changes import BROKERS, FACTORS, Setting
 from fencepost.harness.advice.assessing.improvements import Improvement, Search
 from fencepost.harness.advice.assessing.problems import Circumstances, Problem, problems, with_problems
 from fencepost.harness.advice.cluster.deployment import DeploymentFacts
+from fencepost.harness.advice.cluster.example import ExampleCluster
 from fencepost.harness.advice.cluster.layout import layout_of
 from fencepost.harness.advice.cluster.releases import Release
 from fencepost.harness.advice.cluster.subjects import AdviceSubject
@@ -53,6 +54,7 @@ class AssessmentOptions:
     shrink_runs: its limit in runs, or None.
     must_survive, must_stay_writable: the rows of the CI gates.
     explains_threats: also find the fewest settings that fix each row with a `threat`, for that JSON field.
+    only_rows: if there are any, only these and those of the gates are assessed.
     """
 
     seeds: range
@@ -64,6 +66,12 @@ class AssessmentOptions:
     explains_threats: bool = False
     shrink_runs: int | None = None
     make_pool: MakePool = Pool
+    only_rows: tuple[str, ...] = ()
+
+    @property
+    def rows(self) -> tuple[str, ...]:
+        """The rows to assess, if the cluster has them."""
+        return (*self.only_rows, *self.gated) if self.only_rows else tuple(ROWS)
 
     @property
     def gated(self) -> tuple[str, ...]:
@@ -117,11 +125,22 @@ class Advice:
     outlook: Outlook = field(default_factory=Outlook)
     #: The rows that belong to no group.
     own_rows: Table = field(default_factory=dict)
+    #: Set if the user has given no cluster.
+    example: ExampleCluster | None = None
+
+    @property
+    def left_out(self) -> list[str]:
+        """The rows of this cluster that the user has excluded."""
+        present = _present_rows([group.subject for group in self.groups], self.outlook)
+        return [name for name in ROWS if name in present and name not in self.plan.rows]
 
     @property
     def table(self) -> dict[str, RowResult]:
         """Each row with the runs of all groups."""
-        return merged([*(group.table for group in self.groups), self.own_rows], ROWS)
+        table = merged([*(group.table for group in self.groups), self.own_rows], ROWS)
+        if self.example and self.example.gap:
+            table |= {name: table[name].with_caveat(self.example.gap) for name in self.plan.gated}
+        return table
 
     @property
     def verdict(self) -> str:
@@ -141,10 +160,18 @@ class Advice:
         return dict(Counter(rule for row in self.table.values() for run in row.outcomes for rule in run.other_rules))
 
 
+def _present_rows(subjects: Sequence[AdviceSubject], outlook: Outlook) -> set[str]:
+    return {RANDOM, *outlook.own_rows()}.union(*(scenarios(layout_of(subject)) for subject in subjects))
+
+
 def check_gates(subjects: Sequence[AdviceSubject], plan: AssessmentOptions, outlook: Outlook) -> None:
-    """Raise InputError if a gate names a row that does not exist, or that this cluster does not have."""
-    present = {RANDOM, *outlook.own_rows()}.union(*(scenarios(layout_of(subject)) for subject in subjects))
-    for option, names in (("--must-survive", plan.must_survive), ("--must-stay-writable", plan.must_stay_writable)):
+    """Raise InputError if an option names a row that does not exist, or that this cluster does not have."""
+    present = _present_rows(subjects, outlook)
+    for option, names in (
+        ("--must-survive", plan.must_survive),
+        ("--must-stay-writable", plan.must_stay_writable),
+        ("--rows", plan.only_rows),
+    ):
         for name in names:
             if name not in ROWS:
                 raise InputError(
@@ -184,7 +211,7 @@ def advise(
         unexplained = [name for name, row in ROWS.items() if row.threat and plan.explains_threats]
         for group, listed in zip(groups, cases, strict=True):
             group.problems = problems(group.subject, known, group.table)
-            search = Search(simulator, group.subject, release, listed, group.table)
+            search = Search(simulator, group.subject, release, listed, group.table, plan.rows)
             of_machines = simulator.table(group.subject, _machine_cases(group, known.deployment), "simulating failures")
             group.table = with_problems(with_facts(group.table, known.deployment, of_machines), group.problems)
             group.table = known.outlook.applied_to(group.table)
@@ -192,7 +219,7 @@ def advise(
                 continue  # a problem makes the simulated losses meaningless, and no change removes it
             start = _without_problems(group)
             group.improvements = (
-                search if start is group.subject else _search(simulator, start, release)
+                search if start is group.subject else _search(simulator, start, release, plan.rows)
             ).improvements()
             group.settings_for = {
                 name: search.settings_for(name)
@@ -208,7 +235,8 @@ def advise(
         lost=simulator.lost,
         deployment=known.deployment,
         outlook=known.outlook,
-        own_rows=with_facts(known.outlook.own_rows(), known.deployment, {}),
+        own_rows=with_facts(merged([known.outlook.own_rows()], plan.rows), known.deployment, {}),
+        example=known.example,
     )
     if plan.shrink_seconds and not advice.interrupted:
         try:
@@ -233,9 +261,9 @@ def _without_problems(group: Assessment) -> AdviceSubject:
     return changed(group.subject.repaired or group.subject, changes)
 
 
-def _search(simulator: Simulator, subject: AdviceSubject, release: Release) -> Search:
-    cases = scenarios(layout_of(subject), only_key=True)
-    return Search(simulator, subject, release, cases, simulator.table(subject, cases, "simulating failures"))
+def _search(simulator: Simulator, subject: AdviceSubject, release: Release, rows: Sequence[str]) -> Search:
+    cases = {name: key for name, key in scenarios(layout_of(subject), only_key=True).items() if name in rows}
+    return Search(simulator, subject, release, cases, simulator.table(subject, cases, "simulating failures"), rows)
 
 
 def _cases(subject: AdviceSubject, plan: AssessmentOptions, is_weakest: bool) -> dict[str, Sequence[Case]]:
@@ -246,7 +274,7 @@ def _cases(subject: AdviceSubject, plan: AssessmentOptions, is_weakest: bool) ->
     return {
         name: listed if is_weakest or name in plan.gated else key[name]
         for name, listed in every.items()
-        if listed and (is_weakest or name in plan.gated or name in key)
+        if listed and name in plan.rows and (is_weakest or name in plan.gated or name in key)
     }
 
 

@@ -1,4 +1,4 @@
-"""Finds the changes of the configuration that prevent losses, and what each costs in availability.
+"""Finds the changes of the configuration that prevent losses or outages, and what each costs in availability.
 
 The candidates are tried from the cheapest on, each on top of those that have helped so far: the rows that lose data are
 simulated again with it. To save time, only a row's key scenarios and its worst case are run.
@@ -7,19 +7,26 @@ Example: min.insync.replicas=2 does not help while the producer has acks=1. A ca
 and is proposed together with the later one that needs it.
 """
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
 
 from fencepost.checkers.core.decision import UNKNOWN
-from fencepost.harness.advice.assessing.changes import SettingChange, changed, needed, possible_changes
+from fencepost.harness.advice.assessing.changes import (
+    CONTROLLERS,
+    ZOOKEEPERS,
+    SettingChange,
+    changed,
+    needed,
+    possible_changes,
+)
 from fencepost.harness.advice.cluster.layout import layout_of
 from fencepost.harness.advice.cluster.releases import Release
 from fencepost.harness.advice.cluster.subjects import AdviceSubject
 from fencepost.harness.advice.failures.scenarios import scenarios
 from fencepost.harness.advice.failures.simulator import Case, Cases, Simulator
 from fencepost.harness.advice.results.outcome import UNTIL_REPAIRED_US, DataLoss
-from fencepost.harness.advice.results.rows import RANDOM
+from fencepost.harness.advice.results.rows import ONE_NODE, RANDOM, ROWS
 from fencepost.harness.advice.results.table import RowResult, Table
 
 #: The rows in which the cost in availability is measured. A lost disk or power interrupts no more than a crash.
@@ -39,6 +46,7 @@ class Improvement:
     softens: row -> how its loss gets milder: `RECORDS_KEPT`, `OFFSETS_KEPT` or `COPY_LEFT`.
     stops_writes, stops_groups: the service used to resume by itself, and now waits for the repair.
     slows: row -> how long writes are interrupted now, in virtual microseconds, if that is longer than before.
+    unblocks_metadata: metadata could not change until the repair, and now can.
     """
 
     changes: tuple[SettingChange, ...]
@@ -48,20 +56,28 @@ class Improvement:
     stops_writes: tuple[str, ...]
     stops_groups: tuple[str, ...]
     slows: Mapping[str, int]
+    unblocks_metadata: tuple[str, ...] = ()
 
 
 class Search:
     """Looks for improvements of one subject.
 
     cases, table: what was simulated without changes, and its outcomes.
+    rows: those that may be simulated.
     """
 
     def __init__(
-        self, simulator: Simulator, subject: AdviceSubject, release: Release, cases: Cases, table: Table
+        self,
+        simulator: Simulator,
+        subject: AdviceSubject,
+        release: Release,
+        cases: Cases,
+        table: Table,
+        rows: Collection[str] = ROWS,
     ) -> None:
         self._simulator, self._subject = simulator, subject
         self._candidates = possible_changes(subject, release)
-        self._cases, self._table = cases, table
+        self._cases, self._table, self._rows = cases, table, rows
 
     def improvements(self) -> list[Improvement]:
         """Apply the candidates in order. One that does not help alone is deferred until a later one needs it."""
@@ -72,8 +88,10 @@ class Search:
         for candidate in self._candidates:
             is_for_duplicates = candidate[0].name == "enable.idempotence"
             names = [name for name, row in state.items() if (row.duplicates if is_for_duplicates else row.loss)]
+            if is_for_quorum := candidate[0].name in (CONTROLLERS, ZOOKEEPERS):
+                names += [name for name, row in state.items() if name in ONE_NODE and row.stops_metadata]
             after = self._try([*applied, *_flat(waiting), *candidate], names)
-            better = {name: row for name, row in after.items() if _is_better(row, state[name])}
+            better = {name: row for name, row in after.items() if _is_better(row, state[name], is_for_quorum)}
             if not better:
                 if not is_for_duplicates:
                     waiting.append(candidate)
@@ -89,7 +107,7 @@ class Search:
             state |= better
             # More replicas or brokers bring new rows, in which a later change can help.
             rows = scenarios(layout_of(changed(self._subject, applied)), only_key=True)
-            state |= self._try(applied, [name for name in rows if name not in state])
+            state |= self._try(applied, [name for name in rows if name not in state and name in self._rows])
         return [] if self._simulator.interrupted else found
 
     def settings_for(self, name: str) -> tuple[tuple[SettingChange, ...] | None, int]:
@@ -151,10 +169,12 @@ def _losses(row: RowResult) -> tuple[DataLoss, DataLoss]:
     return row.records, row.offsets or DataLoss.KEPT
 
 
-def _is_better(after: RowResult, before: RowResult) -> bool:
-    """Whether less is lost, or as much without duplicates. An unknown outcome is never better."""
+def _is_better(after: RowResult, before: RowResult, counts_metadata: bool = False) -> bool:
+    """Whether less is lost, or as much without duplicates or a stop of the metadata. UNKNOWN is never better."""
     if after.verdict == UNKNOWN or any(new > old for new, old in zip(_losses(after), _losses(before), strict=True)):
         return False
+    if counts_metadata and _stops(after.controller_us, before.controller_us):
+        return True
     return _losses(after) != _losses(before) or (before.duplicates and not after.duplicates)
 
 
@@ -173,6 +193,9 @@ def _compare(step: tuple[SettingChange, ...], state: Table, better: Table, befor
         deduplicates=tuple(name for name, row in better.items() if state[name].duplicates and not row.duplicates),
         stops_writes=tuple(name for name, old, new in both if _stops(old.writes_us, new.writes_us)),
         stops_groups=tuple(name for name, old, new in both if _stops(old.groups_us, new.groups_us)),
+        unblocks_metadata=tuple(
+            name for name, row in better.items() if _stops(row.controller_us, state[name].controller_us)
+        ),
         slows={
             name: new.writes_us
             for name, old, new in both

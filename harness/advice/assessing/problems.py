@@ -15,6 +15,8 @@ from functools import reduce
 from fencepost.checkers.core.decision import Evidence
 from fencepost.harness.advice.assessing.changes import SettingChange, more_brokers
 from fencepost.harness.advice.cluster.deployment import DeploymentFacts
+from fencepost.harness.advice.cluster.example import ExampleCluster
+from fencepost.harness.advice.cluster.layout import layout_of
 from fencepost.harness.advice.cluster.subjects import AdviceSubject, ReplicaState
 from fencepost.harness.advice.names import some_topics
 from fencepost.harness.advice.results.outcome import PERMANENT_US, UNTIL_REPAIRED_US, FailureOutcome
@@ -102,6 +104,7 @@ class Circumstances:
     is_minimum_unsure: bool = False
     deployment: DeploymentFacts = field(default_factory=DeploymentFacts)
     outlook: Outlook = field(default_factory=Outlook)
+    example: ExampleCluster | None = None
 
 
 def setting_names(subject: AdviceSubject) -> tuple[str, str]:
@@ -120,6 +123,7 @@ def problems(subject: AdviceSubject, known: Circumstances, table: Table) -> list
             found += _of_topics(subject, subject.state, known, table)
         if subject.offsets_state:
             found += _of_offsets(subject, subject.offsets_state, known)
+        found += _of_quorum(subject, table)
     return sorted(found, key=lambda one: one.headline is None)
 
 
@@ -215,6 +219,13 @@ def _of_topics(subject: AdviceSubject, state: ReplicaState, known: Circumstances
             f"{state.minimum}, {names} takes no writes until a stopped broker is back",
             changes=_for_availability(subject, factor, minimum, state),
         )
+
+
+def _of_quorum(subject: AdviceSubject, table: Table) -> Iterator[Problem]:
+    """Yield a problem if the brokers span several racks, and the quorum cannot lose one of them."""
+    layout = layout_of(subject)
+    if len(layout.quorum) > 2 and len(set(layout.racks)) > 1 and "rack" in table and table["rack"].stops_metadata:
+        yield Problem("Spread the quorum over three sites: it loses its majority with one rack")
 
 
 def _stops(table: Table, name: str) -> bool:

@@ -11,19 +11,23 @@ from collections.abc import Collection, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 
+from fencepost.harness.advice.cluster.layout import has_quorum_racks
 from fencepost.harness.advice.cluster_files.described.description import AUTO_CREATE, Description, Platform, roles_of
 from fencepost.harness.advice.cluster_files.described.facts import (
     NODES,
+    Affects,
     Fact,
     FactName,
     FactSource,
     Guess,
     assumed,
+    guessed,
     merged_facts,
     refuted,
     shown,
     without_source,
 )
+from fencepost.harness.advice.cluster_files.described.identities import cluster_facts
 from fencepost.harness.advice.cluster_files.described.machines import (
     Disk,
     Machine,
@@ -32,7 +36,7 @@ from fencepost.harness.advice.cluster_files.described.machines import (
     shared_machines,
 )
 from fencepost.harness.advice.cluster_files.described.topics import KAFKAS_TOPICS
-from fencepost.harness.advice.cluster_files.docker.ensemble import file_facts
+from fencepost.harness.advice.cluster_files.docker.ensemble import file_facts, server_lines
 from fencepost.harness.advice.cluster_files.reading.addresses import addressed_sites
 from fencepost.harness.advice.cluster_files.syntax.positions import position_of
 from fencepost.harness.simulation.spec import RunSpec
@@ -41,7 +45,7 @@ from fencepost.model.configuration.cluster.precedence import REPLICATION
 from fencepost.model.configuration.properties_file import Property
 
 _OF_ZOOKEEPER = (FactName.ENSEMBLE, FactName.ZOOKEEPER_STORAGE)
-_ONLY_IN_DOUBT = (FactName.ALL_READ, FactName.GUESSES, FactName.STAYS_UP, FactName.PARTITIONS_FIT)
+_ONLY_IN_DOUBT = (FactName.ALL_READ, FactName.GUESSES, FactName.CLUSTER, FactName.STAYS_UP, FactName.PARTITIONS_FIT)
 #: With these, the input cannot show machines or ZooKeeper's files, so the usual deployment is assumed.
 _PLAIN = (Platform.HOSTS, Platform.RUNNING)
 #: A fact -> (the finding, the remedy) if no reader has shown it.
@@ -67,6 +71,11 @@ class DeploymentFacts:
     def failing(self, name: FactName) -> list[Fact]:
         """The facts of this name that are false or have no source."""
         return [fact for fact in self.facts if fact.name is name and not fact.holds]
+
+    @property
+    def split(self) -> FactName | None:
+        """The false fact by which the nodes are not one cluster, or the servers not one ensemble."""
+        return next(filter(self.is_false, (FactName.CLUSTER, FactName.ENSEMBLE)), None)
 
     def is_false(self, name: FactName) -> bool:
         """Whether the input contradicts the fact."""
@@ -95,6 +104,8 @@ def deployment_of(
         *description.facts,
         *more,
         *machine_facts(sites, partial(_usual_machines, description)),
+        *cluster_facts(description.identities, (item.value for item in server_lines(description.zookeeper_properties))),
+        *_of_quorum_racks(description, spec),
         *_of_quorum(description, spec),
         *_of_topics(description, typed),
         *_of_guesses(description, typed, FactName.NO_OTHER_TOPICS in vouched),
@@ -160,6 +171,16 @@ def _of_quorum(description: Description, spec: RunSpec) -> list[Fact]:
         assumed(FactName.ENSEMBLE, "the servers of zookeeper.connect form one ensemble"),
         assumed(FactName.ZOOKEEPER_STORAGE, "ZooKeeper's folders are on a lasting disk"),
     ]
+
+
+def _of_quorum_racks(description: Description, spec: RunSpec) -> list[Fact]:
+    """Return an open fact if the brokers have racks, and nothing shows those of the quorum."""
+    if not any(spec.shape.racks) or has_quorum_racks(spec.shape, spec.mode) or description.platform is Platform.MSK:
+        return []
+    whose, remedy = "ZooKeeper servers", "check that they are at three sites"
+    if spec.mode == "kraft":
+        whose, remedy = "controllers", "give each controller's file with a broker.rack"
+    return [guessed(f"it is a guess that no rack holds half of the quorum's {whose}", "", remedy, Affects.RACKS)]
 
 
 def _usual_machines(description: Description, site: Site) -> Fact | None:

@@ -6,6 +6,7 @@ from dataclasses import dataclass, replace
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.errors import InputError
 from fencepost.model.configuration.cluster.precedence import UNCLEAN, Version
+from fencepost.model.configuration.effective import SHORTENED_BY
 from fencepost.model.configuration.known import KAFKA_VERSION, RELEASE_OF_MODE
 from fencepost.model.configuration.releases import nearest_release
 
@@ -64,4 +65,15 @@ def with_release_defaults(spec: RunSpec, release: Release) -> RunSpec:
         defaults[RETENTION] = "1440"  # KIP-186
     if release.version < (0, 11):
         defaults[UNCLEAN] = "true"  # KIP-106
+    return with_release_timeouts(replace(spec, properties={**defaults, **spec.properties}), release.version)
+
+
+def with_release_timeouts(spec: RunSpec, version: Version | None) -> RunSpec:
+    """Return the spec with the shorter default timeouts of a release before 2.5 (KIP-537), if it is one."""
+    if version is None or version >= (2, 5):
+        return spec
+    # That profile takes given times as they are, and has shortened its own.
+    divisor = SHORTENED_BY if spec.profile == "campaign" else 1
+    defaults_ms = {"zookeeper.session.timeout.ms": 6_000, "replica.lag.time.max.ms": 10_000}
+    defaults = {name: str(time_ms // divisor) for name, time_ms in defaults_ms.items()}
     return replace(spec, properties={**defaults, **spec.properties})

@@ -23,14 +23,14 @@ from typing import NamedTuple
 
 from fencepost.harness.advice.cluster.layout import Layout
 from fencepost.harness.advice.cluster_files.described.machines import Machine
-from fencepost.harness.advice.results.rows import EXPIRY, ROWS
+from fencepost.harness.advice.results.rows import EXPIRY, GC_PAUSE, ROWS
 from fencepost.harness.simulation.workload import TOPICS
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.nemesis.core.faults import Fault
 
 #: The kinds of failure by the names of their faults, mildest first.
 STOP, CRASH, ISOLATION, POWER, DISK = KINDS = ("shutdown", "kill", "isolate", "power-loss", "wiped-disk")
-LOG_DIRECTORY, FULL_DISK = "log-directory-failure", "full-disk"
+LOG_DIRECTORY, FULL_DISK, PAUSE = "log-directory-failure", "full-disk", "pause"
 LEADER = 0
 PARTITION, OFFSETS_PARTITION = f"{TOPICS[0]}-0", f"{OFFSETS_TOPIC}-0"
 #: These cover the others: a stop or an isolation destroys no more than a crash.
@@ -145,8 +145,9 @@ def _controller_alone(layout: Layout, kind: str, active: int) -> Iterator[Entry]
 
 
 def _over_time(layout: Layout) -> Iterator[Entry]:
-    """A disk fills up, or offsets expire."""
+    """A process pauses, a disk fills up, or offsets expire."""
     active = layout.controllers[0]
+    yield Entry(GC_PAUSE, FailureScenario((Hit(PAUSE, LEADER),), active), is_key=True)
     for position in (LEADER, *layout.replicas[1:2]):
         yield Entry("full-disk", FailureScenario((Hit(FULL_DISK, position),), active), is_key=position == LEADER)
     # The broker halts at its next write, which may come before a follower has fetched the last one.

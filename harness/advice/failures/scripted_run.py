@@ -135,9 +135,11 @@ class ScriptedRun:
             groups_us = UNTIL_REPAIRED_US
         outcome = self._read_back(had_empty_leader, writes_us, groups_us if self._has_groups else None)
         outcome.evidence.gap(*driver.skipped)
+        # In a rolling restart the repairs end the outages of a quorum that needs all its members.
+        needs_repair = scenario.is_rolling and len(self._layout.quorum) < 3
         return replace(
             outcome,
-            controller_us=controller_outage_us(found),
+            controller_us=outcome.controller_us or (UNTIL_REPAIRED_US if needs_repair else controller_outage_us(found)),
             away=OutageStats.of(found),
             spec=driver.spec() if outcome.loss else None,
         )
@@ -451,6 +453,7 @@ class ScriptedRun:
             outcome,
             records=max(DataLoss.METADATA, self._loss(self._copies.acknowledged)),
             writes_us=PERMANENT_US,
+            controller_us=PERMANENT_US,
             example="the quorum has lost its metadata or its majority, and Kafka cannot serve any topic",
         )
 

@@ -79,6 +79,8 @@ def _is_needed(improvement: Improvement, advice: Advice) -> bool:
 def _effect(improvement: Improvement) -> str:
     what, rows = gains(improvement)[0]
     helps = f"{what} {when(rows)}"
+    if improvement.unblocks_metadata and rows != improvement.unblocks_metadata:
+        helps += ", and the quorum keeps its majority"
     if improvement.stops_writes:
         return f"{helps}; but writes stop in {some(improvement.stops_writes)}"
     return f"{helps}; each write waits for an fsync" if improvement.changes[-1].name == FLUSH else helps

@@ -18,6 +18,7 @@ from fencepost.harness.advice.results.rows import (
     EXPIRED_RECORDS,
     EXPIRY,
     FULL_DISK,
+    GC_PAUSE,
     LOSING_DISKS,
     LOSING_POWER,
     RANDOM,
@@ -49,6 +50,7 @@ _AS_SIMULATED = (
     EXPIRY,
     EXPIRED_RECORDS,
     "isolation",
+    GC_PAUSE,
     "log-dir",
     "disk",
     "controller-disk",
@@ -79,7 +81,7 @@ _AFFECTED: dict[Affects, Collection[str]] = {
     Affects.ALL: ROWS,
     Affects.RACKS: [row for row in ROWS if row.startswith("rack")],
     Affects.FULL_DISKS: [FULL_DISK],
-    Affects.CRASHES: ROWS.keys() - {"rolling-restart", "isolation", EXPIRY, EXPIRED_RECORDS},
+    Affects.CRASHES: ROWS.keys() - {"rolling-restart", "isolation", GC_PAUSE, EXPIRY, EXPIRED_RECORDS},
 }
 
 

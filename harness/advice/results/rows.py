@@ -25,6 +25,7 @@ class FailureRow:
 
 
 RANDOM, EXPIRY = "random", "expired-offsets"
+GC_PAUSE = "gc-pause"
 FULL_DISK, EXPIRED_RECORDS = "full-disk", "expired-records"
 #: How long the group of the row EXPIRY has no members: a long weekend.
 PAUSE_MINUTES = 3 * 1440
@@ -34,6 +35,7 @@ ROWS = {
         FailureRow("rolling-restart", "all nodes are restarted, one at a time"),
         FailureRow("broker", "one broker stops or crashes"),
         FailureRow("isolation", "one broker is cut off from the network"),
+        FailureRow(GC_PAUSE, "one broker pauses until it has lost its partitions, and then goes on"),
         FailureRow("power", "one broker loses power", threat="power-of-one"),
         FailureRow("controller", "one controller or ZooKeeper server fails and keeps its disk", threat="controller"),
         FailureRow(FULL_DISK, "the disk of one broker is full"),
@@ -88,7 +90,18 @@ ROWS = {
 }
 #: The rows in which one node fails; and those with one ordinary failure, which may hit a whole rack.
 ONE_NODE = frozenset(
-    ("rolling-restart", "broker", "isolation", "power", "controller", "full-disk", "log-dir", "disk", "controller-disk")
+    (
+        "rolling-restart",
+        "broker",
+        "isolation",
+        GC_PAUSE,
+        "power",
+        "controller",
+        "full-disk",
+        "log-dir",
+        "disk",
+        "controller-disk",
+    )
 )
 ONE_FAILURE = ONE_NODE | {"rack"}
 #: The rows of planned work, with at most one failure of a broker during it.

@@ -106,6 +106,18 @@ class RowResult:
         return _longest(outcome.controller_us for outcome in self.outcomes)
 
     @property
+    def stops_metadata(self) -> bool:
+        """Whether no leader can be elected, no topic created and no broker started until a repair."""
+        return (self.controller_us or 0) >= UNTIL_REPAIRED_US
+
+    @property
+    def metadata_can_change(self) -> bool | None:
+        """The opposite of `stops_metadata`; None if the runs do not show it."""
+        if self.stops_metadata:
+            return False
+        return None if self.controller_us is None or self.doubts_about_downtime else True
+
+    @property
     def verdict(self) -> str:
         """Whether the data survives."""
         return decide(bool(self.loss), self.evidence)

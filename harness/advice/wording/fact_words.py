@@ -36,6 +36,9 @@ WORDING = {
         "Fit the heap",
         "nodes get killed when their heap grows",
     ),
+    FactName.CLUSTER: FactWording(
+        "the nodes form one cluster", "one cluster", "Form one cluster", "the nodes are not one cluster"
+    ),
     FactName.ENSEMBLE: FactWording(
         "the ZooKeeper servers form one ensemble",
         "one ensemble",

@@ -18,9 +18,10 @@ from fencepost.harness.advice.cluster.deployment import DeploymentFacts
 from fencepost.harness.advice.cluster.flaws import exposures
 from fencepost.harness.advice.cluster.layout import has_quorum_racks
 from fencepost.harness.advice.cluster.subjects import AdviceSubject
+from fencepost.harness.advice.failures.pauses import pause_limits
 from fencepost.harness.advice.names import some, some_topics
 from fencepost.harness.advice.results.outcome import PERMANENT_US, UNTIL_REPAIRED_US, DataLoss
-from fencepost.harness.advice.results.rows import RANDOM, ROWS
+from fencepost.harness.advice.results.rows import GC_PAUSE, RANDOM, ROWS
 from fencepost.harness.advice.results.table import RowResult, Table, verdict_of
 from fencepost.harness.advice.wording.fact_words import WORDING, assumed_line, faults
 from fencepost.harness.runtime.text.words import joined
@@ -31,7 +32,7 @@ from fencepost.model.configuration.cluster.precedence import ELR, ELR_BY_DEFAULT
 from fencepost.model.configuration.known import TOPIC_PROPERTIES
 from fencepost.model.configuration.modelled import NEVER
 
-HEADS = ("failure", "records", "offsets", "dups", "writes stop", "groups stop")
+HEADS = ("failure", "records", "offsets", "dups", "writes stop", "groups stop", "meta")
 _LOSS_CELLS = {DataLoss.KEPT: "kept", DataLoss.COPY_LEFT: "LOST*", DataLoss.METADATA: "LOST+", DataLoss.NO_COPY: "LOST"}
 LOSS_WORDS = {
     DataLoss.COPY_LEFT: "a copy is left, but Kafka elects a replica without it",
@@ -61,7 +62,21 @@ def group_sections(group: Assessment, times: int, advice: Advice) -> list[Sectio
     topics = [Section(_topics(group.subject))] if group.subject.topics or len(advice.groups) > 1 else []
     changes = [] if advice.interrupted else _changes(group, times, advice.deployment)
     rows = [_cells(name, row, times) for name, row in group.table.items()]
-    return [*topics, _summary(group), *changes, Section(rows=rows, lines=_legend(group.table))]
+    pauses = [(GC_PAUSE, line) for line in _pause_lines(group.subject, times) if GC_PAUSE in group.table]
+    return [*topics, _summary(group), *changes, Section(rows=rows, lines=[*_legend(group.table), *pauses])]
+
+
+def _pause_lines(subject: AdviceSubject, times: int) -> list[str]:
+    return [
+        f"{limit.role} fails over after {pause_words(limit.timeout_us, times)} ({limit.setting}); "
+        f"{pause_words(limit.earliest_us, times)} can be enough"
+        for limit in pause_limits(subject.spec)
+    ]
+
+
+def pause_words(time_us: int, times: int) -> str:
+    """Format the length of a pause in the seconds of the user's cluster."""
+    return f"{round(time_us * times / 1_000_000, 1):g} s"
 
 
 def _topics(subject: AdviceSubject) -> str:
@@ -177,6 +192,7 @@ def gains(improvement: Improvement) -> list[tuple[str, Sequence[str]]]:
         "offsets are kept": softened(OFFSETS_KEPT),
         "a copy is left": softened(COPY_LEFT),
         "no duplicates": improvement.deduplicates,
+        "the quorum keeps its majority, and metadata can change": improvement.unblocks_metadata,
     }
     return [(gain, names) for gain, names in rows.items() if names]
 
@@ -222,7 +238,9 @@ def _cells(name: str, row: RowResult, times: int) -> tuple[str, ...]:
 
     without_duplicates = "no" if is_known else "?"
     duplicates = "yes" if row.duplicates else without_duplicates
-    return name, data(row.records), data(row.offsets), duplicates, downtime(row.writes_us), downtime(row.groups_us)
+    metadata = {True: "ok", False: "STOP", None: "-" if row.controller_us is None else "?"}[row.metadata_can_change]
+    downtimes = downtime(row.writes_us), downtime(row.groups_us)
+    return name, data(row.records), data(row.offsets), duplicates, *downtimes, metadata
 
 
 def _legend(table: Table) -> list[tuple[str, str]]:
@@ -235,14 +253,7 @@ def _legend(table: Table) -> list[tuple[str, str]]:
     downtimes_us = [time_us or 0 for row in rows for time_us in (row.writes_us, row.groups_us)]
     if any(UNTIL_REPAIRED_US <= time_us < PERMANENT_US for time_us in downtimes_us):
         lines.append(("while", "unavailable until the nodes are back, however long that takes"))
-    if "controller" in table and (table["controller"].controller_us or 0) >= UNTIL_REPAIRED_US:
-        lines.append(
-            (
-                "note",
-                "in the row controller, the cluster has no controller until the node is repaired: no "
-                "failover, and no new topics",
-            )
-        )
+    lines.append(("meta", "whether metadata can still change; STOP: no failover, new topic or broker start"))
     if RANDOM in table and table[RANDOM].loss:
         lines.append((RANDOM, f"the worst loss came after these faults: {', '.join(table[RANDOM].losing[0].faults)}"))
     reasons: dict[str, list[str]] = {}

@@ -25,7 +25,7 @@ from fencepost.harness.cli.options import (
     refuse,
 )
 from fencepost.harness.cli.values import FLAG, Choice, IntRange, Name, Text
-from fencepost.histories.errors import EXIT_CODES, InputError
+from fencepost.histories.errors import EXIT_CODES, EXIT_VALID, InputError
 from fencepost.histories.suggestions import did_you_mean
 
 if TYPE_CHECKING:
@@ -56,6 +56,8 @@ _LISTS = f"{_listing('Rows', ROWS)}\n\n{_listing('Facts', FactName)}"
 class AdviseOptions(SimulationOptions):
     must_survive: tuple[str, ...]
     must_stay_writable: tuple[str, ...]
+    rows: tuple[str, ...]
+    show_input: bool
     assume: tuple[str, ...]
     permanent: tuple[str, ...]
     not_a_store: tuple[str, ...]
@@ -97,6 +99,8 @@ class AdviseOptions(SimulationOptions):
     "For CI: exit with 1 if one of these failures blocks writes until it is repaired.",
     multiple=True,
 )
+@Option("--rows", _ROWS, "Simulate only these failures, and those of the gates.", "all", multiple=True)
+@Option("--show-input", FLAG, "Print only what was read: nodes, settings, topics and facts. Nothing is simulated.")
 @Option("--assume", _FACTS, "Assert facts that the files do not show, or that differ in production.", multiple=True)
 @Option("--permanent", Text("topic,..."), "Topics whose records must never expire. * matches any text.", multiple=True)
 @Option(
@@ -138,7 +142,7 @@ def advise(options: AdviseOptions) -> int:
     change, then lists the failures, mildest first. The exit code is 1 if any row loses data, unless --must-survive or
     --must-stay-writable names the rows that count.
     """
-    from fencepost.harness.cli.commands import migration_advice
+    from fencepost.harness.cli.commands import advise_input, migration_advice
     from fencepost.harness.cli.run_spec import build_spec
 
     form = "json" if options.as_json else options.form
@@ -149,18 +153,34 @@ def advise(options: AdviseOptions) -> int:
         if is_given:
             refuse((other, "migration", "form", "as_json", "verbose"), f"cannot be used with --{name}; use one of them")
             options = replace(options, budget=0)  # no minimal failure is printed, so none is shrunk
+    if options.show_input:
+        refuse(
+            ("must_survive", "must_stay_writable", "rows", "junit", "patch", "reassignment", "migration"),
+            "cannot be used with --show-input, which assesses nothing; use one of them",
+        )
     if not options.migration:
         refuse(("partitions", "topics"), "use it with --migration")
         return _advise_failures(options, form)
     refuse(
-        ("must_survive", "must_stay_writable", "assume", "kafka_version", "permanent", "not_a_store", "volume_size"),
+        (
+            "must_survive",
+            "must_stay_writable",
+            "rows",
+            "assume",
+            "kafka_version",
+            "permanent",
+            "not_a_store",
+            "volume_size",
+        ),
         "cannot be used with --migration, which has no table",
     )
     counts = migration_advice.numbers(options.partitions, options.topics)
     migration_advice.check_files(options)
     options = replace(options, mode="migration", profile=options.profile or "kafka-defaults")
     asked = build_spec(options.first, options, lists_preconditions=True)
-    return migration_advice.advise_migration(asked, *counts, options.jobs, form, options.dask, options.junit)
+    return migration_advice.advise_migration(
+        asked, *counts, options.jobs, form, options.dask, options.junit, advise_input.example_of(options, asked)
+    )
 
 
 def _advise_failures(options: AdviseOptions, form: str) -> int:
@@ -169,7 +189,7 @@ def _advise_failures(options: AdviseOptions, form: str) -> int:
     from fencepost.harness.advice.cluster.deployment import deployment_of
     from fencepost.harness.advice.failures.stalls import measure_stalls
     from fencepost.harness.advice.fixes.remedies import remedies_of, with_fitting_limits
-    from fencepost.harness.cli.commands import advise_output, advise_patch, shrink_output
+    from fencepost.harness.cli.commands import advise_input, advise_output, advise_patch, shrink_output
     from fencepost.harness.cli.configuration_files import named
     from fencepost.harness.cli.run_spec import build_spec
     from fencepost.harness.results.runs.cluster_under_test import cluster_under_test
@@ -198,12 +218,15 @@ def _advise_failures(options: AdviseOptions, form: str) -> int:
     known = inputs.circumstances_of(release, given.description, given.topics, bool(given.consumers.items))
     outlook = _outlook(options, given.description, groups)
     deployment = deployment_of(given.description, spec, _vouched(options), typed, outlook.open_facts())
-    known = replace(known, deployment=deployment, outlook=outlook)
+    known = replace(known, deployment=deployment, outlook=outlook, example=advise_input.example_of(options, asked))
+    cluster = replace(cluster_under_test(spec), release=release.name)
+    if options.show_input:
+        advise_input.print_input(asked, cluster, known, form)
+        return EXIT_VALID
     assessment.check_gates(groups, plan, known.outlook)
     check_store(plan.store)
     remove_junit(options.junit)
     # Simulate the failures of each row, and shrink a run that loses data.
-    cluster = replace(cluster_under_test(spec), release=release.name)
     with pools(options.dask, options.jobs) as make_pool, Progress() as watch:
         advice = assessment.advise(
             groups, release, replace(plan, make_pool=make_pool), watch, shrink_output.progress_callback(watch), known
@@ -251,6 +274,7 @@ def _plan(options: AdviseOptions, form: str) -> "AssessmentOptions":
         _rows("--must-stay-writable", options.must_stay_writable),
         explains_threats=form == "json",
         shrink_runs=_SHRINK_RUNS if budget_us is None else None,
+        only_rows=_rows("--rows", options.rows),
     )
 
 

@@ -79,7 +79,7 @@ class Answer:
     def summary(self) -> Summary:
         """What to do."""
         of_lines = [remark for remark in self.without_effect if remark in self.asked.notes]
-        return summary_of(self.advice, of_lines, self.remedies, self.without_effect[len(of_lines) :])
+        return summary_of(self.advice, of_lines, self.remedies, self.without_effect[len(of_lines) :], self.times)
 
     def first_sections(self) -> list[Section]:
         """Return the headline with the needed changes, and the gates."""
@@ -91,7 +91,11 @@ class Answer:
         places = [Section("Where to make the changes", lines=edits)] if edits else []
         steps = [(f"{place}.", f"{step.text} ({step.flaw})") for place, step in enumerate(self.remedies.order, 1)]
         order = [Section("The safe order of the changes", lines=steps)] if steps else []
-        return [Section(summary.headline, lines=lines), *order, *places, *words.gates_section(self.advice)]
+        example, left_out = self.advice.example, self.advice.left_out
+        lines += [("left out", ", ".join(left_out))] if left_out else []
+        lines += [("gates", example.gap)] if example and example.gap and self.advice.plan.gated else []
+        first = [Section(example.sentence)] if example else []
+        return [*first, Section(summary.headline, lines=lines), *order, *places, *words.gates_section(self.advice)]
 
     @property
     def directory(self) -> Path | None:
@@ -178,11 +182,11 @@ def print_screen(answer: Answer) -> None:
 def print_text(answer: Answer) -> None:
     """Print the whole answer as text."""
     page = Printer()
-    _print_sections(page, answer.first_sections(), is_first=True)
+    print_sections(page, answer.first_sections(), is_first=True)
     page.line()
     output.print_cluster(as_shown(answer), answer.asked.warnings)
     output.print_detail(page, "assumed", words.assumptions(answer.advice))
-    _print_sections(page, answer.sections())
+    print_sections(page, answer.sections())
     minimal = answer.minimal_failure()
     if minimal is not None:
         page.line()
@@ -192,7 +196,8 @@ def print_text(answer: Answer) -> None:
         output.print_report_line(page, answer.directory)
 
 
-def _print_sections(page: Printer, sections: Sequence[Section], is_first: bool = False) -> None:
+def print_sections(page: Printer, sections: Sequence[Section], is_first: bool = False) -> None:
+    """Print sections as text, with an empty line before each but the first of the output."""
     for number, section in enumerate(sections):
         if number or not is_first:
             page.line()
@@ -220,10 +225,10 @@ def print_markdown(answer: Answer) -> None:
         *(f"assumed: {line}" for line in words.assumptions(answer.advice)),
     ]
     lines = [
-        *_markdown(answer.first_sections())[1:],
+        *markdown_lines(answer.first_sections())[1:],
         "",
         *(f"> {escaped(line)}  " for line in given),
-        *_markdown(answer.sections()),
+        *markdown_lines(answer.sections()),
     ]
     minimal, report = answer.minimal_failure(), output.report_file(answer.directory)
     if minimal is not None:
@@ -235,7 +240,8 @@ def print_markdown(answer: Answer) -> None:
     say(*lines)
 
 
-def _markdown(sections: Sequence[Section]) -> list[str]:
+def markdown_lines(sections: Sequence[Section]) -> list[str]:
+    """Return sections as Markdown, with an empty line before each."""
     lines: list[str] = []
     for section in sections:
         if section.heading:

@@ -9,10 +9,11 @@ The command calls `numbers` and `check_files` to validate its options, reads the
   crash during it (`advice.crashes`), and how to roll it back. `WORDS` has the fixed texts of each step.
 """
 
-from dataclasses import replace
+from dataclasses import asdict, replace
 from pathlib import Path
 
 from fencepost.harness.advice.assessing import migration
+from fencepost.harness.advice.cluster.example import ExampleCluster
 from fencepost.harness.advice.wording import migration_words
 from fencepost.harness.advice.wording.migration_words import WORDS, basis, sizes, totals, worst
 from fencepost.harness.cli.commands.advise_output import escaped
@@ -62,7 +63,14 @@ def numbers(partitions: int | None, topics: int | None) -> tuple[int, int]:
 
 
 def advise_migration(
-    asked: RunOptions, partitions: int, topics: int, jobs: int, form: str, dask: str | None, junit: Path | None
+    asked: RunOptions,
+    partitions: int,
+    topics: int,
+    jobs: int,
+    form: str,
+    dask: str | None,
+    junit: Path | None,
+    example: ExampleCluster | None,
 ) -> int:
     """Print the answer in the given format. The exit code is 1 if a setting blocks the migration.
 
@@ -79,6 +87,8 @@ def advise_migration(
         upgraded.pop(PROTOCOL_VERSION, None)
     benchmark = migration.benchmark_cluster(replace(spec, properties=upgraded), partitions, topics)
     remove_junit(junit)
+    if example and form != "json":
+        Printer().line(example.sentence)
     if form == "text":
         output.print_cluster(cluster, asked.warnings)
     with pools(dask, jobs) as make_pool, Progress() as watch:
@@ -87,7 +97,7 @@ def advise_migration(
         readiness = {"ready": not is_blocked, "preconditions": [each._asdict() for each in asked.preconditions]}
         # "judged" is the configuration that was simulated.
         data = {"judged": cluster.to_data(), **migration_words.to_data(advice), "may_decide": asked.may_decide}
-        output.print_json(data | readiness)
+        output.print_json(data | readiness | {"example_cluster": example and asdict(example)})
     elif form == "markdown":
         # `surprises` are remarks on settings that may not do what the user expects.
         _print_markdown(advice, [*cluster.lines(), *cluster.surprises, *asked.warnings], asked)

@@ -1,7 +1,7 @@
 """Recognizes values of Bitnami's chart, and reads them with each version that may be deployed.
 
 Values may be under `kafka:`, or under the alias in `Chart.yaml`, whose `values.yaml` is always applied first. Later
-files win.
+files win. Without a `Chart.yaml` or another sign of a parent chart, it is a guess whether `kafka:` applies.
 """
 
 from collections.abc import Iterator, Sequence
@@ -49,12 +49,35 @@ _COMMON_KEYS = (
 )
 #: Keys with which other charts count their nodes or configure them. This chart would ignore them.
 _FOREIGN_KEYS = ("replicas", "brokers", "imageTag", "env", "environment", "serverProperties", "statefulset", "cluster")
+#: Beside a block `kafka`, the first keys suggest that the file is for this chart itself, and the second prove nothing.
+_OF_NODES = {"controller", "broker", "listeners", "externalAccess", "extraConfig", "provisioning", "sasl", "heapOpts"}
+_OF_ANY_CHART = {
+    *("global", "image", "nameOverride", "fullnameOverride", "replicaCount", "persistence", "resources", "service"),
+    *("metrics", "zookeeper", "auth", "tls", "rbac", "serviceAccount", "volumePermissions", "networkPolicy"),
+}
 _ONLY_OF_KAFKA = ("kafka", "extraConfig", "extraConfigYaml", "overrideConfiguration", "defaultReplicationFactor")
 
 
 def _values(top: Any) -> Any:
     """The chart's values, which are under `kafka` where it is a dependency of another chart."""
-    return mapping_at(top, "kafka") or top
+    return top if _has_own_keys(top) else mapping_at(top, "kafka") or top
+
+
+def _has_own_keys(values: Any) -> bool:
+    return any(at(values, *keys) is not None for keys in _OWN_KEYS)
+
+
+def _doubtful_blocks(documents: Sequence[Any]) -> Iterator[Fact]:
+    """Yield an open fact for each block `kafka` that the chart may ignore, because nothing shows a parent chart."""
+    for top in map(mapping_at, documents):
+        if not mapping_at(top, "kafka"):
+            continue
+        beside = top.keys() - {"kafka"}
+        has_parent = at(top, "kafka", "enabled") is not None or bool(beside - _OF_ANY_CHART)
+        if _has_own_keys(top) or beside & _OF_NODES or not has_parent:
+            origin = next(key.origin for key in top if key == "kafka")
+            finding = "the chart ignores the block kafka, unless it is a dependency of another"
+            yield guessed(finding, origin, f"move its keys to the top, give Chart.yaml, {PIPE_HELM}")
 
 
 def is_bitnamis(top: Any, text: str, path: Path) -> bool:
@@ -70,7 +93,7 @@ def is_bitnamis(top: Any, text: str, path: Path) -> bool:
         return False
     if any(key in values for key in _FOREIGN_KEYS) or image_of(repository or "").maker is not None:
         return False
-    if any(at(values, *keys) is not None for keys in _OWN_KEYS):
+    if _has_own_keys(values):
         return True
     if "configurationOverrides" in values:
         return False  # a key of Confluent's chart
@@ -127,6 +150,8 @@ def read_helm(documents: Sequence[Any], path: Path, options: ChartOptions) -> De
         _merge_container_facts(description, [other for other in results.values() if isinstance(other, Description)])
     if dependency is not None:
         description.read_files |= {(folder / file).resolve() for file in versions.CHART_FILES}
+    else:
+        description.facts += _doubtful_blocks(documents)
     return description
 
 

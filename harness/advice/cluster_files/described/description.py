@@ -20,6 +20,7 @@ from fencepost.harness.advice.cluster_files.described.facts import (
     guessed,
     merged_facts,
 )
+from fencepost.harness.advice.cluster_files.described.identities import NodeIdentity
 from fencepost.harness.advice.cluster_files.described.machines import Site
 from fencepost.harness.advice.cluster_files.described.slots import HostedLimits, NodeGroup
 from fencepost.harness.advice.cluster_files.described.stores import Store
@@ -101,6 +102,7 @@ class Description:
     notes: what was assumed or left out, one line each.
     is_reported: running brokers reported the settings of `nodes`, so they are in effect.
     facts: what the readers found about storage, the ensemble and reassignments.
+    identities: those of the nodes, unless a chart or an operator assigns them.
     sites: where the nodes run, unless only their addresses show it.
     unread_zookeeper_file: without those, such a file in a given folder.
     groups: where the files configure the nodes; a report of a running cluster has none.
@@ -127,6 +129,7 @@ class Description:
     unmodelled: list[Property] = field(default_factory=list)
     platform: Platform = Platform.UNKNOWN
     facts: list[Fact] = field(default_factory=list)
+    identities: list[NodeIdentity] = field(default_factory=list)
     sites: list[Site] = field(default_factory=list)
     zookeeper_files: list[list[Property]] = field(default_factory=list)
     unread_zookeeper_file: str | None = None

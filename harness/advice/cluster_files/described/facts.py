@@ -27,6 +27,7 @@ class FactName(StrEnum):
 
     ALL_READ = "all-input-read"
     GUESSES = "right-guesses"
+    CLUSTER = "one-cluster"
     ENSEMBLE = "one-ensemble"
     STORAGE = "lasting-storage"
     ZOOKEEPER_STORAGE = "lasting-zookeeper-storage"

@@ -16,11 +16,13 @@ from typing import NamedTuple
 from fencepost.harness.advice.cluster_files.described.description import (
     Description,
     Platform,
+    node_id_of,
     roles_of,
     values_of,
     with_plain_listeners,
 )
 from fencepost.harness.advice.cluster_files.described.facts import PIPE_COMPOSE, Fact, guessed, unread
+from fencepost.harness.advice.cluster_files.described.identities import chroot_of, identity_of, missing_voters
 from fencepost.harness.advice.cluster_files.described.storage import COMMENT
 from fencepost.harness.advice.cluster_files.docker.compose_services import containers_of
 from fencepost.harness.advice.cluster_files.docker.containers import (
@@ -40,8 +42,10 @@ from fencepost.harness.advice.cluster_files.syntax.relevance import may_change_c
 from fencepost.harness.formats.compose.interpolation import interpolated
 from fencepost.harness.formats.compose.project import Source, default_files, read_project, sources_of
 from fencepost.harness.formats.yaml_tree import mapping_at
+from fencepost.model.configuration.cluster.precedence import OFFSETS_REPLICATION, REPLICATION
 from fencepost.model.configuration.environment import unquoted
 from fencepost.model.configuration.properties_file import Property, PropertyError, read_properties_file, read_text
+from fencepost.model.configuration.values import whole_number
 
 _NAMED_AS_A_NODE = re.compile(r"(?:kafka|broker|controller)[-_]?\d*")
 _OVERRIDE = re.compile(r"--override[ =]+[\"']?([\w.]+)=(\S*)")
@@ -94,6 +98,7 @@ def read_compose(files: Sequence[Source], env_files: Sequence[Path], home: Path 
         _add_nodes(service, properties, source, description)
     if not values_of(members[0].properties).get("process.roles"):  # ZooKeeper mode
         read_ensemble([_zookeeper(service) for service in ensemble], members[0].properties, description)
+    description.facts += missing_voters(description.identities)
     description.release = oldest_release(service for service, _ in members)
     for service in services:
         scripted = with_scripts(service, description)
@@ -178,6 +183,7 @@ def _add_nodes(service: ComposeService, properties: list[Property], source: str,
     if service.replicas > 1:
         # Replicas cannot share an id, so treat their ids as generated.
         properties = [item for item in properties if item.name != "broker.id"]
+    description.identities.append(identity_of(service.name, properties, service.variables, service.command))
     description.nodes += [
         (f"{source} (service {service.name})", with_plain_listeners(properties, service.origin))
         for _ in range(service.replicas)
@@ -235,6 +241,8 @@ def _largest_cluster(members: list[_KafkaService], source: str, notes: list[str]
         merged.members.append(member)
         clusters.append(merged)
     largest = max((cluster.members for cluster in clusters), default=[], key=_broker_count)
+    if len(clusters) > 1 and _is_split(largest, members):
+        return members
     if len(clusters) > 1:
         taken = [service.name for service, _ in largest]
         notes.append(
@@ -244,13 +252,23 @@ def _largest_cluster(members: list[_KafkaService], source: str, notes: list[str]
     return largest
 
 
+def _is_split(largest: list[_KafkaService], members: list[_KafkaService]) -> bool:
+    """Whether the nodes were meant as one cluster: their ids differ, and only together can they hold the replicas."""
+    values = values_of(largest[0].properties)
+    replicas = max(whole_number(values.get(name, "")) or 1 for name in (REPLICATION, OFFSETS_REPLICATION))
+    return (
+        _broker_count(largest) < replicas <= _broker_count(members)
+        and len({node_id_of(properties) for _, properties in members}) == len(members)
+        and len({"process.roles" in values_of(properties) for _, properties in members}) == 1
+    )
+
+
 def _quorum_of(member: _KafkaService) -> set[str]:
     """Return the hosts of a node's controllers, or those of its ZooKeeper servers with the chroot."""
     values = values_of(member.properties)
     if not values.get("process.roles"):
         connect = values["zookeeper.connect"]
-        _, _, chroot = connect.partition("/")
-        return {f"{host}/{chroot}" for host in hosts_of(connect)}
+        return {host + chroot_of(connect) for host in hosts_of(connect)}
     voters = values.get("controller.quorum.voters") or values.get("controller.quorum.bootstrap.servers", "")
     return {member.service.name if host in ("localhost", "127.0.0.1") else host for host in hosts_of(voters)}
 

@@ -31,6 +31,7 @@ from fencepost.harness.advice.cluster_files.described.description import (
 from fencepost.harness.advice.cluster_files.described.facts import (
     unread,
 )
+from fencepost.harness.advice.cluster_files.described.identities import identity_of
 from fencepost.harness.advice.cluster_files.described.staying_up import probe_facts
 from fencepost.harness.advice.cluster_files.described.storage import (
     DIRECTORY_SETTINGS,
@@ -247,6 +248,9 @@ def _pod(
         ]
     if "broker" in roles_of(properties):
         description.facts += probe_facts(service.name, container.own, [*properties, *variables], service.origin)
+    # A start script often computes the id in a way that is not read, so pods are compared without it.
+    shared = [item for item in properties if item.name not in ("node.id", "broker.id")]
+    description.identities.append(identity_of(f"{service.name}-{ordinal}", shared, service.variables, service.command))
     properties = _visible(properties)
     description.groups.append(node_group(service, properties, file))
     note_storage(service, properties, bool(file), description)
@@ -313,14 +317,16 @@ def _visible(properties: Sequence[Property]) -> list[Property]:
 
 
 def _check_one_cluster(groups: Sequence[_Group]) -> None:
-    def store(pod: Sequence[Property]) -> str:
+    def store(pod: Sequence[Property]) -> set[str]:
         """Return the addresses of the pod's metadata store without domains, so that zk and zk.svc are equal."""
         values = values_of(pod)
         # The parts of an IP address are no domain.
-        return re.sub(r"\.(?!\d)[^:,]*|\s", "", values.get("zookeeper.connect") or values.get(_VOTERS, ""))
+        servers = re.sub(r"\.(?!\d)[^:,]*|\s", "", values.get("zookeeper.connect") or values.get(_VOTERS, ""))
+        return set(servers.partition("/")[0].split(",")) - {""}
 
     stated = [(container.service, store(pods[0])) for container, pods in groups if store(pods[0])]
-    other = next((service for service, its in stated if its != stated[0][1]), None)
+    stated.sort(key=lambda group: -len(group[1]))
+    other = next((service for service, its in stated if its.isdisjoint(stated[0][1])), None)
     if other is not None:
         raise PropertyError(
             f"{other.origin}: {other.name} and {stated[0][0].name} have different controllers or "

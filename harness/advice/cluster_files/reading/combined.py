@@ -19,6 +19,7 @@ from fencepost.harness.advice.cluster_files.described.description import (
     Description,
     Node,
     Platform,
+    node_id_of,
     roles_of,
     values_of,
 )
@@ -26,6 +27,7 @@ from fencepost.harness.advice.cluster_files.described.facts import (
     PIPE_TERRAFORM,
     unread,
 )
+from fencepost.harness.advice.cluster_files.described.identities import identity_of
 from fencepost.harness.advice.cluster_files.described.slots import NodeGroup, Slot, lines_slot
 from fencepost.harness.advice.cluster_files.described.storage import note_host_storage
 from fencepost.harness.advice.cluster_files.described.stores import named_stores
@@ -41,6 +43,8 @@ from fencepost.harness.advice.cluster_files.reading.forms import File, Form, rec
 from fencepost.harness.advice.cluster_files.reading.leftovers import SHIPPED_EXAMPLES, leftover_facts
 from fencepost.harness.advice.cluster_files.reading.tool_reports import add_reports, add_unknown_brokers
 from fencepost.harness.advice.cluster_files.syntax.positions import file_of
+from fencepost.harness.advice.cluster_files.syntax.relevance import is_backup
+from fencepost.harness.advice.names import some
 from fencepost.model.configuration.cluster.precedence import (
     MIN_ISR,
     OFFSETS_REPLICATION,
@@ -101,6 +105,7 @@ def read_cluster_files(paths: Iterable[Path], chart_version: str | None = None) 
     if chart_version is not None and not by_form[Form.HELM]:
         raise PropertyError("--chart-version: use it with --cluster-file and the values of Bitnami's chart")
     description = _declared(by_form, chart)
+    _add_formatted_ids(all_files, description)
     description.stores = [store for own in stores.values() for store in own]
     _account_for_rest(by_path, [*folders.values(), Folder(Path(), [], files)], description)
     for file in by_form[Form.ZOOKEEPER]:
@@ -120,6 +125,17 @@ def read_cluster_files(paths: Iterable[Path], chart_version: str | None = None) 
     if description.platform is Platform.HOSTS:
         note_host_storage(description)
     return description
+
+
+def _add_formatted_ids(files: Sequence[File], description: Description) -> None:
+    """Give each node the cluster id in the meta.properties that has its id."""
+    for file in files:
+        if file.path.name == "meta.properties" and (node_id := node_id_of(file.properties)) is not None:
+            cluster_id = {item.name: item for item in file.properties}.get("cluster.id")
+            description.identities = [
+                replace(node, cluster_id=cluster_id) if cluster_id and node.node_id == node_id else node
+                for node in description.identities
+            ]
 
 
 def _is_of_chart(path: Path) -> bool:
@@ -149,6 +165,9 @@ def _account_for_rest(taken: dict[Path, File], folders: Iterable[Folder], descri
     rests = [replace(one, left=[file for file in one.left if file.path.resolve() not in read]) for one in folders]
     of_stores = {file_of(store.origin) for store in description.stores}
     for folder in rests:
+        if backups := [str(file.path.relative_to(folder.path)) for file in folder.left if is_backup(file.path)]:
+            description.notes.insert(0, f"{folder.path}: left out as a backup: {some(backups)}")
+            folder.left[:] = [file for file in folder.left if not is_backup(file.path)]
         if names := [
             str(file.path.relative_to(folder.path))
             for file in folder.left
@@ -220,6 +239,7 @@ def _servers(files: Sequence[File], variables: list[Property]) -> Description:
     """Read a `server.properties` for each node. The variables apply to all and win, as in Kafka's images."""
     nodes = [(str(file.path), filled_in([*file.properties, *kafka_properties(variables)], variables)) for file in files]
     description = Description(nodes, has_node_files=True, platform=Platform.HOSTS)
+    description.identities = [identity_of(*node, variables) for node in nodes]
     _add_groups(description, [lines_slot(file.properties) for file in files])
     return description
 
@@ -229,6 +249,9 @@ def _containers(files: Sequence[File]) -> Description:
     environments = [read_environment(file.path) for file in files]
     nodes = [_container(file, variables) for file, variables in zip(files, environments, strict=True)]
     description = Description(nodes, has_node_files=True, platform=Platform.ENVIRONMENT)
+    description.identities = [
+        identity_of(*node, variables) for node, variables in zip(nodes, environments, strict=True)
+    ]
     _add_groups(description, [_variables_slot(variables) for variables in environments])
     return description
 

@@ -11,6 +11,7 @@ A folder is read with its subfolders, up to 20,000 files. Hidden folders, `node_
 
 import re
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from itertools import islice
 from pathlib import Path
@@ -25,12 +26,13 @@ from fencepost.harness.advice.cluster_files.manifests.kubernetes import resource
 from fencepost.harness.advice.cluster_files.manifests.kustomize import patch_files
 from fencepost.harness.advice.cluster_files.manifests.stateful_sets import has_kafka
 from fencepost.harness.advice.cluster_files.reading.forms import File, Form, recognize
-from fencepost.harness.advice.cluster_files.syntax.relevance import is_never_deployed, may_change_cluster
+from fencepost.harness.advice.cluster_files.syntax.relevance import is_backup, is_never_deployed, may_change_cluster
 from fencepost.harness.formats.compose.project import default_files, read_project, sources_of
 from fencepost.histories.store import SPEC
 from fencepost.model.configuration.properties_file import PropertyError, read_text
 
 MOST_FILES = 20_000
+_MOST_GLANCED_AT, _LARGEST_GLANCED_AT_BYTES = 200, 200_000
 _SUFFIXES = (".properties", ".yaml", ".yml", ".json", ".txt", ".env", ".tf")
 _SKIPPED = ("node_modules", "__pycache__", "site-packages")
 _OF_OPERATORS = (Form.STRIMZI, Form.CONFLUENT_OPERATOR)
@@ -84,6 +86,8 @@ def _is_binary(path: Path) -> bool:
 
 
 def _file(path: Path) -> File:
+    if is_backup(path):
+        return File(path, Form.OTHER, "")
     if path.suffix.lower() in _SUFFIXES:
         try:
             return recognize(path)
@@ -108,6 +112,15 @@ def describes_nodes(file: File) -> bool:
         case Form.ENVIRONMENT:
             return may_change_cluster(file.text)
     return file.form in (Form.SERVER, Form.HELM, Form.CONFLUENT_HELM)
+
+
+def files_of_nodes(folder: Path) -> Iterator[Path]:
+    """Yield the files in a folder, and one level below, that describe nodes. It is for a hint, so it stops early."""
+    paths = (path for pattern in ("*", "[!.]*/*") for path in sorted(folder.glob(pattern)) if path.suffix in _SUFFIXES)
+    for path in islice(paths, _MOST_GLANCED_AT):
+        with suppress(OSError, PropertyError):
+            if path.is_file() and path.stat().st_size < _LARGEST_GLANCED_AT_BYTES and describes_nodes(_file(path)):
+                yield path
 
 
 def chosen(path: Path, files: Sequence[File], usable: set[Form]) -> Folder:

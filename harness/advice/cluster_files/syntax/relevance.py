@@ -3,7 +3,8 @@
 Each file, resource and directive is applied, or has no bearing on Kafka, or leaves the fact `all-input-read` open, so
 that no gate passes. Input has a bearing if it describes nodes, calls a tool that changes topics, or gives a value to a
 setting of replication, partitions, storage or retention, in any spelling. So a script that creates topics has one.
-Comments, documentation, logs, dashboards and files such as `*.example` have none.
+Comments, documentation, logs, dashboards and files such as `*.example` have none. A backup, such as
+`server.properties.bk`, is left out with a note.
 """
 
 import re
@@ -35,10 +36,14 @@ _CHANGES = re.compile(
 )
 _COMMENT = re.compile(r"^[ \t]*(?:#|//).*", re.MULTILINE)
 _NOT_DEPLOYED = re.compile(
-    r"(?:readme|licen[sc]e|notice|changelog|notes)\b.*|.*\.(?:mdx?|rst|adoc|html?|svg|log|example|sample|bak|orig)|.*~"
+    r"(?:readme|licen[sc]e|notice|changelog|notes)\b.*|.*\.(?:mdx?|rst|adoc|html?|svg|log|example|sample)"
     r"|.*\.(?:patch|diff|tfstate|tfstate\.backup)",
     re.IGNORECASE,
 )
+_SPARE = r"(?:ba?c?kp?|backup|old|orig|original|save|prev|copy|rpmsave|dpkg-old|\d{4}-?\d\d-?\d\d)[\d._-]*"
+_BACKUP = re.compile(rf".*(?:~|\.bak|\.orig|\.\w+[._-]{_SPARE})", re.IGNORECASE)
+#: Only for properties: kubectl and Terraform apply a file with their suffix, whatever else its name says.
+_SPARE_PROPERTIES = re.compile(rf"(.+?)[ ._-]+{_SPARE}(\.properties)", re.IGNORECASE)
 
 
 def may_change_cluster(text: str) -> bool:
@@ -48,8 +53,15 @@ def may_change_cluster(text: str) -> bool:
 
 
 def is_never_deployed(path: Path) -> bool:
-    """Whether a file's name shows it to be documentation, a log or a spare copy."""
+    """Whether a file's name shows it to be documentation, a log or an example."""
     return _NOT_DEPLOYED.fullmatch(path.name) is not None
+
+
+def is_backup(path: Path) -> bool:
+    """Whether a file's name shows it to be a spare copy of another."""
+    if spare := _SPARE_PROPERTIES.fullmatch(path.name):
+        return path.with_name(spare[1] + spare[2]).exists()
+    return _BACKUP.fullmatch(path.name) is not None
 
 
 def flat_text(value: Any) -> str:

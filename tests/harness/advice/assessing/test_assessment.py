@@ -581,7 +581,7 @@ def test_the_answer_fits_80_columns_and_its_loss_replays(
 
 def test_markdown_has_a_table_and_keeps_names_whole(advise: Advise) -> None:
     printed = advise("broker", "--format", "markdown", "--must-survive", "broker")[1]
-    assert "| broker | kept | kept | no | 10 s | 10 s | one broker stops or crashes |" in printed
+    assert "| broker | kept | kept | no | 10 s | 10 s | ok | one broker stops or crashes |" in printed
     assert ("\\_\\_consumer\\_offsets" in printed, "**Gates** PASSED" in printed) == (True, True)
 
 

@@ -264,7 +264,7 @@ def test_the_reassignment_spreads_the_replicas_over_racks(advise_files: Advise, 
     assert all(len({broker // 2 for broker in one}) == len(one) for one in moved)
     assert max(Counter(broker for one in moved for broker in one).values()) <= 2
     described(moved)
-    assert advise_files("rack-disks", *options)[0] == 0
+    assert advise_files("rack-disks", *options, "--assume", "right-guesses")[0] == 0
 
 
 def test_a_reassignment_names_no_broker_that_is_not_known(advise: Advise) -> None:
