@@ -176,6 +176,9 @@ class Header(_TypedObject):
     #: [position, point] of each hand-written fault with an `until`.
     until_points: Sequence[tuple[int, str]] = ()
 
+    #: The steps of an operator's procedure, in words. Empty for any other run.
+    steps: Sequence[str] = ()
+
     # A user's program. The checkers' `Facts` and `ClientFacts` have the fields.
     application: Mapping[str, Any] | None = None
     client: Mapping[str, Any] | None = None

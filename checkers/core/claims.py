@@ -21,6 +21,7 @@ from fencepost.checkers.core.gaps import Gap, GapKind
 class ClaimKind(StrEnum):
     """What a claim says. Results list claims in this order."""
 
+    PROCEDURE = "procedure"
     SINGLE_CONTROLLER = "single-controller"
     EPOCH_FENCING = "epoch-fencing"
     COMMITTED_OFFSETS = "committed-offsets"

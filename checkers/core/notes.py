@@ -50,6 +50,8 @@ class NoteKind(StrEnum):
     OPTIONAL_EFFECT = "optional-effect"
     #: A group had records left when the application ended.
     WORK_LEFT = "work-left"
+    #: A procedure split the cluster for a while, or left nodes stopped.
+    PROCEDURE = "procedure"
 
 
 class Note(str):

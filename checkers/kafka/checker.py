@@ -28,6 +28,7 @@ class Target(Enum):
     """The kind of system that a history comes from. Only the simulation reports what its nodes decide."""
 
     SIMULATION = "simulation"
+    PROCEDURE = "a simulated procedure"
     REAL_KAFKA = "real Kafka"
     RELAYED_KAFKA = "a program on real Kafka"
     REAL_ZOOKEEPER = "real ZooKeeper"

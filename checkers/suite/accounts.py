@@ -106,6 +106,7 @@ def count_challenges(header: Header, events: ByKind, claims: Claims) -> None:
     disturbed = sum(one.error not in (None, ABORTED_ON_PURPOSE) for one in all_of(events, ev.Txn))
     disturbed += sum(event.key.startswith(TRANSACTIONS_TOPIC) for event in leaders)
     for kind, challenges in (
+        (ClaimKind.PROCEDURE, len(events.get(ev.StepBegan.F, ()))),
         (ClaimKind.SINGLE_CONTROLLER, max(0, contested - 1)),
         (ClaimKind.EPOCH_FENCING, _refused_requests(header, events)),
         (ClaimKind.METADATA_CONSISTENCY, failovers + restarts),

@@ -72,7 +72,7 @@ class CheckerSet:
         self._failure: str | None = None
         target, mode = _target(header), header.mode
         kinds = [kind for kind in checkers if target in kind.targets]
-        if mode != MIGRATION or target != Target.SIMULATION:
+        if mode != MIGRATION or target not in (Target.SIMULATION, Target.PROCEDURE):
             self._groups = [_Group(header, mode, kinds, self._policy)]
             return
         self._groups = [
@@ -83,6 +83,7 @@ class CheckerSet:
                 (View.MERGED, header, MergedMetadataLog(header), ""),
                 (View.WHOLE, header, None, ""),
             )
+            if any(view in kind.views for kind in kinds)
         ]
 
     @property
@@ -316,6 +317,8 @@ def run_checkers(
 
 
 def _target(header: Header) -> Target:
+    if header.steps:
+        return Target.PROCEDURE
     if header.mode == ENSEMBLE:
         return Target.REAL_ZOOKEEPER
     if header.target == RELAYED_KAFKA:

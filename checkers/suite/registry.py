@@ -61,6 +61,8 @@ from fencepost.checkers.kafka.offsets.committed_offsets import CommittedOffsets
 from fencepost.checkers.kafka.offsets.deletions import OffsetDeletions
 from fencepost.checkers.kafka.offsets.generations import Generations
 from fencepost.checkers.kafka.offsets.owners import OffsetOwners
+from fencepost.checkers.kafka.procedures.data import ProcedureData
+from fencepost.checkers.kafka.procedures.outcome import ProcedureOutcome
 from fencepost.checkers.kafka.promises.decisions import Decisions
 from fencepost.checkers.kafka.promises.durability import Promises
 from fencepost.checkers.kafka.quorum.check_quorum import StaleLeader
@@ -235,6 +237,8 @@ CHECKERS: tuple[type[BaseChecker], ...] = (
     ClientReads,
     ClientLocks,
     ClientService,
+    ProcedureOutcome,
+    ProcedureData,
     Application,
     ClientLibrary,
     ServedClients,

@@ -58,6 +58,8 @@ def _claims_of(header: Header) -> list[ClaimId]:
 
 
 def _of_cluster(header: Header) -> list[ClaimKind]:
+    if header.steps:
+        return [ClaimKind.PROCEDURE, ClaimKind.ACKNOWLEDGED_RECORDS]
     if header.mode == ENSEMBLE:
         return [ClaimKind.CONSISTENCY, ClaimKind.RECOVERY]
     if header.target == RELAYED_KAFKA:

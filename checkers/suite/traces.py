@@ -168,6 +168,8 @@ def missing_traces(header: Header, events: ByKind) -> Iterator[str]:
 
 
 def _traces_of(header: Header) -> list[Trace]:
+    if header.steps:  # its own operator takes the steps of a migration
+        return [Trace(ev.ProcedureEnded, (ev.ClusterHealth,)), *_OF_CLIENTS]
     if header.target is None:
         return [*_OF_SERVERS, *(_OF_CLIENTS if header.application is None else _OF_PROGRAMS)]
     # Only the full workload ends with final offsets, and lasts long enough for the observer's polls.

@@ -22,8 +22,9 @@ from fencepost.harness.advice.cluster_files.reading.clients import read_client
 from fencepost.harness.advice.cluster_files.reading.combined import read_cluster_files
 from fencepost.harness.advice.cluster_files.reading.forms import Form, recognize
 from fencepost.harness.cli.given import ClusterOptions
-from fencepost.harness.simulation.schedules.schedule_file import GivenSchedule, mode_for
+from fencepost.harness.simulation.schedules.schedule_file import GivenSchedule, mode_for, own_mode
 from fencepost.harness.simulation.spec_checks import check_shape
+from fencepost.harness.simulation.step_reading import is_procedure
 from fencepost.histories.errors import InputError
 from fencepost.histories.suggestions import nearest
 from fencepost.model.configuration.checked import (
@@ -149,6 +150,8 @@ def mode_of(options: ClusterOptions, description: Description, schedule: GivenSc
     """Return the mode from --mode, the files or the schedule. Raises InputError if they contradict each other."""
     asked, nodes = options.mode, description.nodes
     files = mode_of_nodes(nodes)
+    if files == "zk" and schedule and is_procedure(schedule.data) and own_mode(schedule.data) == "migration":
+        asked = asked or "migration"
     if (asked, files) == ("migration", "kraft"):
         raise InputError(
             f"{nodes[0][0]}: process.roles is for KRaft, so there is nothing to migrate; give the file "

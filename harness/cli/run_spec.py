@@ -9,6 +9,7 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from fencepost.harness.advice.cluster.releases import with_release_timeouts
+from fencepost.harness.advice.cluster_files.described.description import Description, values_of
 from fencepost.harness.advice.cluster_files.described.fitted import real_racks
 from fencepost.harness.advice.cluster_files.described.placement import WeakPartitions, weak_partitions
 from fencepost.harness.advice.cluster_files.described.topics import MIN_ISR, DescribedTopic, weakest, with_topic
@@ -24,7 +25,9 @@ from fencepost.harness.cli.configuration_files import (
 from fencepost.harness.cli.given import SimulationOptions
 from fencepost.harness.cli.option_effects import bug_notes, check_effects
 from fencepost.harness.cli.options import DEFAULT_CLIENTS, remark
+from fencepost.harness.cli.procedure_spec import with_cluster_of, with_procedure
 from fencepost.harness.results.runs.cluster_under_test import ClusterUnderTest
+from fencepost.harness.simulation.procedures.faults import kinds_around_steps
 from fencepost.harness.simulation.schedules.schedule_file import (
     GivenSchedule,
     given_schedule,
@@ -39,14 +42,16 @@ from fencepost.harness.simulation.schedules.stored_schedule import (
 )
 from fencepost.harness.simulation.spec import RunSpec, config_of
 from fencepost.harness.simulation.spec_validation import check_duration, check_spec
+from fencepost.harness.simulation.step_reading import is_procedure
 from fencepost.histories.errors import InputError
+from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.group_partitions import INTERNAL_TOPICS
 from fencepost.histories.tiered_storage import TIERED_BROKERS, TIERED_TOPIC
 from fencepost.histories.user_rule import require_code
 from fencepost.model.bugs.catalogue import composer_with
 from fencepost.model.configuration.effective import AS_CONFIGURED, SHORTENED
 from fencepost.model.configuration.key_settings import unmodelled_risks
-from fencepost.model.configuration.known import TRANSACTION_VERSION, version_of
+from fencepost.model.configuration.known import DYNAMIC_QUORUM, TRANSACTION_VERSION, version_of
 from fencepost.model.configuration.migration import Precondition
 from fencepost.model.configuration.properties_file import PropertyError
 from fencepost.model.configuration.shape import Shape
@@ -115,6 +120,7 @@ def build_spec(
     lists_preconditions: bool = False,
     prints_notes: bool = True,
     any_release: bool = False,
+    is_campaign: bool = False,
 ) -> RunOptions:
     """Build the spec from the options.
 
@@ -123,9 +129,14 @@ def build_spec(
     lists_preconditions: the caller prints unmet preconditions; otherwise one that blocks the migration is an error.
     prints_notes: False if the caller shows `RunOptions.notes` itself.
     any_release: the caller takes releases that the model does not have, and applies the release itself.
+    is_campaign: each seed adds a fault to a procedure.
     Raises InputError for invalid or contradictory options.
     """
-    schedule = None if options.schedule is None else given_schedule(options.schedule)
+    schedule = None if options.schedule is None else given_schedule(options.schedule, takes_steps=True)
+    has_steps = schedule is not None and is_procedure(schedule.data) and not is_spec(schedule.data)
+    typed = options
+    if schedule is not None and has_steps:
+        options = with_cluster_of(schedule, replace(options, faults=ALL) if is_campaign else options)
     description = describe_cluster(options)
     mode = mode_of(options, description, schedule)
     # A migration starts from the files of a cluster on ZooKeeper.
@@ -133,8 +144,15 @@ def build_spec(
     if any_release:
         options = replace(options, kafka_version=None)
     spec = _spec(seed, mode, options, configuration, schedule)
+    if not has_steps:
+        _check_static_quorum(spec, description)
     differences: list[str] = []
-    if schedule is not None:
+    if schedule is not None and has_steps:
+        spec, differences = with_procedure(spec, schedule, typed, description)
+        if is_campaign:
+            kinds_around_steps(typed.faults)  # only to raise InputError
+            spec = replace(spec, draws_step_fault=True, draw_from=typed.faults)
+    elif schedule is not None:
         spec, differences = _with_schedule(spec, schedule, options, has_seed)
     spec = spec.with_user_rules(options.user_rules)
     require_code(spec.user_rules, "--schedule")
@@ -187,6 +205,20 @@ def _spec(
         draws_cluster=schedule is None and not _describes_cluster(options),
         workload_kind=options.workload_kind,
     )
+
+
+def _check_static_quorum(spec: RunSpec, description: Description) -> None:
+    """Raise InputError for a fault that changes the voters, if the user's files fix them."""
+    kinds = [fault.kind for fault in spec.schedule] or [kind.strip() for kind in spec.draw_from.split(",")]
+    changing = [kind for kind in kinds if has_trait(kind, Trait.CHANGES_VOTERS)]
+    static = [
+        source for source, properties in description.nodes if values_of(properties).get("controller.quorum.voters")
+    ]
+    if changing and static and spec.mode == "kraft" and DYNAMIC_QUORUM not in spec.properties:
+        raise InputError(
+            f"{static[0]}: the quorum is static (controller.quorum.voters), so Kafka refuses {changing[0]}; "
+            "rehearse new voters with a procedure, such as --schedule grow-static-quorum"
+        )
 
 
 def _with_transaction_version(spec: RunSpec, chosen: str | None) -> RunSpec:

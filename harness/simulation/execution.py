@@ -124,7 +124,7 @@ class Execution:
         self.cluster.start()
         self.injector.start()
         self._last_fault_sequence = self.cluster.simulation.scheduler.sequence
-        self.cluster.schedule(self.phases.heal_us, self.injector.heal, self.phases.final_us - self.phases.heal_us)
+        self._schedule_heal()
         #: When the load ends, generated operations that were due before this time are dropped. Hand-written ones are
         #: kept.
         self._stale_us = 0
@@ -135,6 +135,15 @@ class Execution:
 
     def _new_cluster(self, spec: RunSpec, config: EffectiveConfig, refusals: Counter[str] | None) -> SimulatedCluster:
         return make_cluster(spec, config, self.recorder, refusals)
+
+    def _schedule_heal(self) -> None:
+        self.cluster.schedule(self.phases.heal_us, self.injector.heal, self.phases.final_us - self.phases.heal_us)
+
+    def _finish(self) -> None:
+        self.finished = True
+        self._note_totals()
+        self.cluster.observe_derived_state()
+        self.recorder.fault(self.cluster.now_us, "quiet-end", None, self.cluster.describe())
 
     def add_faults(self, faults: Sequence[Fault]) -> None:
         """Add future faults as if the spec had had them: each comes before the nodes' events of the same instant."""
@@ -165,10 +174,7 @@ class Execution:
             end_us = self._final_us + self._final_rounds * reads_us
             since_check_us = elapsed_us % _END_CHECK_US
             if cluster.now_us >= end_us or (since_check_us == 0 and all(client.idle for client in cluster.clients)):
-                self.finished = True
-                self._note_totals()
-                cluster.observe_derived_state()
-                self.recorder.fault(cluster.now_us, "quiet-end", None, cluster.describe())
+                self._finish()
             else:
                 cluster.run_until(min(cluster.now_us + _END_CHECK_US - since_check_us, end_us, time_us))
 

@@ -39,6 +39,7 @@ from fencepost.model.configuration.known import (
 )
 from fencepost.model.configuration.releases import Release, named_release, release_in
 from fencepost.model.configuration.shape import Shape
+from fencepost.model.procedures.steps import Procedure
 from fencepost.model.protocol.consumer_group import CLASSIC
 from fencepost.nemesis.core.faults import Fault, schedule_data
 from fencepost.nemesis.generators.registry import SINGLE_SEED
@@ -56,6 +57,7 @@ ON_ZOOKEEPER = ("zk", "migration")
 #: The default length of the fault phase. A generated schedule has the same number of faults at any length, so it is
 #: short. Hand-written faults may come late, and Kafka's default timeouts and a migration need more time.
 GENERATED_DURATION_US, DEFAULT_DURATION_US = 15_000_000, 30_000_000
+_PROCEDURE_LIMIT_US = 3_600_000_000
 #: A cluster needs this long to start.
 MIN_DURATION_US = 1_000_000
 #: A profile is a set of default settings. These two have shortened timeouts.
@@ -87,6 +89,8 @@ class RunSpec:
     workload_kind: one of `WORKLOADS`, as in `--workload`. If it is empty, the workload has transactions if
     transactional.id is set, or in some of the generated clusters. Not stored, because the workload is.
     user_rules: results of `user_rule`, which are checked beside Fencepost's rules. Their code is not stored.
+    procedure: an operator's steps. The duration then only limits them, by default to an hour.
+    draws_step_fault: the seed adds a fault around one of the steps. Not stored, because the fault is.
     """
 
     seed: int
@@ -111,9 +115,13 @@ class RunSpec:
     assignments: dict[str, list[list[int]]] = field(default_factory=dict)
     workload_kind: str = ""
     user_rules: tuple[UserRule, ...] = ()
+    procedure: Procedure | None = None
+    draws_step_fault: bool = False
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "duration_us", as_us(self.duration_us))
+        if not self.duration_us and self.procedure is not None:
+            object.__setattr__(self, "duration_us", _PROCEDURE_LIMIT_US)
         if not self.duration_us:
             is_generated = self.faults is None and self.workload is None
             is_short = is_generated and self.mode != "migration" and self.profile in _SHORT_TIMES
@@ -146,6 +154,8 @@ class RunSpec:
         ensemble = {"zookeeper_properties": self.zookeeper_properties} if self.mode in ON_ZOOKEEPER else {}
         optional = ("sources", "producer_properties", "consumer_properties", "assignments")
         own = {name: getattr(self, name) for name in optional if getattr(self, name)}
+        if self.procedure is not None:
+            own["procedure"] = self.procedure.to_data()
         if self.user_rules:
             own["user_rules"] = [rule.to_data() for rule in self.user_rules]
         return {
@@ -307,7 +317,7 @@ def with_required_quorum(spec: RunSpec) -> RunSpec:
 
     An explicit setting of the user is kept.
     """
-    if spec.mode != "kraft" or DYNAMIC_QUORUM in spec.properties:
+    if spec.mode != "kraft" or DYNAMIC_QUORUM in spec.properties or spec.procedure is not None:
         return spec
     generated = spec.draw_from.split(",") if spec.faults is None else [fault.kind for fault in spec.schedule]
     if not any(has_trait(name.strip(), Trait.CHANGES_VOTERS) for name in generated) and not _loses_majority(spec):

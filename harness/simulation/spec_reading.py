@@ -25,6 +25,7 @@ from fencepost.harness.simulation.spec import (
 )
 from fencepost.harness.simulation.spec_checks import RACK_FIELDS
 from fencepost.harness.simulation.spec_validation import check_spec, in_stored_form
+from fencepost.harness.simulation.step_reading import stored_procedure
 from fencepost.histories.errors import InputError
 from fencepost.histories.user_rule import UserRule
 from fencepost.model.configuration.effective import (
@@ -46,6 +47,7 @@ def spec_from_data(data: Any, where: str) -> RunSpec:
         raise InputError(f"{where}: version {data['version']} cannot be read; this Fencepost reads version {VERSION}")
     mode = reader.take("mode", one_of(MODES), "kraft")
     shape = _shape(reader.take("shape", is_a(dict, "an object"), {}), mode, where)
+    procedure = reader.take("procedure", is_a(dict, "an object"), None)
     spec = RunSpec(
         seed=reader.take("seed", whole(0)),
         mode=mode,
@@ -72,6 +74,7 @@ def spec_from_data(data: Any, where: str) -> RunSpec:
         consumer_properties=reader.take("consumer_properties", texts, {}),
         assignments=reader.take("assignments", is_a(dict, "an object"), {}),
         user_rules=UserRule.all_from_data(reader.take("user_rules", is_a(list, "a list"), []), where),
+        procedure=None if procedure is None else stored_procedure(procedure, where),
     )
     reader.finish()
     # Expand hand-written short forms, such as "at": "2s".

@@ -17,6 +17,7 @@ from fencepost.harness.simulation.spec import (
     uses_transactions,
 )
 from fencepost.harness.simulation.spec_checks import check_assignments, check_groups, check_racks, check_shape
+from fencepost.harness.simulation.step_validation import all_settings, check_procedure
 from fencepost.harness.simulation.stored_list import StoredList
 from fencepost.harness.simulation.timing import phases
 from fencepost.harness.simulation.workload import EXTRA_TOPICS, PARTITIONS, TOPICS
@@ -61,6 +62,8 @@ def check_spec(spec: RunSpec, where: str, schedule: str | None = None, hand_writ
         raise InputError(f"{where}: the workload is {spec.workload_kind!r:.60}; it must be {' or '.join(WORKLOADS)}")
     if config.consumer.is_used and uses_transactions(spec):
         raise InputError(f"{where}: consumers before Kafka 0.9 know no transactions; leave their properties out")
+    if spec.procedure is not None:
+        check_procedure(spec, schedule or where)
     if spec.faults is not None:
         _check_schedule(spec, config, schedule or where, hand_written)
     if spec.workload is not None:
@@ -173,6 +176,15 @@ def _check_schedule(spec: RunSpec, config: EffectiveConfig, where: str, hand_wri
         shape.rack_members(),
         config.kafka.log_directories,
     )
+    if spec.procedure is not None:
+        nodes = list(all_settings(spec, where))
+        topology = replace(
+            topology,
+            controllers=tuple(sorted({node for node, settings in nodes if settings.is_controller})),
+            brokers=tuple(sorted({node for node, settings in nodes if settings.is_broker})),
+            zookeepers=tuple(sorted({node for node, settings in nodes if settings.is_zookeeper})),
+            steps=len(spec.procedure.steps),
+        )
     try:
         check_schedule(faults, topology, where)
         if hand_written:

@@ -15,6 +15,7 @@ from fencepost.histories.vocabulary.groups import *
 from fencepost.histories.vocabulary.logins import *
 from fencepost.histories.vocabulary.nodes import *
 from fencepost.histories.vocabulary.operations import *
+from fencepost.histories.vocabulary.procedures import *
 from fencepost.histories.vocabulary.real_operations import *
 from fencepost.histories.vocabulary.share_groups import *
 from fencepost.histories.vocabulary.tiered_storage import *

@@ -50,6 +50,11 @@ class KafkaNode(Node):
         self.controller: QuorumController | None = None
         self.broker: BrokerServer | None = None
 
+    def take_over_host(self, former: Node) -> None:
+        super().take_over_host(former)
+        if isinstance(former, KafkaNode):
+            self._directories = former._directories
+
     def on_start(self) -> None:
         """Build the components from disk and start them."""
         raft = self.raft = self.composer(RaftReplica)(self, self.config, tuple(self.controllers), self._membership())

@@ -7,6 +7,7 @@ from fencepost.histories.recorder import SkipReason
 from fencepost.histories.vocabulary import OBSERVATIONS
 from fencepost.model.cluster.kafka_node import KafkaNode
 from fencepost.model.cluster.simulated_cluster import ClusterSetup, SimulatedCluster
+from fencepost.model.kernel.node import Node
 from fencepost.model.protocol.raft import VoterSet
 from fencepost.model.raft.metadata_log import LOG_FILE
 
@@ -48,6 +49,10 @@ class KRaftCluster(SimulatedCluster):
         voters = tuple(controller.voter for controller in controllers)
         for controller in controllers:
             controller.format_controller(voters)
+
+    def put_server(self, node: Node) -> None:
+        assert isinstance(node, KafkaNode)
+        self.servers[node.node_id] = self.nodes[node.node_id] = node
 
     def make_broker(self, node_id: int) -> KafkaNode:
         self.nodes[node_id] = KafkaNode(

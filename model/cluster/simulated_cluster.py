@@ -274,6 +274,10 @@ class SimulatedCluster(DiskFaults):
         self.node(node_id).start()
         return node_id
 
+    def put_server(self, node: Node) -> None:
+        """Make a process the server of its host."""
+        self.servers[node.node_id] = node
+
     def make_broker(self, node_id: int) -> Node:
         """Create a server that has only the broker role."""
         raise NotImplementedError

@@ -71,6 +71,13 @@ class ZkCluster(SimulatedCluster):
             ZkConsumer,
         )
 
+    def put_server(self, node: Node) -> None:
+        super().put_server(node)
+        if isinstance(node, ZooKeeperServer):
+            self.ensemble[node.node_id], node.on_committed = node, self._on_committed
+        elif isinstance(node, ZkKafkaNode):
+            self.nodes[node.node_id] = node
+
     def make_broker(self, node_id: int) -> Node:
         self.nodes[node_id] = ZkKafkaNode(
             node_id, self.simulation, self.network, self.config, self._zookeeper, self._composer, self.zookeepers

@@ -22,6 +22,9 @@ RESTART_DIVISOR = 4
 class ZkKafkaNode(Node):
     """One process. broker, controller: its components; None while it is stopped."""
 
+    #: The root of its znodes. Only a procedure changes it.
+    chroot = ""
+
     def __init__(
         self,
         node_id: int,
@@ -46,7 +49,9 @@ class ZkKafkaNode(Node):
 
     def on_start(self) -> None:
         """Build the components from disk and start them."""
-        self.broker = self.composer(ZkBrokerServer)(self, self.config, self.zookeeper, self.composer, self.servers)
+        self.broker = self.composer(ZkBrokerServer)(
+            self, self.config, self.zookeeper, self.composer, self.servers, self.chroot
+        )
         self.broker.start()
 
     def on_stop(self, how: str) -> None:

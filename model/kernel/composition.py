@@ -45,8 +45,8 @@ class Composer:
         return composed
 
     def with_variants(self, variants: Mapping[type, type]) -> "Composer":
-        """Return a composer with the same patches and these variants."""
-        return Composer(self._patches, variants, self._refusals)
+        """Return a composer with the same patches and these variants too."""
+        return Composer(self._patches, {**self._variants, **variants}, self._refusals)
 
     def counting(self, refusals: Counter[str]) -> "Composer":
         """Return a composer with the same patches and variants, which counts refusals."""

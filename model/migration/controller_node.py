@@ -57,6 +57,7 @@ class MigrationControllerNode(KafkaNode):
     """
 
     controller: MigratingController | None
+    chroot = ""
 
     def __init__(
         self,
@@ -105,7 +106,7 @@ class MigrationControllerNode(KafkaNode):
         return self.driver is not None and self.raft is not None and self.driver.is_caught_up(self.raft.high_watermark)
 
     def _make_session(self, listener: KafkaZkClient) -> ZooKeeperClient:
-        return ZooKeeperClient(self, self._timeouts, self._servers, "", listener)
+        return ZooKeeperClient(self, self._timeouts, self._servers, self.chroot, listener)
 
     def on_stop(self, how: str) -> None:
         super().on_stop(how)

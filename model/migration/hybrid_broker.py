@@ -4,7 +4,7 @@ Until the quorum claims /controller, it is a normal ZooKeeper-mode broker that i
 the first UpdateMetadata from the KRaft controller, it sends ISR changes, producer id requests, admin requests and its
 controlled shutdown to that controller, with its KRaft broker epoch. It still reads settings and ACLs from ZooKeeper.
 
-Not modelled: Kafka deletes the metadata log at each start, because the log may belong to an abandoned quorum.
+Kafka deletes the metadata log at each start, because it may be an abandoned quorum's. Only procedures model that.
 """
 
 from collections.abc import Callable
@@ -52,12 +52,13 @@ class HybridBrokerServer(ZkBrokerServer):
         composer: Composer,
         servers: tuple[int, ...],
         raft: RaftReplica,
+        chroot: str = "",
     ) -> None:
         self._registration: QuorumRegistration | None = None
         hybrid = composer.with_variants(
             {ControlRequests: HybridControlRequests, ZkBrokerLifecycle: HybridLifecycle, **GUARDED}
         )
-        super().__init__(node, config, zookeeper, hybrid, servers)
+        super().__init__(node, config, zookeeper, hybrid, servers, chroot)
         self.image.quorum = raft
         self._registration = QuorumRegistration(
             node, config, composer, raft, self.lifecycle.incarnation_id, self._use_epoch, self.lifecycle.end
@@ -124,7 +125,7 @@ class HybridKafkaNode(ZkKafkaNode):
         """Build the components from disk and start them."""
         raft = self.composer(RaftReplica)(self, self.config, self.voters)
         self.broker = self.composer(HybridBrokerServer)(
-            self, self.config, self.zookeeper, self.composer, self.servers, raft
+            self, self.config, self.zookeeper, self.composer, self.servers, raft, self.chroot
         )
         raft.start()
         self.broker.start()

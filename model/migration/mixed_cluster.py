@@ -20,6 +20,9 @@ from fencepost.model.zk_controller import znodes
 
 #: The modes of a broker's host.
 ZOOKEEPER, HYBRID, KRAFT = "zookeeper", "hybrid", "kraft"
+#: The components of a controller, and of a broker that has left the migration.
+MIGRATING: dict[type, type] = {QuorumController: MigratingController, ClusterControl: FencedMayBeReplaced}
+ROLLED_BACK: dict[type, type] = {**GUARDED, ControlRequests: RolledBackRequests}
 
 
 class MixedCluster(ZkCluster):
@@ -37,9 +40,7 @@ class MixedCluster(ZkCluster):
     def __init__(self, setup: ClusterSetup, zookeeper: ZooKeeperConfig, consumer_config: OldConsumerConfig) -> None:
         super().__init__(setup, zookeeper, consumer_config)
         self.controllers = setup.shape.controller_ids()
-        controllers = setup.composer.with_variants(
-            {QuorumController: MigratingController, ClusterControl: FencedMayBeReplaced}
-        )
+        controllers = setup.composer.with_variants(MIGRATING)
         world = self.simulation, self.network, self.config, zookeeper, controllers
         self.migration_controllers = {
             node_id: MigrationControllerNode(node_id, *world, self.controllers, self.zookeepers)
@@ -64,10 +65,18 @@ class MixedCluster(ZkCluster):
     def set_up(self, broker_id: int, mode: str) -> None:
         """Reconfigure a stopped broker's host for another mode."""
         former = self.servers[broker_id]
-        self.nodes.pop(broker_id, None)
-        self.quorum.pop(broker_id, None)
-        self.servers[broker_id] = node = self._make(broker_id, mode)
+        node = self._make(broker_id, mode)
+        self.put_server(node)
         node.take_over_host(former)
+
+    def put_server(self, node: Node) -> None:
+        self.nodes.pop(node.node_id, None)
+        self.quorum.pop(node.node_id, None)
+        super().put_server(node)
+        if isinstance(node, KafkaNode):
+            self.quorum[node.node_id] = node
+        if isinstance(node, MigrationControllerNode):
+            self.migration_controllers[node.node_id] = node
 
     def make_broker(self, node_id: int) -> Node:
         return self._make(node_id, ZOOKEEPER)
@@ -83,7 +92,7 @@ class MixedCluster(ZkCluster):
             )
         else:
             has_left = broker_id in self.servers
-            variants = {**GUARDED, ControlRequests: RolledBackRequests} if has_left else GUARDED
+            variants = ROLLED_BACK if has_left else GUARDED
             composer = self._composer.with_variants(variants)
             self.nodes[broker_id] = ZkKafkaNode(*host, self._zookeeper, composer, self.zookeepers)
         return self.nodes[broker_id]

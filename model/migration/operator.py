@@ -177,7 +177,7 @@ class Operator(Steps):
             self._phase += 1
             self._done_nodes.clear()
             return
-        self._begun_us, self._requested = cluster.now_us, -1
+        self._actions.begin()
         self._is_rushed = step == HYBRID and self._node in self._rushed and not self._rolls_back
         self._step = KRAFT if self._is_rushed else step
         for broker in cluster.nodes.values():

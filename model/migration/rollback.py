@@ -10,6 +10,7 @@ it deletes /controller, so that the brokers elect a controller, and finally /mig
 Kafka 3.9's manual lets the controllers stop in any order, which can lose the last ISR changes.
 """
 
+from fencepost.model.cluster.actions import Actions
 from fencepost.model.migration.controller_node import MigrationControllerNode
 from fencepost.model.migration.driver import DUAL_WRITE
 from fencepost.model.migration.mixed_cluster import MixedCluster
@@ -26,8 +27,7 @@ class QuorumRemoval:
         self._cluster = cluster
         #: The controller that stops last.
         self._last: int | None = None
-        #: The last write that was requested: its path, the ZooKeeper leader and that leader's epoch.
-        self._requested: tuple[str, int, int | None] | None = None
+        self._actions = Actions(cluster)
 
     # --- the controllers ----------------------------------------------------------------------------------------------
 
@@ -81,11 +81,8 @@ class QuorumRemoval:
             path = znodes.CONTROLLER if is_claimed else znodes.MIGRATION
             if server.peer.tree.get(path) is None:
                 return True
-            raised = self._raised_epoch(server.peer.tree) if is_claimed and self.must_compare_epochs() else None
-            operation = raised or DeleteOp(path)
-            requested = (operation.path, server.node_id, server.established_epoch)
-            if self._requested != requested and server.write(operation):
-                self._requested = requested
+            raised = self.raised_epoch(server.peer.tree) if is_claimed and self.must_compare_epochs() else None
+            self._actions.write_znode(server, raised or DeleteOp(path))
         return False
 
     def must_compare_epochs(self) -> bool:
@@ -93,7 +90,7 @@ class QuorumRemoval:
         return True
 
     @staticmethod
-    def _raised_epoch(tree: DataTree) -> SetDataOp | None:
+    def raised_epoch(tree: DataTree) -> SetDataOp | None:
         """Return the write that raises /controller_epoch above the quorum's epoch; None if it is not lower."""
         stored, migration = tree.get(znodes.CONTROLLER_EPOCH), tree.get(znodes.MIGRATION)
         if stored is None or migration is None or int(stored.data) >= migration.data.kraft_controller_epoch:

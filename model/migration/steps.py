@@ -5,8 +5,7 @@ after a timeout. A process that does not stop in time is killed. A process that 
 while it is down, and starts whenever it would have started anyway.
 """
 
-from fencepost.model.broker.lifecycle import RUNNING
-from fencepost.model.broker.partition_core import LEADER
+from fencepost.model.cluster.actions import Actions, are_isrs_complete, is_up
 from fencepost.model.kernel.composition import Composer
 from fencepost.model.migration.driver import DUAL_WRITE
 from fencepost.model.migration.mixed_cluster import HYBRID, KRAFT, ZOOKEEPER, MixedCluster
@@ -22,14 +21,10 @@ class Steps:
 
     def __init__(self, cluster: MixedCluster, composer: Composer) -> None:
         self._cluster = cluster
-        config = cluster.config
-        #: After this time the operator continues with the next node in any case.
-        self._step_timeout_us = 2 * config.broker_session_timeout_us + config.replica_lag_time_max_us
+        self._actions = Actions(cluster)
         self._removal = composer(QuorumRemoval)(cluster)
         self._rolls_back = False
-        #: For the current step: its start time, the incarnation that was asked to stop, and whether it is premature.
-        self._begun_us = 0
-        self._requested = -1
+        #: Whether the current step is premature.
         self._is_rushed = False
         #: The brokers that were restarted in KRaft mode prematurely.
         self._too_early: dict[int, None] = {}
@@ -56,7 +51,7 @@ class Steps:
         if not self._is_set_up(step, node_id):
             self._restart(step, node_id)
             return False
-        return self._has_step_timed_out() or (self._is_up(node_id) and self._is_healthy())
+        return self._actions.has_timed_out or (is_up(self._cluster, node_id) and are_isrs_complete(self._cluster))
 
     def _is_quorum_in_control(self) -> bool:
         return any(
@@ -64,36 +59,22 @@ class Steps:
             for node in self._cluster.migration_controllers.values()
         )
 
-    def _has_step_timed_out(self) -> bool:
-        return self._cluster.now_us - self._begun_us > self._step_timeout_us
-
     def _restart(self, step: str, node_id: int) -> None:
         """Stop the process, reconfigure its host, and start it again."""
         cluster, node = self._cluster, self._cluster.node(node_id)
         if not node.running:
-            was_asked = self._requested == node.incarnation - 1
+            was_asked = self._actions.has_stopped(node_id)
             self._set_up(step, node_id)
             if was_asked:
                 cluster.start_node(node_id)
         else:
-            self._end(node_id)
-
-    def _end(self, node_id: int) -> None:
-        node = self._cluster.node(node_id)
-        if self._has_step_timed_out():
-            self._requested = node.incarnation
-            self._cluster.kill(node_id)
-        elif self._requested != node.incarnation and not node.paused:
-            self._requested = node.incarnation
-            self._cluster.shut_down(node_id)
+            self._actions.stop(node_id)
 
     def _is_removed(self, node_id: int) -> bool:
         """Stop the controller permanently, and return whether it is down."""
         controller = self._cluster.migration_controllers[node_id]
         controller.is_removed = True
-        if controller.running:
-            self._end(node_id)
-        return not controller.running
+        return self._actions.stop(node_id)
 
     def _is_set_up(self, step: str, node_id: int) -> bool:
         if step == FINALISE:
@@ -110,17 +91,3 @@ class Steps:
             self._too_early.pop(node_id, None)
             if self._is_rushed:
                 self._too_early[node_id] = None
-
-    def _is_up(self, node_id: int) -> bool:
-        node = self._cluster.servers[node_id]
-        broker = getattr(node, "broker", None)
-        return node.running and (broker is None or broker.lifecycle.state == RUNNING)
-
-    def _is_healthy(self) -> bool:
-        """Whether every partition's leader has all replicas in its ISR."""
-        return all(
-            len(partition.isr) == len(partition.replicas)
-            for broker in self._cluster.running_brokers().values()
-            for partition in broker.replica_manager.partitions.values()
-            if partition.role == LEADER
-        )

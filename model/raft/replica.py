@@ -12,7 +12,7 @@ The behaviour is that of Kafka 4.0. `fencepost.raft.prevote` switches off only P
   that are only in the page cache. Losing them takes a kill and then a power loss of the same host.
 - A listener gets the local snapshot at the start, before the high watermark is known. This is safe because a snapshot
   contains only committed records.
-- Cluster ids, mixed versions of Vote, and KIP-1166 are not modelled.
+- Mixed versions of Vote and KIP-1166 are not modelled. Cluster ids are compared in `model.procedures.nodes`.
 """
 
 from collections.abc import Callable

@@ -121,9 +121,14 @@ class FastLeaderElection:
             self._unread[notification.sender] = notification
 
     def _receive(self, notification: Notification) -> None:
-        if self.state != LOOKING:
+        if not self._others:  # a standalone server has no port for elections
+            return
+        # The vote of a server that this one does not list, or for such a server, never counts.
+        if self.state != LOOKING or notification.sender not in self._others:
             if notification.state == LOOKING:
                 self._notify(notification.sender)
+            return
+        if notification.vote.leader not in (*self._others, self._node.node_id):
             return
         if notification.state == LOOKING:
             self._on_looking(notification)

@@ -3,7 +3,7 @@
 It establishes an epoch with a quorum of learners, synchronises each with its own history, and orders all writes. A
 write is committed when a quorum has synced it. The leader's own log counts as one server. All transactions in its log
 from earlier epochs become committed when a quorum acknowledges it as the new leader. It steps down when it has not
-heard from a quorum for too long.
+heard from a quorum for too long. A learner that it does not list follows, but counts for no quorum.
 """
 
 from typing import Any
@@ -115,7 +115,7 @@ class Leader:
         """Return whether the leader and its active learners are no longer a quorum."""
         servers = 1
         for handler in self._handlers.values():
-            servers += handler.active
+            servers += handler.active and handler.server in self.peer.ensemble
         return not self.is_quorum(servers)
 
     # --- discovery ----------------------------------------------------------------------------------------------------
@@ -138,7 +138,8 @@ class Leader:
             reply.push(zab.LeaderInfo(self.epoch))
         elif not self.epoch:
             self._proposed_epoch = max(self._proposed_epoch, info.accepted_epoch + 1)
-            self._connecting[info.server] = None
+            if info.server in self.peer.ensemble:
+                self._connecting[info.server] = None
             self._maybe_begin_epoch()
 
     def _maybe_begin_epoch(self) -> None:
@@ -164,7 +165,7 @@ class Leader:
         handler.epoch_acknowledged = acknowledgement
         if self.phase != DISCOVERY:
             self._synchronise(handler, acknowledgement)
-        elif acknowledgement.current_epoch is not None:
+        elif acknowledgement.current_epoch is not None and handler.server in self.peer.ensemble:
             self._acknowledge_epoch(handler.server)
 
     def _acknowledge_epoch(self, server: int) -> None:
@@ -197,7 +198,9 @@ class Leader:
 
     def _maybe_activate(self) -> None:
         """Start accepting writes when a quorum has acknowledged the new leader. This commits its history."""
-        acknowledged = sum(1 for handler in self._handlers.values() if handler.acknowledged)
+        acknowledged = sum(
+            1 for handler in self._handlers.values() if handler.acknowledged and handler.server in self.peer.ensemble
+        )
         if self.phase != SYNCHRONISATION or not self._epoch_entered or not self.is_quorum(1 + acknowledged):
             return
         self.phase = BROADCAST
@@ -329,7 +332,7 @@ class Leader:
             handler.acknowledged = True
             self._maybe_activate()
             self._maybe_send_up_to_date(handler)
-        else:
+        elif handler.server in self.peer.ensemble:
             self._acknowledge(zxid, handler.server)
 
     def _on_forward(self, forward: zab.Forward, handler: LearnerHandler) -> None:

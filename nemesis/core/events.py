@@ -11,6 +11,8 @@ SENT_NEW = f"{SENT}new"
 #: The beginning and the end of the fault that the trigger names in `after`. A skipped fault begins and ends at once.
 FAULT_BEGAN, FAULT_ENDED = "fault:began", "fault:ended"
 
+#: With its number, as in `step:2`: a step of a procedure is about to act, or to turn to its next node.
+STEP = "step:"
 #: What the requests of a real application make a broker do. `here` is the broker, and `peer` the application's host.
 #: With a topic, a group or a transactional id at its end, as in `application:fetched:orders`, a point counts only that.
 APPLICATION = "application:"
@@ -134,6 +136,7 @@ def meaning_of(point: str) -> str:
         "observed": "a node has recorded this observation",
         "syncing": f"a node has begun to sync {file}",
         "synced": f"a node has synced {file}",
+        "step": f"step {name} of the procedure is about to act",
         "fault": f"the fault that `after` names {name}",
     }[family]
 

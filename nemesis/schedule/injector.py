@@ -16,6 +16,7 @@ from fencepost.nemesis.core.faults import Fault, stream_number
 from fencepost.nemesis.core.targets import Occurrence, RandomSource, TargetBindings, resolve_all
 from fencepost.nemesis.kinds import KINDS, Injection
 from fencepost.nemesis.kinds.kind import servers
+from fencepost.nemesis.kinds.process import DOWN
 from fencepost.nemesis.schedule.triggers import Triggers
 
 
@@ -107,6 +108,15 @@ class Injector:
     def has_passing_faults(self) -> bool:
         """Whether a fault is active that will end by itself."""
         return any(not injection.fault.remains for injection in self._active_injections())
+
+    @property
+    def last_due_us(self) -> int:
+        """When the last fault is due that has a time, or whose point has been reached."""
+        return max([self._triggers.last_due_us, *(fault.at_us or 0 for fault in self._faults)])
+
+    def kept_down(self) -> list[int]:
+        """Return the nodes that a fault has stopped, and will start at its end."""
+        return [node for (condition, node), faults in self._holds.items() if condition == DOWN and faults]
 
     def _active_injections(self) -> list[Injection]:
         return [injection for injections in self._active.values() for injection in injections]

@@ -41,6 +41,8 @@ class Triggers:
         self._begun: dict[str, None] = {}
         #: The general points that the cluster reports. Each report costs time, so they are only the awaited ones.
         self._probed: list[str] = []
+        #: When the delays of all triggers that have fired are over.
+        self.last_due_us = 0
 
     def listen(self, triggers: Iterable[Trigger]) -> None:
         """Ask the cluster to report its failpoints, if one of these triggers needs that."""
@@ -112,6 +114,7 @@ class Triggers:
         wait.seen += 1
         if wait.seen >= wait.trigger.count:
             self._waiting[key].remove(wait)
+            self.last_due_us = max(self.last_due_us, self._cluster.now_us + wait.trigger.delay_us)
             # Do not call it directly: the point is in the middle of a handler, which must finish first.
             self._cluster.schedule(wait.trigger.delay_us, wait.on_fire, wait.index, occurrence)
 

@@ -13,6 +13,7 @@ from fencepost.nemesis.core.cluster import MODE_WORDS, supports_mode
 from fencepost.nemesis.core.events import (
     APPLICATION,
     APPLICATION_POINTS,
+    STEP,
     general_points,
     has_peer,
     is_general,
@@ -33,6 +34,7 @@ class Topology:
 
     mode: kraft, zk or migration. ZooKeeper mode has no controllers, and KRaft mode has no ZooKeeper servers.
     racks: the node ids in each rack. log_directories: the number on each broker.
+    steps: the number of steps, if the schedule is a procedure.
     """
 
     mode: str
@@ -42,6 +44,7 @@ class Topology:
     clients: tuple[int, ...]
     racks: Mapping[str, tuple[int, ...]] = field(default_factory=dict)
     log_directories: int = 1
+    steps: int = 0
 
     def nodes_with(self, faults: Sequence[Fault]) -> dict[str, tuple[int, ...]]:
         """Return the ids of each type of node, including the brokers and controllers that these faults add."""
@@ -78,7 +81,7 @@ def check_schedule(faults: Sequence[Fault], topology: Topology, where: str) -> N
     nodes = topology.nodes_with(faults)
     for index, fault in enumerate(faults):
         wrong = (
-            _wrong_mode(fault, topology.mode)
+            _wrong_mode(fault, topology.mode, topology.steps)
             or _unknown_node(fault, nodes)
             or _unknown_rack(fault, topology)
             or _impossible_target(fault)
@@ -92,7 +95,7 @@ def check_schedule(faults: Sequence[Fault], topology: Topology, where: str) -> N
             raise FaultError(f"{where}: fault {index}: {wrong}")
 
 
-def _wrong_mode(fault: Fault, mode: str) -> str | None:
+def _wrong_mode(fault: Fault, mode: str, steps: int) -> str | None:
     """Return the problem if the kind, the failpoint or a role does not exist in this mode."""
     kind = KINDS[fault.kind]
     if kind.modes and not supports_mode(kind.modes, mode):
@@ -103,6 +106,9 @@ def _wrong_mode(fault: Fault, mode: str) -> str | None:
             if not is_of_application(trigger.point):
                 known = [APPLICATION + name for name in APPLICATION_POINTS]
                 return f"{name}: point {trigger.point!r:.60} is not known; {did_you_mean(trigger.point, known)}"
+        elif trigger.point.startswith(STEP):
+            if trigger.point not in [f"{STEP}{number + 1}" for number in range(steps)]:
+                return f"{name}: point {trigger.point!r:.60} is no step; they count from 1, and there are {steps}"
         elif trigger.point not in points(mode):
             what = (
                 f"is never reached in {_modes((mode,))} mode"

@@ -14,9 +14,10 @@ from collections.abc import Iterator
 from pathlib import Path
 
 FOLDERS = ("model", "harness/wire/requests")
-#: The code that stands outside the nodes: the kernel, the clusters with their faults, and the migration's operator.
+#: The code that stands outside the nodes: the kernel, the clusters with their faults, and the operators.
 WORLD = (
     "model/kernel/",
+    "model/cluster/actions.py",
     "model/cluster/disk_faults.py",
     "model/cluster/epoch_witness.py",
     "model/cluster/initial_topics/",
@@ -29,6 +30,9 @@ WORLD = (
     "model/migration/operator.py",
     "model/migration/rollback.py",
     "model/migration/steps.py",
+    "model/procedures/health.py",
+    "model/procedures/hosts.py",
+    "model/procedures/operator.py",
 )
 #: `wake` and `is_idle` belong to the idle long polls, which stand for messages.
 NETWORK = ("request", "open", "disconnect", "wake", "is_idle")

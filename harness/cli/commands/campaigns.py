@@ -75,7 +75,7 @@ def campaign(options: CampaignOptions) -> int:
     from fencepost.model.bugs.catalogue import all_bugs
 
     # The spec of the first seed, with notes and caveats for the user about the settings that were given.
-    asked = build_spec(options.first, options)
+    asked = build_spec(options.first, options, is_campaign=True)
     # A branch is a copy of a seed's run that goes on with further faults.
     branches = shared.branches_asked(options.branches, options.guide)
     if branches and asked.spec.faults is not None:

@@ -183,6 +183,7 @@ _MARKS = {
     "heal": "all faults are healed, and the recovery period begins",
     "recovered": "the cluster has recovered: all servers run and agree",
     "quiet-end": "the run ends",
+    "procedure-ended": "the procedure and its final reads are over",
 }
 _RECORDS = {
     "TopicRecord": "the creation of the topic {topic}",
@@ -363,7 +364,20 @@ def _fault(event: Event, past: Past) -> str:
         return past.fault_words(event) if event.error is None else f"the fault {event.f} was skipped: {event.error}"
     if isinstance(event, ev.EndedEarly):
         return f"fault {event.ended} ends, because its `until` was reached"
+    if isinstance(event, ev.StepBegan):
+        return f"the operator began step {event.step} ({event.action})"
+    if isinstance(event, ev.ClusterHealth):
+        return _health(event)
     return _MARKS[event.f]
+
+
+def _health(event: ev.ClusterHealth) -> str:
+    parts = [
+        f"the {name} is led by {' and '.join(map(str, leaders)) or 'nobody'}"
+        for name, leaders in (("quorum", event.quorum_leaders), ("ensemble", event.ensemble_leaders))
+        if leaders is not None
+    ]
+    return "; ".join([*parts, *(f"node {node} {reason}" for node, reason in event.unready.items())])
 
 
 def _operation(event: Event) -> str:

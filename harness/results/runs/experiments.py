@@ -11,6 +11,7 @@ from typing import Any, NamedTuple
 from fencepost.harness.results.analysis.past import Past, fault_nodes
 from fencepost.harness.results.runs.online_checker import OnlineChecker
 from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.simulation.procedures.execution import execution_of
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.durations import rounded_duration, seconds
 from fencepost.histories.event import Event
@@ -114,7 +115,7 @@ def try_variation(variation: Variation, rule: str, faults: set[int], budget: Bud
     faults: the indexes of the faults that were injected before the violation.
     """
     try:
-        execution = Execution(variation.spec)
+        execution = execution_of(variation.spec)
         if variation.without is not None:
             execution.injector.leave_out(variation.without)
         checker = OnlineChecker(execution, (rule,), _BATCH_EVENTS)

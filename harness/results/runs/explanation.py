@@ -15,7 +15,7 @@ from fencepost.harness.results.runs.experiments import FAILS, PASSES, Budget, Ex
 from fencepost.harness.results.runs.run import RunResult, step_fields, violations_of
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
-from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.simulation.procedures.execution import execution_of
 
 #: The work for the replay and all experiments together (see `Budget`).
 WORK = 200_000
@@ -56,7 +56,7 @@ def explanation(
 
 def _trace(result: RunResult, until_us: int, budget: Budget) -> Trace | None:
     """Replay the run up to a time, or until that has used most of the budget. Return None if the replay differs."""
-    execution = Execution(result.spec)
+    execution = execution_of(result.spec)
     share = Budget(budget.left * 3 // 4)  # what the replay does not use is given back below
     trace = Trace.of(execution)
     budget.left -= share.left

@@ -18,6 +18,7 @@ from fencepost.harness.results.runs.fingerprint import written_by
 from fencepost.harness.results.runs.run import RunResult
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.simulation.procedures.execution import execution_of
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.harness.simulation.spec_reading import spec_from_data
 from fencepost.histories.errors import FencepostError, InputError
@@ -99,7 +100,7 @@ def stored_spec(run_directory: Path) -> RunSpec:
 def stored_execution(run_directory: Path, results: dict[str, Any]) -> Execution:
     """Return the stored run at its start. That of a real application takes the recorded requests. Raises InputError."""
     if "application" not in results:
-        return Execution(stored_spec(run_directory))
+        return execution_of(stored_spec(run_directory))
     from fencepost.harness.wire.execution import WireExecution
     from fencepost.harness.wire.recording import read_recording
 

@@ -35,6 +35,7 @@ from fencepost.harness.results.runs.online_checker import OnlineChecker
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.simulation.procedures.execution import execution_of
 from fencepost.histories.durations import seconds
 from fencepost.histories.errors import InputError
 from fencepost.histories.header import Header
@@ -212,7 +213,7 @@ def run_until_broken(spec: "RunSpec", rule: str, until_us: int | None = None) ->
 
 def injects_no_fault(spec: "RunSpec") -> bool:
     """Return whether every fault of the spec is skipped; False if the model crashes. Runs up to the first fault."""
-    execution = Execution(spec)
+    execution = execution_of(spec)
     for until_us in range(_STEP_US, execution.phases.heal_us + _STEP_US, _STEP_US):
         if drive(execution, until_us) is not None or injected_faults(execution.recorder.events):
             return False
@@ -265,7 +266,7 @@ def _with_progress(events: "Sequence[Event]", watch: ProgressListener) -> "Itera
 
 def _begin(spec: "RunSpec", is_one_of_many: bool = False, counts_refusals: bool = False) -> Execution:
     """Return the run, not yet advanced, with its claims in its header."""
-    execution = Execution(spec, is_one_of_many, counts_refusals)
+    execution = execution_of(spec, is_one_of_many, counts_refusals)
     execution.header = with_claims(execution.header)
     return execution
 

@@ -109,6 +109,8 @@ def claim_words(claim: Claim, has_faults: bool, in_pytest: bool = False) -> str:
 def _held_words(claim: Claim) -> str:
     counts = claim.counts
     match claim.kind:
+        case ClaimKind.PROCEDURE:
+            return f"{count(counts[Count.CHALLENGES], 'step')}, ending in one working cluster"
         case ClaimKind.SINGLE_CONTROLLER if counts[Count.ELECTIONS]:
             return f"held through {count(counts[Count.ELECTIONS], 'election')}"
         case ClaimKind.EPOCH_FENCING if refused := counts[Count.CHALLENGES]:

@@ -96,6 +96,8 @@ def _add_run(screen: Screen, result: "RunResult", data: dict[str, Any], with_nod
     with screen.verbose_if(data["verdict"] == "valid" and spec.mode != ENSEMBLE):
         screen.listed("checked", [operations if spec.mode == ENSEMBLE else checked_words(coverage["checked"])])
     faults = f"{count(sum(coverage['faults'].values()), 'fault')} in {duration(spec.duration_us)}"
+    if result.header.steps:
+        faults = f"{count(len(result.header.steps), 'step')}, {duration(result.end_us)}"
     nodes = f", {spec.nodes}" if with_nodes else ""
     screen.listed("run", [f"{spec.mode}, seed {spec.seed}{nodes}; {faults}"], Rank.RUN)
 

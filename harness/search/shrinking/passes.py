@@ -54,7 +54,8 @@ def shrink(shrinker: Shrinker) -> None:
         before = None
         while before != shrinker.spec and shrinker.seconds_left:
             before = shrinker.spec
-            for one in _PASSES:
+            # The steps of a procedure name its nodes, and decide its length.
+            for one in _PASSES if shrinker.spec.procedure is None else (drop_all_faults, drop_faults, simplify_faults):
                 one(shrinker)
 
 

@@ -21,6 +21,7 @@ from typing import Any, NamedTuple
 from fencepost.harness.simulation.operations.reading import read_written
 from fencepost.harness.simulation.spec import MIN_DURATION_US, MODES, RunSpec, with_required_quorum
 from fencepost.harness.simulation.spec_validation import check_faults
+from fencepost.harness.simulation.step_reading import is_procedure
 from fencepost.histories.errors import InputError
 from fencepost.histories.store import SPEC, read_json, run_file
 from fencepost.histories.suggestions import nearest
@@ -65,9 +66,12 @@ class GivenSchedule(NamedTuple):
             raise InputError(f"{self.source}: {why}; take out {' and '.join(unused)}")
 
 
-def given_schedule(given: Path) -> GivenSchedule:
-    """Read the value of `--schedule`. A file wins over an example of the same name. Raises InputError."""
-    known = examples()
+def given_schedule(given: Path, takes_steps: bool = False) -> GivenSchedule:
+    """Read the value of `--schedule`. A file wins over an example of the same name. Raises InputError.
+
+    takes_steps: the command can run a procedure.
+    """
+    known = examples() | (procedures() if takes_steps else {})
     if not given.exists() and str(given) not in known:
         near = nearest(given.stem, known)
         hint = f"did you mean {near[0]}?" if near else f"the examples are {', '.join(known)}"
@@ -76,7 +80,9 @@ def given_schedule(given: Path) -> GivenSchedule:
     if path.is_dir():
         path = run_file(path, SPEC)
     data, source = read_json(path), str(path)
-    check_field_names(data, source)
+    check_field_names(data, source, takes_steps)
+    if is_procedure(data):
+        data.setdefault("faults", [])
     stored = read_schedule(data, source)
     if not is_spec(data):
         stored = asked(stored, source)
@@ -86,6 +92,11 @@ def given_schedule(given: Path) -> GivenSchedule:
 def examples() -> dict[str, Path]:
     """Return the file of each example, sorted by name."""
     return {path.stem: path for path in sorted(_EXAMPLES.glob("*.json"))}
+
+
+def procedures() -> dict[str, Path]:
+    """Return the file of each procedure that is shipped, sorted by name."""
+    return {path.stem: path for path in sorted(_EXAMPLES.with_name("procedures").glob("*.json"))}
 
 
 def read_schedule(data: Any, where: str) -> Any:
@@ -109,13 +120,15 @@ def read_workload(written: Any, where: str, clients: int | None = None) -> list[
     return read_written(written, where, clients)
 
 
-def check_field_names(data: Any, where: str) -> None:
+def check_field_names(data: Any, where: str, takes_steps: bool = False) -> None:
     """Raise InputError for a misspelt field, or a setting that would have no effect. Other fields are comments."""
     is_hand_written = isinstance(data, dict) and not is_spec(data) and "target" not in data
     if not isinstance(data, dict):
         return
+    if is_procedure(data) and not takes_steps:
+        raise InputError(f"{where}: only `fencepost run` and `fencepost campaign` take a schedule with steps")
     for name, value in data.items():
-        if is_hand_written and name not in (*_FIELDS, "faults"):
+        if is_hand_written and name not in (*_FIELDS, "faults") and not (name == "steps" and is_procedure(data)):
             _check_comment(name, value, where)
         # A similar name of nearly the same length is taken for a typo, unless the right name is there too.
         for meant in nearest(name, _FIELDS):
@@ -128,7 +141,7 @@ def _check_comment(name: str, value: Any, where: str) -> None:
     if option := _OPTIONS.get(name.replace("-", "_")):
         raise InputError(f"{where}: a schedule cannot set {name}; take it out, and give {option}")
     entries = [one for one in (value if isinstance(value, list) else [value]) if isinstance(one, dict)]
-    for mark, meant in (("f", "workload"), ("kind", "faults")):
+    for mark, meant in (("f", "workload"), ("kind", "faults"), ("do", "a list steps")):
         if any(mark in one for one in entries):
             raise InputError(f"{where}: unknown field {name!r:.60}; did you mean {meant}?")
 

@@ -55,6 +55,7 @@ def with_stored_run(
         "excuses": given.excuses and stored.excuses,
         "duration_us": duration_us,
         "user_rules": stored.user_rules,
+        "procedure": stored.procedure,
     }
     # Some faults switch on a dynamic quorum. The stored spec has that setting, so add it before comparing.
     if not same_mode or (has_cluster and _cluster(with_required_quorum(given)) != _cluster(stored)):
@@ -113,4 +114,4 @@ def with_generated_faults(generating: RunSpec, faults: list[Fault], source: str)
 def _cluster(spec: RunSpec) -> RunSpec:
     """Return the spec with fixed values for all but the cluster and its clients, so that `==` compares only those."""
     blank = replace(spec, seed=0, duration_us=1, bugs=(), excuses=True, steady=False, sources={})
-    return replace(blank, workload=None, faults=None, workload_kind="", user_rules=())
+    return replace(blank, workload=None, faults=None, workload_kind="", user_rules=(), procedure=None)

@@ -1,6 +1,6 @@
 """Builds a cluster from the files of its nodes: the number of nodes in each role, and one value per property.
 
-All nodes of the model share one configuration. `applied` chooses its values.
+Outside a procedure, all nodes of the model share one configuration. `applied` chooses its values.
 """
 
 from collections.abc import Sequence

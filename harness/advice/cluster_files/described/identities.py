@@ -56,7 +56,7 @@ def identity_of(
     cluster_id = next((stated[variable] for variable in _CLUSTER_IDS if variable in stated), None)
     if roles and (formatting := _FORMAT.search(command)):
         if _RANDOM_ID.match(formatting[1]):
-            cluster_id = Property("cluster.id", f"that {name} generates", roles.origin)
+            cluster_id = Property("cluster.id", f"random-{node_id}", roles.origin)
         elif literal := re.match(r"[\w-]+", formatting[1]):
             cluster_id = Property("cluster.id", literal[0], roles.origin)
     return NodeIdentity(

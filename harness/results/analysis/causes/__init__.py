@@ -36,6 +36,7 @@ from fencepost.harness.results.analysis.past import Past
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
+from fencepost.histories.vocabulary import Injected
 
 __all__ = ["Cause", "Causes", "Step"]
 
@@ -58,6 +59,7 @@ class Causes:
     """
 
     def __init__(self, header: Header, events: Sequence[Event], trace: Trace | None = None) -> None:
+        self._is_procedure = bool(header.steps)
         self._header, self._events, self._trace = header, events, trace
 
     @cached_property
@@ -87,6 +89,8 @@ class Causes:
         needed: by a fault's index, whether the violation needs it.
         """
         try:
+            if self._is_procedure:
+                return self._faults_as_steps(violation, needed or {})
             subject = self.subject(violation)
             ranked = rank(Candidates(self.past, subject, self._exchanges), passing, needed or {})
             # The experiments list the faults too, so these take fewer of the steps.
@@ -95,10 +99,19 @@ class Causes:
         except MALFORMED:
             return []  # the violation must still be reported
 
+    def _faults_as_steps(self, violation: Mapping[str, Any], needed: Mapping[int, bool]) -> list[Step]:
+        """The message of a procedure's violation names the operator's step, so only the faults are left to tell."""
+        faults = [event for event in self._events if isinstance(event, Injected) and event.error is None]
+        return [
+            Step(fault.time_us, fault.node, "fault", self.past.fault_words(fault), [], [fault.index], fault.index, None)
+            for fault in faults
+            if fault.time_us <= violation["time_us"] and needed.get(fault.fault or 0, True)
+        ]
+
     def before(self, violation: Mapping[str, Any], steps: Sequence[Step]) -> dict[str, Any] | None:
         """Return the `Situation` before the decisive one of these steps as JSON data, or None if there is none."""
         try:
-            found = situation(self.past, self.subject(violation), steps)
+            found = None if self._is_procedure else situation(self.past, self.subject(violation), steps)
         except MALFORMED:
             return None
         return None if found is None else found._asdict()

@@ -1,0 +1,199 @@
+"""Checks that a procedure reaches its last step, and ends with one cluster that works.
+
+All is decided after the faults have ended and the recovery time has passed. So a procedure may stop the cluster, if
+later steps repair that. A run that ends before its last step is UNKNOWN.
+
+*NoSplitCluster.* Example: four new ZooKeeper servers list seven, and elect a leader without the three old ones.
+A split that ends counts too, because chance has decided which side won. Only a step that wipes or stops a side's leader
+for good repairs it.
+
+*StepEnds.* Example: one of two voters is killed, and the next step waits for a leader.
+
+*ProcedureLeavesWorkingCluster.* Example: a new broker was formatted with another cluster id. Nodes that the steps have
+stopped or removed need not work.
+"""
+
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
+
+from fencepost.checkers.core.claims import ClaimKind
+from fencepost.checkers.core.findings import Result
+from fencepost.checkers.core.gaps import GapKind
+from fencepost.checkers.core.notes import Note, NoteKind
+from fencepost.checkers.core.observations import METADATA_LOG
+from fencepost.checkers.core.routing import handles
+from fencepost.checkers.core.rule import Rule
+from fencepost.checkers.kafka.checker import View
+from fencepost.checkers.kafka.procedures.course import SOURCE, ProcedureChecker, split_of
+from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import flags
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.event import INVOKE, OK, Event
+from fencepost.histories.header import Header
+
+NO_SPLIT = Rule(
+    "NoSplitCluster",
+    "After a procedure, the controllers form one quorum, and ZooKeeper's servers one ensemble.",
+    SOURCE,
+)
+STEP_ENDS = Rule(
+    "StepEnds", "Each step of a procedure ends, at the latest the recovery time after the last fault.", SOURCE
+)
+WORKS = Rule(
+    "ProcedureLeavesWorkingCluster",
+    "After a procedure, the quorum has a leader, each started node is a part of the cluster, and clients are served.",
+    SOURCE,
+)
+
+
+class _Split(NamedTuple):
+    """Leaders with different histories. since: the index of the event from which on their disks have had those."""
+
+    health: ev.ClusterHealth
+    leaders: Sequence[int]
+    since: int
+    words: str
+
+
+def _deciding(health: ev.ClusterHealth) -> Sequence[int]:
+    return health.ensemble_leaders or health.quorum_leaders or ()
+
+
+class ProcedureOutcome(ProcedureChecker):
+    """Reads the operator's view of the cluster, and the clients' operations after the last step."""
+
+    name = "procedure"
+    rules = (NO_SPLIT, STEP_ENDS, WORKS)
+    claim = ClaimKind.PROCEDURE
+    views = (View.WHOLE,)
+
+    def __init__(self, header: Header, state: SharedState) -> None:
+        super().__init__(header, state)
+        self._heal: ev.Heal | None = None
+        #: A service in words -> its last success, and the first attempt since then.
+        self._served: dict[str, Event] = {}
+        self._unserved: dict[str, Event] = {}
+
+    @handles()
+    def _on_heal(self, event: ev.Heal) -> None:
+        self._heal = event
+
+    @handles(INVOKE, OK)
+    def _on_operation(self, event: ev.Produce | ev.CreateTopic | ev.CommitOffsets) -> None:
+        services = {ev.CreateTopic.F: "create a topic", ev.CommitOffsets.F: "commit offsets"}
+        service = services.get(event.f, f"write to {event.key}")
+        if event.type == OK:
+            self._served[service] = event
+            self._unserved.pop(service, None)
+        else:
+            self._unserved.setdefault(service, event)
+
+    def finish(self) -> Result:
+        end = self.end
+        if end is None or self._heal is None or not self.healths:
+            self.gap("the history lacks the end of the procedure", GapKind.UNFINISHED)
+        elif not self.steps and end.obstacle:
+            reasons = [end.obstacle, *(problem for _, problem in self._of_nodes())]
+            self.gap(f"the cluster does not work before step 1: {'; '.join(reasons[:3])}")
+        elif end.done < len(self.header.steps) and not end.obstacle:
+            unfinished = f"step {end.done + 1} of {len(self.header.steps)}"
+            self.gap(f"the run ended before {unfinished} was done; give a longer {flags.DURATION}", GapKind.UNFINISHED)
+        else:
+            self._check_split(end)
+            self._check_end(end, self._heal)
+        return super().finish()
+
+    def _check_split(self, end: ev.ProcedureEnded) -> None:
+        self.compared(NO_SPLIT)
+        splits = list(self._splits())
+        unrepaired = [split for split in splits if not self._is_repaired(split, end)]
+        rivalry = next((health for health in self.healths if health.rival_majorities), None)
+        if unrepaired:
+            first = unrepaired[0]
+            self.blame(NO_SPLIT, f"The cluster splits at {self.step_words(first.health)}: {first.words}", first.health)
+        elif repaired := [split for split in splits if split_of(split.health)]:
+            note = f"later steps repair a split: in {self.step_words(repaired[0].health)}, {repaired[0].words}"
+            self.notes.append(Note.of(NoteKind.PROCEDURE, "split", note))
+        elif rivalry is not None:
+            sides = " and ".join(f"({', '.join(map(str, side))})" for side in rivalry.rival_majorities)
+            note = f"the cluster can split at {self.step_words(rivalry)}: {sides} are each a majority of their own list"
+            self.notes.append(Note.of(NoteKind.PROCEDURE, "split", f"{note}; a campaign tries faults there"))
+
+    def _splits(self) -> Iterator[_Split]:
+        """Yield two leaders at once, and each leader that lacks what its predecessor had committed."""
+        former = None
+        ending = "" if split_of(self.healths[-1]) else ", until one side gives way"
+        for health in self.healths:
+            if words := split_of(health):
+                leaders = max(health.quorum_leaders or (), health.ensemble_leaders or (), key=len)
+                yield _Split(health, leaders, health.index, words + ending)
+            elif health.topics is not None:
+                if former is not None and self._has_forgotten(former, health):
+                    leaders = [*_deciding(former), *_deciding(health)]
+                    words = f"{leaders[-1]} is elected without the metadata that {leaders[0]} has"
+                    yield _Split(health, leaders, former.index, words)
+                former = health
+
+    def _has_forgotten(self, former: ev.ClusterHealth, health: ev.ClusterHealth) -> bool:
+        missing = set(former.topics or ()).difference(health.topics or ())
+        # While a cluster has both, ZooKeeper lags behind the quorum.
+        is_one_log = (
+            former.quorum_leaders is health.quorum_leaders is None
+            or former.ensemble_leaders is health.ensemble_leaders is None
+        )
+        return is_one_log and any(
+            topic in missing and creation.index < health.index for topic, creation in self.created.items()
+        )
+
+    def _is_repaired(self, split: _Split, end: ev.ProcedureEnded) -> bool:
+        wiped = {
+            loss.node
+            for loss in self.state.timeline.all(ev.DiskLost)
+            if loss.wiped and loss.index > split.since and loss.key in (METADATA_LOG, "zookeeper-log")
+        }
+        return len(set(split.leaders).intersection(end.started) - wiped) < 2
+
+    def _check_end(self, end: ev.ProcedureEnded, heal: ev.Heal) -> None:
+        self.compared(STEP_ENDS, len(self.steps))
+        problems = list(self._of_nodes())
+        if end.obstacle:
+            causes = "".join(f". Since {self.step_words(began)}, {problem}" for began, problem in problems[:1])
+            message = f"The procedure is stuck at {self.step_words(end)}: {end.obstacle}{causes}"
+            self.blame(STEP_ENDS, message, self.steps[-1])
+            return
+        self.compared(WORKS, len(self._served) + len(end.known_topics))
+        # The first problem usually causes the others.
+        for began, problem in [*problems, *self._of_clients(heal), *self._of_metadata(end)][:1]:
+            self.blame(WORKS, f"The cluster does not work since {self.step_words(began)}: {problem}", began)
+        if end.stopped:
+            note = f"the steps leave these nodes stopped: {', '.join(map(str, end.stopped))}"
+            self.notes.append(Note.of(NoteKind.PROCEDURE, "stopped", note))
+
+    def _of_nodes(self) -> Iterator[tuple[Event, str]]:
+        """Yield each lasting problem of the servers with its beginning, the gravest first."""
+        unready = self.healths[-1].unready
+        # A reason that fewer nodes share is nearer to the cause.
+        nodes = sorted(unready, key=lambda node: list(unready.values()).count(unready[node]))
+        detail = f"; node {nodes[0]} {unready[nodes[0]]}" if nodes else ""
+        if began := self.since(lambda health: health.ensemble_leaders == []):
+            yield began, f"no ZooKeeper server has a majority{detail}"
+        if began := self.since(lambda health: health.quorum_leaders == []):
+            yield began, f"no controller has a majority of the voters{detail}"
+        problems = [(began, f"node {node} {unready[node]}") for node in nodes if (began := self._unready_since(node))]
+        yield from sorted(problems, key=lambda problem: problem[0].index)
+
+    def _unready_since(self, node: str) -> ev.ClusterHealth | None:
+        return self.since(lambda health: node in health.unready)
+
+    def _of_clients(self, heal: ev.Heal) -> Iterator[tuple[Event, str]]:
+        for service, last in {**self._unserved, **self._served}.items():
+            if last.type != OK or last.index < heal.index:
+                yield self._unserved.get(service, heal), f"clients cannot {service}"
+
+    def _of_metadata(self, end: ev.ProcedureEnded) -> Iterator[tuple[Event, str]]:
+        for topic, creation in self.created.items():
+            lacking = [node for node, topics in end.known_topics.items() if topic not in topics]
+            if lacking and topic in (self.healths[-1].topics or ()):
+                began = next((health for health in reversed(self.healths) if lacking[0] in health.unready), creation)
+                problem = f"node {lacking[0]} has other metadata than the cluster; it lacks the topic {topic}"
+                yield max(began, creation, key=lambda event: event.index), problem

@@ -1,0 +1,141 @@
+"""Refuses a procedure that does not fit its cluster. What Kafka itself would refuse is left to the run."""
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+
+from fencepost.harness.simulation.spec import RunSpec, config_of
+from fencepost.harness.simulation.step_reading import is_of_zookeeper
+from fencepost.histories.errors import InputError
+from fencepost.histories.header import FIRST_CLIENT_ID
+from fencepost.histories.tiered_storage import STORE_ID
+from fencepost.model.configuration.effective import EffectiveConfig
+from fencepost.model.procedures.settings import (
+    ROLES,
+    SERVER_LISTS,
+    NodeSettings,
+    first_settings,
+    listed_ids,
+    settings_of_new,
+)
+from fencepost.model.procedures.steps import Action, Changes, Condition, Group, Role, Step
+from fencepost.nemesis.kinds import KINDS
+
+_MOST_NODES = 60
+
+
+def config_of_node(spec: RunSpec, settings: NodeSettings) -> EffectiveConfig:
+    """Return the configuration of one node. Raises InputError if its settings contradict each other."""
+    if settings.is_zookeeper:
+        return config_of(replace(spec, zookeeper_properties=settings.over(spec.zookeeper_properties)))
+    properties = settings.over(spec.properties)
+    # A node starts even if its defaults ask for more replicas than there are brokers yet.
+    factors = [
+        int(value) for name, value in settings.over({}).items() if name.endswith(("replication.factor", ".replicas"))
+    ]
+    shape = replace(spec.shape, brokers=max([spec.shape.brokers, *factors]))
+    return config_of(replace(spec, properties=properties, shape=shape))
+
+
+def all_settings(spec: RunSpec, where: str = "the spec") -> Iterator[tuple[int, NodeSettings]]:
+    """Yield each node with each file that it can have during the procedure. Raises InputError."""
+    assert spec.procedure is not None
+    nodes = first_settings(spec.procedure, spec.mode, spec.shape, config_of(spec).kafka.quorum_dynamic)
+    for node_id, changes in spec.procedure.nodes.items():
+        _check_known([node_id], nodes, f"{where}: nodes")
+        _check_settings(spec, nodes[node_id], changes, f"{where}: node {node_id}")
+    yield from nodes.items()
+    present = dict(nodes)
+    for number, step in enumerate(spec.procedure.steps, 1):
+        at_step = f"{where}: step {number}"
+        _check_mode(step, spec.mode, at_step)
+        node_ids = _candidates(step.nodes, present) if isinstance(step.nodes, Group) else step.nodes
+        if step.role is not None:
+            _check_new(step, present, at_step)
+            present |= dict.fromkeys(node_ids, settings_of_new(step.role, nodes))
+        _check_known(
+            [*node_ids, *step.initial_voters], nodes if step.action is Action.REMOVE_VOTER else present, at_step
+        )
+        for node_id in (node_id for node_id in node_ids if node_id in present):
+            nodes[node_id] = present[node_id] = present[node_id].changed(step.settings)
+            _check_settings(spec, nodes[node_id], step.settings, f"{at_step}: node {node_id}")
+            yield node_id, nodes[node_id]
+            if step.action is Action.REMOVE and step.nodes in (
+                node_ids,
+                Group.BROKERS,
+                Group.CONTROLLERS,
+                Group.ZOOKEEPERS,
+            ):
+                del present[node_id]
+
+
+def check_procedure(spec: RunSpec, where: str) -> None:
+    """Raise InputError for a step, a fault or a workload that the procedure cannot have."""
+    if len(dict(all_settings(spec, where))) > _MOST_NODES:
+        raise InputError(f"{where}: a procedure can have at most {_MOST_NODES} nodes; add fewer")
+    if spec.workload or spec.workload_kind not in ("", "plain") or spec.consumer_config:
+        raise InputError(
+            f"{where}: a procedure has its own workload of writes, commits and new topics; leave yours out"
+        )
+    for index, fault in enumerate(spec.schedule):
+        if KINDS[fault.kind].plane == "administration":
+            raise InputError(f"{where}: fault {index}: {fault.kind} is an operator's action; in a procedure, use steps")
+
+
+def _candidates(group: Group, nodes: dict[int, NodeSettings]) -> list[int]:
+    if group in (Group.ZOOKEEPERS, Group.ZOOKEEPER_LEADER):
+        return [node_id for node_id, settings in nodes.items() if settings.is_zookeeper]
+    controllers = [node_id for node_id, settings in nodes.items() if settings.is_controller]
+    brokers = [node_id for node_id, settings in nodes.items() if settings.is_broker]
+    return brokers if group is Group.BROKERS else controllers or brokers
+
+
+def _check_known(node_ids: Sequence[int], nodes: dict[int, NodeSettings], where: str) -> None:
+    for node_id in node_ids:
+        if node_id not in nodes:
+            raise InputError(f"{where}: there is no node {node_id}; there are {', '.join(map(str, sorted(nodes)))}")
+
+
+def _check_new(step: Step, nodes: dict[int, NodeSettings], where: str) -> None:
+    if isinstance(step.nodes, Group):
+        raise InputError(f"{where}: add needs the ids of the new nodes, not {step.nodes}")
+    for node_id in step.nodes:
+        if node_id in nodes:
+            raise InputError(f"{where}: node {node_id} exists already; start it, or give another id")
+    _check_ids(step.nodes, where)
+
+
+def _check_ids(node_ids: Sequence[int], where: str) -> None:
+    for node_id in node_ids:
+        if not 0 <= node_id < FIRST_CLIENT_ID or node_id == STORE_ID:
+            raise InputError(
+                f"{where}: the simulation cannot give a server the id {node_id}; use one from 0 to {STORE_ID - 1}"
+            )
+
+
+def _check_mode(step: Step, mode: str, where: str) -> None:
+    modes = ["kraft", "zk", "migration"]
+    if step.action is Action.STOP_QUORUM or step.until is Condition.DUAL_WRITES:
+        modes = ["migration"]
+    elif step.action in (Action.ADD_VOTER, Action.REMOVE_VOTER) or step.initial_voters:
+        modes = ["kraft"]
+    elif step.path or step.role is Role.ZOOKEEPER or step.nodes in (Group.ZOOKEEPERS, Group.ZOOKEEPER_LEADER):
+        modes = ["zk", "migration"]
+    elif step.nodes in (Group.CONTROLLERS, Group.STANDBY_CONTROLLERS):
+        modes = ["kraft", "migration"]
+    if mode not in modes:
+        raise InputError(f'{where}: {step.words} needs the "mode" {" or ".join(modes)}, and this run has {mode}')
+
+
+def _check_settings(spec: RunSpec, settings: NodeSettings, changes: Changes, where: str) -> None:
+    for name in changes:
+        if is_of_zookeeper(name) != settings.is_zookeeper:
+            raise InputError(f"{where}: {name} is no setting of this kind of node; take it out")
+    _check_ids([node_id for name in SERVER_LISTS for node_id in listed_ids(settings[name])], where)
+    if spec.mode != "migration" and (settings.is_migrating or bool(settings[ROLES]) != (spec.mode == "kraft")):
+        raise InputError(f'{where}: these settings mix ZooKeeper and KRaft; give the schedule "mode": "migration"')
+    if spec.mode == "migration" and settings.is_broker and settings.is_controller:
+        raise InputError(f"{where}: a migration has no combined nodes; give it one role")
+    try:
+        config_of_node(spec, settings)
+    except InputError as error:
+        raise InputError(f"{where}: {error}") from None

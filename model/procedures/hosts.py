@@ -1,0 +1,188 @@
+"""The hosts of a procedure: each has its own file, its disk, and the process that these two make."""
+
+from collections.abc import Callable, Sequence
+from copy import deepcopy
+from dataclasses import replace
+
+from fencepost.model.cluster.kafka_node import KafkaNode
+from fencepost.model.cluster.simulated_cluster import SimulatedCluster
+from fencepost.model.configuration.effective import EffectiveConfig
+from fencepost.model.kernel.composition import Composer
+from fencepost.model.kernel.disk import DurableFile
+from fencepost.model.kernel.node import Node
+from fencepost.model.metadata.placement import Placement
+from fencepost.model.migration.guarded_admin import GUARDED
+from fencepost.model.migration.mixed_cluster import MIGRATING, ROLLED_BACK
+from fencepost.model.procedures import nodes as processes
+from fencepost.model.procedures.identity import is_among
+from fencepost.model.procedures.nodes import VARIANTS, ConfiguredNode
+from fencepost.model.procedures.settings import (
+    ALL_CONTROLLERS,
+    ALL_ZOOKEEPERS,
+    BOOTSTRAP_SERVERS,
+    CONNECT,
+    ROLES,
+    SERVER_LISTS,
+    SERVERS,
+    VOTERS,
+    NodeSettings,
+    first_settings,
+    listed_ids,
+    settings_of_new,
+)
+from fencepost.model.procedures.steps import Changes, Files, Procedure, Role
+from fencepost.model.raft.voters import formatted
+
+
+class Hosts:
+    """Replaces the servers of a cluster that has not started. Files and disks change only while a process is down.
+
+    nodes: the process of each host that is not removed, running or not.
+    """
+
+    def __init__(
+        self,
+        cluster: SimulatedCluster,
+        mode: str,
+        procedure: Procedure,
+        composer: Composer,
+        config_of: Callable[[NodeSettings], EffectiveConfig],
+    ) -> None:
+        self.cluster, self._mode, self._procedure = cluster, mode, procedure
+        self._composer, self._config_of = composer.with_variants(VARIANTS), config_of
+        self.nodes: dict[int, ConfiguredNode] = {}
+        #: What the name of all controllers resolves to. Running nodes see its changes.
+        self._controllers: list[int] = []
+        self._copies: dict[int, dict[str, DurableFile]] = {}
+        self._first = first_settings(procedure, mode, cluster.shape, cluster.config.quorum_dynamic)
+        for node_id, settings in self._first.items():
+            node = self._install(node_id, settings)
+            node.proposed_cluster_id = procedure.cluster_id
+            node.is_enabled = mode != "migration" or not settings.is_controller
+        self._update_roles()
+
+    def add(self, node_ids: Sequence[int], role: Role, changes: Changes) -> None:
+        """Add hosts with empty disks."""
+        current = {node_id: node.settings for node_id, node in self.nodes.items()}
+        removed = {node_id: settings for node_id, settings in self._first.items() if node_id not in current}
+        settings = settings_of_new(role, current | removed)
+        for node_id in node_ids:
+            if settings.is_broker:
+                self.cluster.simulation.shared(Placement).add_broker(node_id, self.cluster.brokers)
+            self._install(node_id, settings).lose_disk()
+            self._update_roles()
+        for node_id in node_ids:
+            self.configure(node_id, changes)
+
+    def remove(self, node_id: int) -> None:
+        """Take a host out of the cluster."""
+        del self.nodes[node_id]
+        self._update_roles()
+
+    def configure(self, node_id: int, changes: Changes) -> None:
+        """Edit a host's file."""
+        former = self.nodes[node_id]
+        self._install(node_id, former.settings.changed(changes)).formats_itself = former.formats_itself
+        self._update_roles()
+
+    def wipe(self, node_id: int, files: Files) -> None:
+        """Delete files. Nothing formats the disk afterwards, unless a step does."""
+        node = self.nodes[node_id]
+        node.lose_files([name for name in node.disk.files if is_among(name, files)])
+        if files in (Files.ALL, Files.META_PROPERTIES):
+            node.formats_itself = False
+
+    def format(self, node_ids: Sequence[int], files: Files, initial_voters: Sequence[int]) -> None:
+        """Delete these files and the identity, and format the disks."""
+        for node_id in node_ids:
+            self.wipe(node_id, files)
+            self.wipe(node_id, Files.META_PROPERTIES)
+        voters = tuple(self.cluster.servers[node_id].voter for node_id in initial_voters)
+        for node in map(self.nodes.__getitem__, node_ids):
+            node.formats_itself = True
+            node.format_disk()
+            if voters and isinstance(node, KafkaNode):
+                node.format_controller(voters)
+
+    def back_up(self, node_id: int) -> None:
+        """Copy a disk in one instant, as a snapshot of its volume does."""
+        self._copies[node_id] = deepcopy(self.nodes[node_id].disk.files)
+
+    def has_copy(self, node_id: int) -> bool:
+        """Return whether a step has copied this host's disk."""
+        return node_id in self._copies
+
+    def restore(self, node_id: int, source: int, files: Files) -> None:
+        """Replace files with those of the last copy of a disk."""
+        self.wipe(node_id, files)
+        for name, file in deepcopy(self._copies[source]).items():
+            if is_among(name, files):
+                file.synced(file.written())
+                self.nodes[node_id].disk.files[name] = file
+        self.nodes[node_id].formats_itself = True
+
+    def _update_roles(self) -> None:
+        cluster, nodes = self.cluster, self.nodes.items()
+        cluster.brokers = tuple(node_id for node_id, node in nodes if node.settings.is_broker)
+        cluster.controllers = tuple(node_id for node_id, node in nodes if node.settings.is_controller)
+        cluster.zookeepers = tuple(node_id for node_id, node in nodes if node.settings.is_zookeeper)
+        self._controllers[:] = cluster.controllers
+        for client in cluster.clients:
+            client.bootstrap = cluster.brokers or client.bootstrap
+
+    def _install(self, node_id: int, settings: NodeSettings) -> ConfiguredNode:
+        cluster, settings = self.cluster, self._with_ids(settings)
+        # A file may name a host that does not exist yet. Connections to it are refused.
+        for listed in (node_id, *(listed for name in SERVER_LISTS for listed in listed_ids(settings[name]))):
+            if listed not in cluster.network.nodes:
+                Node(listed, f"node {listed}", cluster.simulation, cluster.network)
+        former = cluster.node(node_id)
+        node = self.nodes[node_id] = self._process(former, settings)
+        node.settings, node.procedure = settings, self._procedure
+        node.proposed_cluster_id = f"generated-by-{node_id}-{former.incarnation}"
+        node.take_over_host(former)
+        cluster.put_server(node)
+        return node
+
+    def _with_ids(self, settings: NodeSettings) -> NodeSettings:
+        """Return the settings with the present ids in place of the name of a role."""
+        for name, role, node_ids in (
+            (VOTERS, ALL_CONTROLLERS, self.cluster.controllers),
+            (SERVERS, ALL_ZOOKEEPERS, self.cluster.zookeepers),
+            (CONNECT, ALL_ZOOKEEPERS, self.cluster.zookeepers),
+        ):
+            if settings[name].startswith(role):
+                chroot = settings[name].removeprefix(role) or (self._procedure.chroot if name == CONNECT else "")
+                settings = settings.changed({name: ",".join(map(str, node_ids)) + chroot})
+        return settings
+
+    def _process(self, former: Node, settings: NodeSettings) -> ConfiguredNode:
+        host = former.node_id, self.cluster.simulation, self.cluster.network
+        config, composer = self._config_of(settings), self._composer
+        if settings.is_zookeeper:
+            return processes.ZooKeeperProcess(*host, config.zookeeper, composer, listed_ids(settings[SERVERS]))
+        # Whether a quorum is dynamic is decided when it is formatted. Without either kind of voters it elects nobody.
+        directory = formatted(former.disk)
+        is_dynamic = config.kafka.quorum_dynamic or not settings[VOTERS] or bool(directory and directory.initial_voters)
+        kafka = replace(config.kafka, quorum_dynamic=is_dynamic and bool(settings[ROLES]))
+        quorum = listed_ids(settings[VOTERS] or settings[BOOTSTRAP_SERVERS]) or self._controllers
+        if settings[ROLES] and (self._mode == "kraft" or not settings.is_controller):
+            return processes.KRaftProcess(*host, kafka, composer, quorum, settings.is_controller, settings.is_broker)
+        world, zookeepers = (*host, kafka, config.zookeeper), listed_ids(settings[CONNECT])
+        node: processes.MigratingControllerProcess | processes.HybridBrokerProcess | processes.ZkBrokerProcess
+        if settings.is_controller:
+            node = processes.MigratingControllerProcess(
+                *world, composer.with_variants(MIGRATING), tuple(quorum), zookeepers
+            )
+            node.is_migration_enabled = settings.is_migrating
+        elif settings.is_migrating:
+            node = processes.HybridBrokerProcess(*world, composer, zookeepers, tuple(quorum))
+        else:
+            variants = ROLLED_BACK if former.incarnation else GUARDED
+            node = processes.ZkBrokerProcess(
+                *world, composer.with_variants(variants if self._mode == "migration" else {}), zookeepers
+            )
+        # The model's root stands for the cluster's own chroot, so each other tree gets a znode below it.
+        if settings.chroot != self._procedure.chroot:
+            node.chroot = "/chroot" + settings.chroot.replace("/", "-")
+        return node

@@ -1,0 +1,173 @@
+"""The processes of a procedure. They make the checks that matter only if nodes can disagree about their cluster."""
+
+from typing import Any, NamedTuple
+
+from fencepost.model.cluster.kafka_node import KafkaNode
+from fencepost.model.cluster.zk_kafka_node import ZkKafkaNode
+from fencepost.model.kernel.connection import Reply
+from fencepost.model.kernel.node import Node
+from fencepost.model.migration.controller_node import MigrationControllerNode
+from fencepost.model.migration.driver import MigrationDriver
+from fencepost.model.migration.hybrid_broker import HybridKafkaNode
+from fencepost.model.procedures.identity import STORED_VOTERS, identity_on, is_among, start_refusal, write_identity
+from fencepost.model.procedures.settings import CLUSTER_ID, ROLES, VOTERS, NodeSettings, listed_ids
+from fencepost.model.procedures.steps import Files, Procedure
+from fencepost.model.protocol import raft
+from fencepost.model.protocol import zookeeper as zk
+from fencepost.model.protocol.controller import BrokerRegistrationRequest
+from fencepost.model.raft.core import UNATTACHED
+from fencepost.model.raft.replica import RaftReplica
+from fencepost.model.zk_controller.kafka_zk_client import KafkaZkClient, ZkOutcome
+from fencepost.model.zookeeper.server import ZooKeeperServer
+
+CLUSTER_ID_ZNODE = "/cluster/id"
+_WITH_CLUSTER_ID = (
+    raft.VoteRequest,
+    raft.BeginQuorumEpochRequest,
+    raft.EndQuorumEpochRequest,
+    raft.RaftFetchRequest,
+    raft.FetchSnapshotRequest,
+    BrokerRegistrationRequest,
+)
+
+
+class RequestWithClusterId(NamedTuple):
+    """A request with its field ClusterId. A request without this wrapper has the id with which the run began."""
+
+    cluster_id: str
+    request: Any
+
+
+class ConfiguredNode(Node):
+    """A process that reads its own file, and checks the identity on its disk."""
+
+    settings: NodeSettings
+    procedure: Procedure
+    #: The operator wants it to run. Otherwise neither a supervisor nor the end of a fault starts it.
+    is_enabled = False
+    #: Its start script formats an empty disk.
+    formats_itself = True
+    #: The id that it gives to a tree of ZooKeeper that has none.
+    proposed_cluster_id = ""
+    #: Why it has exited by itself, or refused to start.
+    exit_reason: str | None = None
+
+    @property
+    def cluster_id(self) -> str | None:
+        """The cluster id on its disk."""
+        identity = identity_on(self.disk)
+        return identity.cluster_id if identity else None
+
+    def format_disk(self) -> None:
+        """Format the disk of a KRaft node, unless it is formatted."""
+        if self.settings[ROLES]:
+            write_identity(self.disk, self.settings[CLUSTER_ID] or self.procedure.cluster_id)
+
+    def start(self) -> None:
+        if self.running or not self.is_enabled:
+            return
+        if self.formats_itself:
+            self.format_disk()
+        if refusal := start_refusal(self.disk, self.settings):
+            self.exit_reason = refusal
+            return
+        if self.procedure.checks_stored_voters and self.settings[ROLES]:
+            self.disk.cell(STORED_VOTERS, sorted(listed_ids(self.settings[VOTERS])))
+        super().start()
+
+    def request(self, destination: int, channel: str, request: Any, *args: Any, **options: Any) -> None:
+        if isinstance(request, _WITH_CLUSTER_ID) and self.cluster_id not in (None, self.procedure.cluster_id):
+            request = RequestWithClusterId(str(self.cluster_id), request)
+        super().request(destination, channel, request, *args, **options)
+
+    def deliver(self, request: Any, reply: Reply) -> None:
+        """Refuse another cluster's request. Kafka answers INCONSISTENT_CLUSTER_ID; the sender retries either way."""
+        cluster_id, inner = (
+            request if isinstance(request, RequestWithClusterId) else (self.procedure.cluster_id, request)
+        )
+        if self.stalls is not None and self.stalls.enqueue_if_blocked(self, request, reply):
+            return
+        if isinstance(inner, _WITH_CLUSTER_ID) and cluster_id != self.cluster_id:
+            reply.connection.refuse()
+        else:
+            super().deliver(inner, reply)
+
+
+class KRaftProcess(ConfiguredNode, KafkaNode):
+    """A broker or a controller in KRaft mode."""
+
+
+class MigratingControllerProcess(ConfiguredNode, MigrationControllerNode):
+    """A controller of a cluster that began on ZooKeeper."""
+
+
+class ZkBrokerProcess(ConfiguredNode, ZkKafkaNode):
+    """A broker in ZooKeeper mode."""
+
+
+class HybridBrokerProcess(ConfiguredNode, HybridKafkaNode):
+    """A broker in ZooKeeper mode with the migration enabled."""
+
+    def on_start(self) -> None:
+        """Delete the metadata log first, because it may be that of an abandoned quorum (KAFKA-16463)."""
+        for name in [name for name in self.disk.files if is_among(name, Files.METADATA_LOG)]:
+            self.disk.delete(name)
+        super().on_start()
+
+
+class ZooKeeperProcess(ConfiguredNode, ZooKeeperServer):
+    """A ZooKeeper server."""
+
+
+class IdentifyingZkClient(KafkaZkClient):
+    """Creates the chroot. A broker then exits if /cluster/id is not the id on its disk (KafkaServer.startup)."""
+
+    node: ConfiguredNode
+
+    def start(self) -> None:
+        super().start()
+        operations: list[zk.Operation] = [zk.CreateOp("/", None)] if getattr(self.node, "chroot", "") else []
+        operations.append(zk.CreateOp("/cluster", None))
+        if self.node.settings.is_broker:
+            operations += [zk.CreateOp(CLUSTER_ID_ZNODE, self.node.proposed_cluster_id), zk.GetDataOp(CLUSTER_ID_ZNODE)]
+        self.request_all(operations, self._on_cluster_id)
+
+    def _on_cluster_id(self, outcomes: list[ZkOutcome]) -> None:
+        node, cluster_id = self.node, outcomes[-1].result.value
+        if not node.settings.is_broker:
+            return
+        if cluster_id is not None:
+            write_identity(node.disk, cluster_id)
+            if node.cluster_id == cluster_id:
+                return
+            node.exit_reason = f"ZooKeeper has the cluster id {cluster_id}, and its disk {node.cluster_id}"
+        node.schedule(0, node.shut_down)
+
+
+class RememberingDriver(MigrationDriver):
+    """Skips the copy if /migration says that it was made, even by another quorum (initialZkMigrationComplete)."""
+
+    @property
+    def _is_taken_over(self) -> bool:
+        return super()._is_taken_over or self._written.kraft_metadata_offset > 0
+
+
+class ConfiguredReplica(RaftReplica):
+    """Keeps the reason of a fatal error. Before Kafka 4.0, a voter does not search for a leader (KAFKA-17030)."""
+
+    node: ConfiguredNode
+
+    def _any_server(self) -> int | None:
+        is_passive = self.is_voter and self.state == UNATTACHED and not self.config.raft_prevote
+        return None if is_passive else super()._any_server()
+
+    def _fail(self, reason: str) -> None:
+        self.node.exit_reason = reason
+        super()._fail(reason)
+
+
+VARIANTS: dict[type, type] = {
+    KafkaZkClient: IdentifyingZkClient,
+    MigrationDriver: RememberingDriver,
+    RaftReplica: ConfiguredReplica,
+}
