@@ -1,6 +1,7 @@
 """Read and format times and durations. All other modules use these functions."""
 
 import re
+from decimal import Decimal
 
 from fencepost.histories.errors import InputError
 
@@ -73,3 +74,10 @@ def clock(total_seconds: float) -> str:
     """Format wall-clock seconds as minutes and seconds: "2:05"."""
     whole = max(0, round(total_seconds))
     return f"{whole // 60}:{whole % 60:02d}"
+
+
+def reset_duration_us(reset: str) -> int:
+    """Return the time in a valid share.auto.offset.reset such as `by_duration:PT1H`."""
+    units_s = {"D": 86_400, "H": 3_600, "M": 60, "S": 1}
+    parts = re.findall(r"([\d.]+)([DHMS])", reset)
+    return int(sum(Decimal(number) * units_s[unit] for number, unit in parts) * 1_000_000)

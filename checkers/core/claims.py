@@ -98,6 +98,8 @@ class Count(StrEnum):
     #: The input records of a pipeline, or the faults that were injected.
     RECORDS = "records"
     INJECTED = "injected"
+    #: The runs at whose end no controller could change the metadata.
+    ENDS_WITHOUT_CONTROLLER = "ends_without_controller"
     #: The consumers of an application that have no output to check.
     UNCHECKED_CONSUMERS = "unchecked_consumers"
 

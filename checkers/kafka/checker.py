@@ -17,7 +17,9 @@ from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.routing import Consumer
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.policy.causes import NO_CAUSE, Cause, Reason
+from fencepost.checkers.policy.damage import Basis
 from fencepost.checkers.policy.policy import Finding
+from fencepost.checkers.state.basis import basis_of
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.event import OK, Event
 from fencepost.histories.header import Header
@@ -160,7 +162,10 @@ class BaseChecker(Consumer):
         checks = self.checks_of(rule)
         events = (*sorted({*others, *cause.events} - {event.index}), event.index)
         is_on_one_branch = is_on_one_branch or self.state.branches.spares(key or event.key, min(events))
-        finding = Finding(cause, rule.assumes, events, key or event.key, is_on_one_branch, self.is_local)
+        claim = ClaimKind.REPLICATED_LOGS if self.is_local else self.claim_of(rule).kind
+        blamed = (event.node if node is None else node, *details.nodes)
+        basis = basis_of(self.state, claim, (key or event.key, *details.keys), blamed) if rule.assumes else Basis()
+        finding = Finding(cause, rule.assumes, events, basis, is_on_one_branch)
         decision = self.state.policy.decide(finding)
         if decision.reason is None:
             checks.violated += 1

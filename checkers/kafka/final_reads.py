@@ -7,10 +7,12 @@ The checkers that account for each acknowledged write ask here. A `Reason` lets 
 the run cannot be VALID. A header without `claims` is from an earlier release, and demands no final read.
 """
 
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.observations import NEVER
 from fencepost.checkers.core.rule import INTACT_RECORDS
 from fencepost.checkers.policy.causes import NO_CAUSE, NO_FINAL_READ, Reason
 from fencepost.checkers.policy.policy import Finding
+from fencepost.checkers.state.basis import basis_of
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.survivors import Survivors
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
@@ -40,5 +42,7 @@ def _why_unavailable(header: Header, state: SharedState, partition: str) -> Reas
     if cause.reason is not None:
         return cause.reason
     # Ask whether a catastrophic fault would explain missing records of this partition after the last event.
-    at_the_end = Finding(NO_CAUSE, assumes=INTACT_RECORDS, events=(NEVER,), key=partition)
+    at_the_end = Finding(
+        NO_CAUSE, assumes=INTACT_RECORDS, events=(NEVER,), basis=basis_of(state, ClaimKind.RECOVERY, [partition])
+    )
     return state.policy.decide(at_the_end).reason

@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from fencepost.checkers.core.rule import Assumption
 from fencepost.checkers.policy.causes import CATASTROPHE, Cause, Reason
-from fencepost.checkers.policy.damage import Catastrophes, ForcedLosses
+from fencepost.checkers.policy.damage import Basis, Catastrophes, ForcedLosses
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
 
@@ -17,17 +17,15 @@ class Finding(NamedTuple):
     """What the policy needs to know of a finding.
 
     events: the indexes of those that show it.
-    key: its subject.
+    basis: the logs and clocks that it rests on.
     is_on_one_branch: it rests only on one branch of the metadata log, so forgotten metadata cannot explain it.
-    is_local: it rests on the logs of no partition but `key`.
     """
 
     cause: Cause
     assumes: tuple[Assumption, ...] = ()
     events: tuple[int, ...] = ()
-    key: str | None = None
+    basis: Basis = Basis()
     is_on_one_branch: bool = False
-    is_local: bool = False
 
 
 class Decision(NamedTuple):
@@ -97,11 +95,9 @@ def _forced_fault(policy: Policy, finding: Finding, decision: Decision) -> Decis
 
 
 def _catastrophic_fault(policy: Policy, finding: Finding, decision: Decision) -> Decision | None:
-    """A finding is expected if a catastrophic fault has destroyed what its rule assumes, until all servers recover."""
+    """A finding is expected if a catastrophic fault has destroyed what it rests on, until all servers recover."""
     assumes = [each for each in finding.assumes if each != Assumption.METADATA or not finding.is_on_one_branch]
-    is_void = any(
-        policy.catastrophes.has_destroyed(each, finding.events, finding.key, finding.is_local) for each in assumes
-    )
+    is_void = any(policy.catastrophes.has_destroyed(each, finding.events, finding.basis) for each in assumes)
     return decision._replace(reason=CATASTROPHE) if is_void and decision.reason is None else None
 
 

@@ -4,7 +4,7 @@ A response ends only its own attempt. Example: a client sends a deletion to brok
 through broker 3. Broker 1 still has the first attempt, and can delete the next topic of that name with it.
 
 Each attempt deletes at most one topic, or causes one election. A broker that forwards a request again makes one more
-attempt.
+attempt. So does a mark in ZooKeeper's /admin/delete_topics that may have outlasted its topic.
 
 Checkers ask here whether a removed topic or an unclean election was requested, because the loss of records is then
 expected. A request's outcome is OK, FAIL (no effect) or INFO (indeterminate: it may take effect at any later time).
@@ -12,10 +12,11 @@ Moments such as `created`, `removal.event` and `election.event` are indexes of e
 metadata, with the creation and the removal of each topic id.
 """
 
+from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 
 from fencepost.checkers.core.routing import Consumer, handles
-from fencepost.checkers.core.rule import KRAFT
+from fencepost.checkers.core.rule import ZK
 from fencepost.checkers.state.late_effects import Unanswered
 from fencepost.checkers.state.metadata_view import Election, MetadataView, Removal
 from fencepost.histories.event import FAIL, INFO, INVOKE, OK
@@ -50,11 +51,17 @@ class AdminRequest:
 
 
 class AdminRequests(Consumer):
-    """The administrators' requests: unclean elections by partition, and deletions by topic."""
+    """The administrators' requests: unclean elections by partition, and deletions by topic.
 
-    def __init__(self, header: Header, view: MetadataView) -> None:
-        #: Earlier releases do not record resends, and in ZooKeeper one deletion mark can outlast its topic.
-        self._has_all_attempts = header.mode == KRAFT and ForwardUnanswered.F in (header.observations or ())
+    may_keep_mark: whether the deletion of the topic with this id can still act on its name.
+    """
+
+    def __init__(
+        self, header: Header, view: MetadataView, may_keep_mark: Callable[[str], bool] = lambda _: False
+    ) -> None:
+        #: Earlier releases do not record resends.
+        self._has_all_attempts = ForwardUnanswered.F in (header.observations or ()) or header.mode == ZK
+        self._may_keep_mark = may_keep_mark
         self._view = view
         self._open: dict[int, AdminRequest] = {}
         self._elections: dict[str, list[AdminRequest]] = {}
@@ -98,8 +105,10 @@ class AdminRequests(Consumer):
     def _is_used_up(self, request: AdminRequest, topic_id: str) -> bool:
         """Whether each attempt of an indeterminate request has deleted another topic than this one."""
         is_counted = request.is_leftover or (request.outcome == INFO and self._has_all_attempts)
-        has_none_left = len(request.removed) >= request.attempts + request.resends
-        return is_counted and has_none_left and topic_id not in request.removed
+        attempts = request.attempts + request.resends
+        if not is_counted or topic_id in request.removed or len(request.removed) < attempts:
+            return False
+        return len(request.removed) >= attempts + sum(map(self._may_keep_mark, request.removed))
 
     def forwarded(self, operation: str, invoked: int, attempts: int) -> Unanswered:
         """Return a request for the controller, with the attempts of its client and those that brokers have added.

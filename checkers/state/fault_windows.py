@@ -14,6 +14,7 @@ from itertools import combinations
 from typing import Generic, NamedTuple, TypeVar
 
 from fencepost.checkers.core.routing import Consumer, handles
+from fencepost.checkers.state.traffic import Traffic, traffic_hit_by
 from fencepost.checkers.state.voters import VoterSets
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.fault_traits import Trait, has_trait
@@ -25,6 +26,14 @@ ProcessEvent = ev.NodeStarted | ev.NodeStopped | ev.NodePaused | ev.NodeResumed
 K = TypeVar("K", bound=Hashable)
 
 
+class _Link(NamedTuple):
+    """The connections of some kinds from one node to another."""
+
+    source: int
+    destination: int
+    traffic: Traffic
+
+
 class Needs(NamedTuple):
     """The nodes that must be healthy, and connected to each other, before the clock of a deadline runs.
 
@@ -33,6 +42,7 @@ class Needs(NamedTuple):
     not_before_us: the clock starts no earlier, for a reason of the rule's own, such as a change of controller.
     extra_us: the time by which such a reason extends the limit.
     only_timers: only faults that delay the nodes' timers or fsyncs, or move their clocks, stop the clock.
+    traffic: the connections between them that matter.
     """
 
     nodes: tuple[int, ...] = ()
@@ -41,6 +51,7 @@ class Needs(NamedTuple):
     not_before_us: int = 0
     extra_us: int = 0
     only_timers: bool = False
+    traffic: Traffic = Traffic.ANY
 
 
 class FaultEnds(Generic[K]):
@@ -109,14 +120,12 @@ class FaultWindows(Consumer):
         self.late_us: int | None = None
         #: The nodes that a fault still affects after the heal.
         self.failed: frozenset[int] = frozenset()
-        #: No two readings of wall clocks are wrong by more than this together.
-        self.clock_error_us = 0
         #: By node: faults on its log directories, on its controller's speed, and on its wall clock.
         self.directories: FaultEnds[int] = FaultEnds()
         self.slow_controllers: FaultEnds[int] = FaultEnds()
         self.clocks: FaultEnds[int] = FaultEnds()
         #: By node or directed link: the faults that make it unhealthy.
-        self._windows: FaultEnds[int | tuple[int, int]] = FaultEnds()
+        self._windows: FaultEnds[int | _Link] = FaultEnds()
         #: By node: all faults that name it, also those on its links; and those that delay its timers or fsyncs.
         self._targets: FaultEnds[int] = FaultEnds()
         self._stalls: FaultEnds[int] = FaultEnds()
@@ -127,8 +136,8 @@ class FaultWindows(Consumer):
         self._fsync_delay_us: dict[Hashable, int] = {}
         #: The nodes whose wall clock was moved while their current process ran.
         self._moved_clocks: set[int] = set()
-        #: node -> the other ends of its links in `_windows`. A broker that is the controller has a link to itself.
-        self._linked: dict[int, set[int]] = {}
+        #: node -> the other end -> its links in `_windows`. A broker that is the controller has a link to itself.
+        self._linked: dict[int, dict[int, dict[_Link, None]]] = {}
         self._down: dict[int, str] = {}
         #: node -> when its process last started; -> when it last started or resumed
         self._started_us: dict[int, int] = {}
@@ -186,11 +195,11 @@ class FaultWindows(Consumer):
         elif fault.links is None:
             self._windows.add(fault, fault.nodes, after_us, can_remain=True)
         else:
-            self._windows.add(fault, [(one, two) for one, two in fault.links], after_us, can_remain=True)
-            for one, two in fault.links:
-                self._linked.setdefault(one, set()).add(two)
+            links = [_Link(*ends, traffic_hit_by(fault, *ends)) for ends in fault.links]
+            self._windows.add(fault, links, after_us, can_remain=True)
+            for link in links:
+                self._linked.setdefault(link.source, {}).setdefault(link.destination, {})[link] = None
         if has_trait(fault.f, Trait.MOVES_CLOCK):
-            self.clock_error_us += clock_error_us
             self.clocks.add(fault, fault.nodes)
             self._moved_clocks.update(fault.nodes)
         elif has_trait(fault.f, Trait.DELAYS_FSYNC | Trait.DELAYS_TIMERS):
@@ -209,7 +218,7 @@ class FaultWindows(Consumer):
         self.failed = frozenset(heal.outside)
         self.late_us = heal.time_us + heal.quiet_us // 2
         for place in self._windows.until_us:
-            if self.failed.isdisjoint(place if isinstance(place, tuple) else (place,)):
+            if self.failed.isdisjoint(_nodes_of(place)):
                 # The heal does not bring forward a timer or an fsync that is delayed already.
                 is_stalled = isinstance(place, int) and self._stalls[place] > heal.time_us
                 self._windows.end(place, heal.time_us + (self._fsync_delay_us.get(place, 0) if is_stalled else 0))
@@ -228,7 +237,7 @@ class FaultWindows(Consumer):
         if needs.only_timers:
             since_us = max(map(self._punctual_since, needs.nodes))
         else:
-            since_us = self.majorities_since(needs.majorities, needs.nodes)
+            since_us = self.majorities_since(needs.majorities, needs.nodes, needs.traffic)
         settled_us = since_us + needs.settle_us if since_us else 0  # 0: they have been healthy from the start
         return max(needs.not_before_us, settled_us)
 
@@ -244,7 +253,7 @@ class FaultWindows(Consumer):
         """Whether the broker's replica of a partition (`orders-0/<topic id>`) is in a failed log directory."""
         return bool(self._offline) and (key_of(partition), broker) in self._offline
 
-    def healthy_since(self, nodes: Collection[int]) -> int:
+    def healthy_since(self, nodes: Collection[int], traffic: Traffic = Traffic.ANY) -> int:
         """Return the time (microseconds) from which the group is healthy. It may be in the future."""
         since_us, until_us = 0, self._windows.until_us
         for node in nodes:
@@ -255,9 +264,10 @@ class FaultWindows(Consumer):
             if node in until_us and until_us[node] > since_us:
                 since_us = until_us[node]
             if node in self._linked:
-                for other in self._linked[node].intersection(nodes):
-                    if until_us[node, other] > since_us:
-                        since_us = until_us[node, other]
+                for other in nodes:
+                    for link in self._linked[node].get(other, ()):
+                        if until_us[link] > since_us and link.traffic & traffic:
+                            since_us = until_us[link]
         return since_us
 
     def undisturbed_since(self, nodes: Collection[int]) -> int:
@@ -277,14 +287,16 @@ class FaultWindows(Consumer):
             return FOREVER_US
         return max(self._running_us.get(node, 0), self._stalls[node])
 
-    def majorities_since(self, quorums: Sequence[Sequence[int]], nodes: tuple[int, ...]) -> int:
+    def majorities_since(
+        self, quorums: Sequence[Sequence[int]], nodes: tuple[int, ...], traffic: Traffic = Traffic.ANY
+    ) -> int:
         """Like `healthy_since`, for the nodes together with the majority of each quorum that is healthy first."""
-        since_us = 0 if quorums else self.healthy_since(nodes)
+        since_us = 0 if quorums else self.healthy_since(nodes, traffic)
         for members in quorums:
-            key = (nodes, *members)
+            key = (nodes, traffic, *members)
             if key not in self._earliest:
                 majorities = combinations(members, len(members) // 2 + 1)
-                self._earliest[key] = min([self.healthy_since(ids + nodes) for ids in majorities], default=0)
+                self._earliest[key] = min([self.healthy_since(ids + nodes, traffic) for ids in majorities], default=0)
             since_us = max(since_us, self._earliest[key])
         return since_us
 
@@ -294,6 +306,10 @@ class FaultWindows(Consumer):
         affected: dict[str, dict[int, None]] = {}
         for place, kind in self._windows.kinds.items():
             if self._windows[place] > time_us:
-                affected.setdefault(kind, {}).update(dict.fromkeys(place if isinstance(place, tuple) else (place,)))
+                affected.setdefault(kind, {}).update(dict.fromkeys(_nodes_of(place)))
         found += [f"{kind} on nodes {sorted(nodes)}" for kind, nodes in sorted(affected.items())]
         return "; ".join(found) or "nothing"
+
+
+def _nodes_of(affected: int | _Link) -> tuple[int, ...]:
+    return (affected,) if isinstance(affected, int) else (affected.source, affected.destination)

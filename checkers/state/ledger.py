@@ -25,6 +25,7 @@ from typing import NamedTuple
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.policy.causes import LAST_REPLICA, REPLACED_LEADER, Cause
 from fencepost.checkers.policy.policy import Finding, Policy
+from fencepost.checkers.state.admin_requests import AdminRequests
 from fencepost.checkers.state.metadata_view import MetadataView
 from fencepost.checkers.state.partition_ledger import (
     Acknowledgement,
@@ -65,9 +66,15 @@ class Ledger(ReplicaState):
     """
 
     def __init__(
-        self, header: Header, view: MetadataView, settings: BrokerSettings, policy: Policy, voters_can_change: bool
+        self,
+        header: Header,
+        view: MetadataView,
+        settings: BrokerSettings,
+        policy: Policy,
+        voters_can_change: bool,
+        requests: AdminRequests,
     ) -> None:
-        super().__init__(header, view, voters_can_change)
+        super().__init__(header, view, voters_can_change, requests)
         self._settings = settings
         self._policy = policy
         self.losses: list[RecordLoss] = []

@@ -43,7 +43,7 @@ class MetadataBranches(Consumer):
         self.agreed: ev.Recovered | None = None
         self._roles = {"controller": header.controllers, "broker": header.brokers}
         self._has_catastrophes = bool(header.beyond)
-        self._has_lost_synced_data = False
+        self.has_lost_synced_data = False
         #: The batch that was committed last, and the ends of the branches that were left.
         self._head: _Batch | None = None
         self._abandoned: list[_Batch] = []
@@ -56,7 +56,11 @@ class MetadataBranches(Consumer):
 
     @handles()
     def _on_lost(self, event: ev.DiskLost) -> None:
-        self._has_lost_synced_data |= event.key.startswith(METADATA_LOG) and bool(event.wiped or event.damaged)
+        # A broker's copy of the log has no say in what is committed.
+        is_of_quorum = event.key.startswith(METADATA_LOG) and (
+            event.node in self._roles["controller"] or event.node not in self._roles["broker"]
+        )
+        self.has_lost_synced_data |= is_of_quorum and bool(event.wiped or event.damaged)
 
     @handles()
     def _on_started(self, event: ev.NodeStarted) -> None:
@@ -77,7 +81,7 @@ class MetadataBranches(Consumer):
         if not is_new or (before is not None and before not in self._batches):
             return
         parent = None if before is None else self._batches[before]
-        if self._has_lost_synced_data and self._head is not None and parent is not self._head:
+        if self.has_lost_synced_data and self._head is not None and parent is not self._head:
             self._abandoned.append(self._head)
             self.has_forked, self.agreed = True, None
         self._known.add((event.end_offset, event.digest))
@@ -94,7 +98,7 @@ class MetadataBranches(Consumer):
     @property
     def may_have_forgotten(self) -> bool:
         """Whether nodes may be on different branches. After a catastrophic loss, that is so even before the fork."""
-        return self.has_forked or (self._has_lost_synced_data and self._has_catastrophes)
+        return self.has_forked or (self.has_lost_synced_data and self._has_catastrophes)
 
     def is_new_after_fork(self, event: ev.MetadataApplied) -> bool:
         """Whether this is the first report of a batch, and the log has forked. Its offsets may have been used."""

@@ -40,12 +40,14 @@ class ReplicaState(Consumer):
         metadata.
     """
 
-    def __init__(self, header: Header, view: MetadataView, voters_can_change: bool) -> None:
+    def __init__(
+        self, header: Header, view: MetadataView, voters_can_change: bool, requests: AdminRequests | None = None
+    ) -> None:
         voters = len(header.voters or header.controllers)
         #: If so, a voter whose disk was replaced no longer votes.
         self._voters_can_change = voters_can_change
         self.view = view
-        self.requests = AdminRequests(header, view)
+        self.requests = requests or AdminRequests(header, view)
         self.causes = LossCauses(self.view, self.requests, voters)
         self.partitions: dict[str, PartitionLedger] = {}
         self.named: dict[str, PartitionLedger] = {}

@@ -103,6 +103,10 @@ class BrokerSettings(Consumer):
         """Whether a group has ever had settings of its own."""
         return f"group:{group}" in self._committed
 
+    def of_group(self, broker: int, group: str, name: str, default: str) -> list[str]:
+        """Return the values of a group's setting that the broker can hold."""
+        return [default if value is None else value for value in self._of_resource(broker, "group", group, name, NOW)]
+
     def group_times_us(self, group: str, name: str, default: TimingName) -> list[int]:
         """Return the values of a group's timeout (KIP-848) that some broker can hold. Any may coordinate it."""
         held = (self._of_resource(broker, "group", group, name, NOW) for broker in self._header.brokers)

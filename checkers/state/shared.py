@@ -16,10 +16,11 @@ from fencepost.checkers.core.routing import Consumer, Handler
 from fencepost.checkers.core.rule import KRAFT
 from fencepost.checkers.policy.causes import STARTED_OVER, Cause
 from fencepost.checkers.policy.policy import Policy
-from fencepost.checkers.state.admin_requests import AdminRequest
+from fencepost.checkers.state.admin_requests import AdminRequest, AdminRequests
 from fencepost.checkers.state.event_index import NOW
 from fencepost.checkers.state.exchanges import Exchanges
 from fencepost.checkers.state.fault_windows import FaultWindows
+from fencepost.checkers.state.leader_appends import LeaderAppends
 from fencepost.checkers.state.ledger import Ledger
 from fencepost.checkers.state.metadata_branches import MetadataBranches
 from fencepost.checkers.state.metadata_view import MetadataView
@@ -29,6 +30,8 @@ from fencepost.checkers.state.timeline import Timeline
 from fencepost.checkers.state.transaction_logs import TransactionLogs
 from fencepost.checkers.state.transactions import Transactions
 from fencepost.checkers.state.voters import VoterSets
+from fencepost.checkers.state.wall_clocks import WallClocks
+from fencepost.checkers.state.znode_writes import may_keep_mark
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAULT, INFO, Event
@@ -48,6 +51,7 @@ class SharedState:
     branches: the versions of the metadata log, which forks if the quorum loses committed records.
     ledger: the replicas' logs, and the committed and lost records.
     faults: what the injected faults affect, and when.
+    clocks, appends: what the wall clocks can have shown, and when each record was written. Ages follow from them.
     transactions: the transactions as the clients saw them.
     transaction_logs: the transactions' records, markers and states in the logs.
     exchanges: the requests to coordinators, and their responses.
@@ -60,16 +64,18 @@ class SharedState:
         self.policy = policy
         self._has_zookeeper = header.mode not in ("", KRAFT) or bool(header.zookeepers)
         self.timeline = Timeline(header)
+        self.clocks = WallClocks(self.timeline)
+        self.appends = LeaderAppends(self.timeline)
         #: The highest applied metadata offset and whether a controller has it, among so many events.
         self._furthest, self._applied_seen = (-1, True), 0
         self.branches = MetadataBranches(header)
         self.metadata = MetadataView(header, self.branches)
         self.voters = VoterSets(header)
         self.settings = BrokerSettings(header, self.metadata)
-        self.ledger = Ledger(header, self.metadata, self.settings, policy, self.voters.can_change)
-        self.requests = self.ledger.requests
+        self.requests = AdminRequests(header, self.metadata, self.may_keep_mark)
+        self.ledger = Ledger(header, self.metadata, self.settings, policy, self.voters.can_change, self.requests)
         self.faults = FaultWindows(self.voters)
-        self.syncs = Syncs(header, self.ledger, self.settings, self.faults)
+        self.syncs = Syncs(header, self.ledger, self.settings, self.faults, self.clocks)
         self.transactions = Transactions(header)
         self.transaction_logs = TransactionLogs(header, self.ledger)
         self.exchanges = Exchanges()
@@ -98,6 +104,12 @@ class SharedState:
             if missing_from <= until and since <= missing_until:
                 return True
         return False
+
+    def may_keep_mark(self, topic_id: str) -> bool:
+        """Whether the request that has removed this topic can still remove the next one of its name, in ZooKeeper."""
+        metadata = self.metadata
+        lifetime = range(metadata.created[topic_id], metadata.removed[topic_id].event)
+        return self._has_zookeeper and may_keep_mark(self.timeline, metadata.name_of(topic_id), topic_id, lifetime)
 
     def has_lasted(self, creation: ev.CreateTopic) -> bool:
         """Whether the topic that an acknowledged creation made still exists, and nobody may be deleting it.
@@ -151,6 +163,14 @@ class SharedState:
             f"{reset.log_start_offset}, without the producers before it"
         )
         return Cause(STARTED_OVER, words, (reset.index,))
+
+    def coordinators_clock_error_us(self, home: str, since: ev.Observation, until: Event) -> int:
+        """Return by how much the coordinators in the partition `home` can be wrong about the time between events."""
+        starts = self.timeline.later(since.index, ev.LeaderStart, key=home)
+        nodes = [since.node, *(start.node for start in starts if start.index < until.index)]
+        if isinstance(until, ev.CoordinatorEvent):
+            nodes.append(until.node)
+        return self.clocks.error_us(nodes, since.time_us, until.time_us)
 
     def last_change(self, key: str, before: int) -> Event | None:
         """Return the last change of a partition, a group or a transactional id before the event with this index.

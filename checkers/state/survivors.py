@@ -13,8 +13,9 @@ only polls of the brokers' metadata (`LeaderSeen`) show the partitions.
 from collections.abc import Iterable
 
 from fencepost.checkers.core.rule import ZK
-from fencepost.checkers.policy.causes import MAJORITY_LOST, NO_CAUSE, NODE_MISSING, Cause
+from fencepost.checkers.policy.causes import NO_CAUSE, NODE_MISSING, Cause
 from fencepost.checkers.state.event_index import NOW
+from fencepost.checkers.state.majorities import lost_majority
 from fencepost.checkers.state.remote_tier import RemoteTier
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
@@ -62,15 +63,6 @@ class Survivors:
         """Return the surviving nodes among `nodes`."""
         return [node for node in nodes if node not in self.failed]
 
-    def no_majority(self) -> Cause:
-        """Explain why there can be no controller. Without one, no broker can register or take over a partition."""
-        voters = self._state.voters
-        gone = self._state.faults.failed.union(voters.lost)
-        for members in (voters.in_force, self._header.zookeepers):
-            if members and 2 * len(gone.intersection(members)) >= len(members):
-                return Cause(MAJORITY_LOST, f"No majority of the servers {list(members)} is left")
-        return NO_CAUSE
-
     def not_created(self, topic: str, replicas: int) -> Cause:
         """Explain why a topic with this replication factor cannot be created."""
         if self.failed.isdisjoint(self._header.brokers) or replicas <= len(self.brokers):
@@ -114,7 +106,7 @@ class Survivors:
 
     def unavailable(self, *places: str) -> Cause:
         """Explain why the surviving nodes cannot serve one of these partitions ("orders-0") or internal topics."""
-        metadata, found = self._state.metadata, [self.no_majority()]
+        metadata, found = self._state.metadata, [lost_majority(self._state)]
         for name in metadata.partitions:
             if key_of(name) in places or topic_of(name) in places:
                 found += self.no_leader(name), self._too_few(name)

@@ -19,6 +19,7 @@ from fencepost.checkers.state.ledger import Ledger
 from fencepost.checkers.state.partition_ledger import PartitionLedger
 from fencepost.checkers.state.replica_logs import LogEntry, ReplicaLog
 from fencepost.checkers.state.settings import FLUSH_MESSAGES, FLUSH_TIME, BrokerSettings
+from fencepost.checkers.state.wall_clocks import WallClocks
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
@@ -35,12 +36,15 @@ class _Write(NamedTuple):
 class Syncs(Consumer):
     """Takes each event after the ledger, and before the fault windows, which must still show the time before it."""
 
-    def __init__(self, header: Header, ledger: Ledger, settings: BrokerSettings, faults: FaultWindows) -> None:
+    def __init__(
+        self, header: Header, ledger: Ledger, settings: BrokerSettings, faults: FaultWindows, clocks: WallClocks
+    ) -> None:
         if not settings.has_receipts:
             self.consumes = frozenset()
         self._ledger = ledger
         self._settings = settings
         self._faults = faults
+        self._clocks = clocks
         self._interval_us = header.timing.get("log_flush_scheduler_interval_us", FOREVER_US)
         self._waiting: dict[tuple[PartitionLedger, ReplicaLog], deque[_Write]] = {}
 
@@ -68,7 +72,7 @@ class Syncs(Consumer):
             while writes:
                 write = writes[0]
                 flush_us = self._settings.numbers(log.node, partition.name, FLUSH_TIME, write.event.index)[-1]
-                wait_us = flush_us + self._interval_us + self._faults.clock_error_us
+                wait_us = flush_us + self._interval_us + self._clocks.error_us((log.node,), 0, event.time_us)
                 if event.time_us <= max(write.event.time_us, punctual_us) + wait_us:
                     break
                 writes.popleft()

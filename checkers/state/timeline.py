@@ -135,6 +135,17 @@ class Timeline(EventIndex):
                 return event.from_offset
         return 0
 
+    def applied_end(self, node: int, role: str, before: int = NOW) -> int:
+        """Return the end offset of the last batch or snapshot that a node's `controller` or `broker` has applied."""
+        for event in self.earlier(before, ev.MetadataApplied, ev.RaftSnapshotLoaded, ev.NodeStarted, node=node):
+            if isinstance(event, ev.NodeStarted):
+                break
+            if isinstance(event, ev.RaftSnapshotLoaded) or (
+                isinstance(event, ev.MetadataApplied) and event.role == role
+            ):
+                return event.end_offset
+        return 0
+
     def zookeeper_leader(self, before: int = NOW) -> int | None:
         """Return the ZooKeeper server that began to lead last, if it still leads."""
         state = next((one for one in self.earlier(before, ev.ZkState) if one.state == "leading"), None)

@@ -30,6 +30,8 @@ class VoterSets(Consumer):
         #: voter -> its log directory and address: for the last elected leader, and for each controller
         self._in_force: dict[int, list[Any]] = {voter: [] for voter in self.known}
         self._by_node: dict[int, dict[int, list[Any]]] = {}
+        #: node -> the offset of the record with the voter set that it uses
+        self.offsets: dict[int, int] = {}
         #: node -> its current log directory and address
         self._own: dict[int, list[Any]] = {}
         #: Whether the last event changed `counted` or `lost`.
@@ -45,7 +47,14 @@ class VoterSets(Consumer):
     @property
     def lost(self) -> tuple[int, ...]:
         """The voters in force that cannot vote any more, because their disk or their address has changed."""
-        return tuple(voter for voter, named in self._in_force.items() if named and self._own.get(voter, named) != named)
+        return self._lost_among(self._in_force)
+
+    def lost_for(self, node: int) -> tuple[int, ...]:
+        """Like `lost`, in the voter set that a controller uses."""
+        return self._lost_among(self._by_node.get(node, self._in_force))
+
+    def _lost_among(self, voters: dict[int, list[Any]]) -> tuple[int, ...]:
+        return tuple(voter for voter, named in voters.items() if named and self._own.get(voter, named) != named)
 
     def of(self, node: int) -> tuple[int, ...]:
         """Return the voter set that a controller uses."""
@@ -69,6 +78,7 @@ class VoterSets(Consumer):
         if isinstance(event, ev.RaftVoters):
             self._by_node[node] = {voter: named for voter, *named in event.voters}
             self._own[node] = list(event.own[1:])
+            self.offsets[node] = event.offset
             self.known = tuple(dict.fromkeys((*self.known, *self._by_node[node])))
         elif event.state == "leader" and event.leader_epoch > self._leader[0]:
             self._leader = (event.leader_epoch, node)

@@ -16,7 +16,6 @@ from fencepost.checkers.kafka.client_library.checker import ClientLibrary
 from fencepost.checkers.kafka.clients.access import DenialEnforced
 from fencepost.checkers.kafka.clients.consistent_read import ConsistentRead
 from fencepost.checkers.kafka.clients.consulted_acls import ConsultedAcls
-from fencepost.checkers.kafka.clients.false_refusals import FalseRefusals
 from fencepost.checkers.kafka.clients.latest_offsets import LatestOffsets
 from fencepost.checkers.kafka.clients.metadata import ClientMetadata
 from fencepost.checkers.kafka.clients.offsets import ClientOffsets
@@ -47,7 +46,7 @@ from fencepost.checkers.kafka.metadata.entries import MetadataEntries
 from fencepost.checkers.kafka.metadata.epoch_fencing import EpochFencing
 from fencepost.checkers.kafka.metadata.epoch_order import EpochOrder
 from fencepost.checkers.kafka.metadata.reads import MetadataReads
-from fencepost.checkers.kafka.metadata.single_controller import SingleController
+from fencepost.checkers.kafka.metadata.single_controller import ControllerState, SingleController
 from fencepost.checkers.kafka.metadata.stale_authority import StaleAuthority
 from fencepost.checkers.kafka.metadata.superseded_roles import SupersededRoles
 from fencepost.checkers.kafka.metadata.topic_records import TopicRecords
@@ -76,6 +75,7 @@ from fencepost.checkers.kafka.recovery.liveness import Liveness
 from fencepost.checkers.kafka.recovery.liveness_zookeeper import ZkLiveness
 from fencepost.checkers.kafka.recovery.periodic_work import LaggingFollowers, PreferredLeaders
 from fencepost.checkers.kafka.recovery.unfinished_work import UnfinishedWork
+from fencepost.checkers.kafka.refusals.checker import FalseRefusals
 from fencepost.checkers.kafka.replication.commitment import Commitment
 from fencepost.checkers.kafka.replication.committed_records import CommittedRecords
 from fencepost.checkers.kafka.replication.elections import Elections
@@ -84,6 +84,7 @@ from fencepost.checkers.kafka.replication.logs import Replication
 from fencepost.checkers.kafka.replication.min_isr import MinIsr
 from fencepost.checkers.kafka.replication.named_state import NamedState
 from fencepost.checkers.kafka.replication.overdue_retention import OverdueRetention
+from fencepost.checkers.kafka.replication.producer_expiry import ProducerExpiry
 from fencepost.checkers.kafka.replication.reassignments import Reassignments
 from fencepost.checkers.kafka.replication.retention import Retention
 from fencepost.checkers.kafka.replication.synced_records import SyncedRecords
@@ -91,7 +92,6 @@ from fencepost.checkers.kafka.run.gaps import BeyondPromises, RunGaps
 from fencepost.checkers.kafka.run.paired_operations import PairedOperations
 from fencepost.checkers.kafka.run.requested_faults import RequestedFaults
 from fencepost.checkers.kafka.run.served_clients import ServedClients
-from fencepost.checkers.kafka.run.unanswered_operations import UnansweredOperations
 from fencepost.checkers.kafka.share_groups.clients import ShareClients
 from fencepost.checkers.kafka.share_groups.coordinators import ShareCoordinators
 from fencepost.checkers.kafka.share_groups.locks import ShareLocks
@@ -129,6 +129,7 @@ CHECKERS: tuple[type[BaseChecker], ...] = (
     StaleLeader,
     LeaderStability,
     SingleController,
+    ControllerState,
     ZkWriteFencing,
     EpochFencing,
     ControllerFencing,
@@ -222,6 +223,7 @@ CHECKERS: tuple[type[BaseChecker], ...] = (
     StableOffsets,
     Compactions,
     Retention,
+    ProducerExpiry,
     RemoteSegments,
     TieringProgress,
     Images,
@@ -243,7 +245,6 @@ CHECKERS: tuple[type[BaseChecker], ...] = (
     ClientLibrary,
     ServedClients,
     PairedOperations,
-    UnansweredOperations,
     RequestedFaults,
     BeyondPromises,
     RunGaps,

@@ -130,7 +130,8 @@ def _row(field: Field) -> tuple[str, str, str]:
     kind = "integer" if field.is_epoch else _type(field.type)
     return (
         f"`{'epochs.' * field.is_epoch}{field.name}`",
-        kind.removesuffix(" or null") if field.is_optional else kind,
+        (kind.removesuffix(" or null") if field.is_optional else kind)
+        + "; the node's own measurement" * field.is_measured,
         "sometimes" if field.is_optional else "always",
     )
 

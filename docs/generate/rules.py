@@ -7,9 +7,12 @@ from docs.generate.rule_notes import Note, all_notes
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.rule import ENSEMBLE, KAFKA_MODES, KRAFT, MIGRATION, WITH_QUORUM, WITH_ZOOKEEPER, ZK, Rule
 from fencepost.checkers.kafka.checker import Target
+from fencepost.checkers.kafka.refusals.checker import FALSE_REFUSAL
+from fencepost.checkers.kafka.refusals.exceptions import FACTS, WITHOUT_FAULT, Allowance
 from fencepost.checkers.policy.causes import REASONS, WAIVERS
 from fencepost.checkers.policy.policy import STEPS
 from fencepost.checkers.suite.registry import CHECKERS, RULES
+from fencepost.histories.vocabulary import OPERATIONS, KafkaOperation
 
 _MODES = {
     KAFKA_MODES: "",
@@ -90,7 +93,23 @@ def _section(package: str, rules: list[Rule], notes: list[Note]) -> list[str]:
         own = "; ".join(remark for remark in _remarks(rule) if remark not in shared)
         parts.append(f"**{rule.name}**: {rule.statement}" + (f" ({own})" if own else ""))
         parts.append("\n".join(_item(note, rule) for note in notes if rule in note.rules))
+        if rule is FALSE_REFUSAL:
+            parts += [
+                "These errors state a fact. A request may fail with one only if that can be true:",
+                _exceptions(FACTS),
+            ]
+            parts += ["Any other error needs a fault on a needed node, or one of these:", _exceptions(WITHOUT_FAULT)]
     return [part for part in (*parts, *(f"*In this section:* {limit}" for limit in limits)) if part]
+
+
+def _exceptions(allowances: tuple[Allowance, ...]) -> str:
+    """Return a list of the errors that NoFalseRefusal allows, each with its operations and its condition."""
+    items = []
+    for errors, applies, operations in allowances:
+        names = [f"`{f}`" for f, kind in OPERATIONS.items() if issubclass(kind, operations)]
+        only = "" if operations is KafkaOperation else f" for {', '.join(names)}"
+        items.append(f"- {applies.__doc__} ({', '.join(errors)}{only})")
+    return "\n".join(items)
 
 
 def _item(note: Note, rule: Rule) -> str:

@@ -4,10 +4,12 @@ from collections.abc import Mapping, Sequence
 from functools import lru_cache
 from typing import Any, Literal
 
-from fencepost.histories.vocabulary.declaration import SOME, Epoch, KeyedObservation, Observation, Section
+from fencepost.histories.vocabulary.declaration import SOME, Epoch, KeyedObservation, Measured, Observation, Section
 
 #: The `acks` of a produce request that waits for every in-sync replica.
 ACKS_ALL = -1
+#: The size of each record of a simulated client or a coordinator.
+BYTES_PER_RECORD = 64
 
 
 class BrokerState(Observation, f="broker-state", section=Section.BROKERS):
@@ -146,8 +148,8 @@ class LogStart(LogPosition, f="log-start"):
 
     why: Literal["time", "size", "request", "leader", "fault", "pruning", "remote"]
     log_start_offset: int
-    age_us: int | None = None
-    kept_bytes: int
+    age_us: Measured[int | None] = None
+    kept_bytes: Measured[int]
     leader_epoch: Epoch
 
 
@@ -180,7 +182,7 @@ class VerificationExpired(ReplicaEvent, f="verification-expired"):
     """A replica forgot that a producer's batch had asked for verification, age_us ago by its wall clock."""
 
     producer: int
-    age_us: int
+    age_us: Measured[int]
 
 
 class StableRead(ReplicaEvent, f="stable-read"):

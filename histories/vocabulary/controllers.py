@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from typing import Any, Literal
 
-from fencepost.histories.vocabulary.declaration import SOME, Epoch, KeyedObservation, Observation, Section
+from fencepost.histories.vocabulary.declaration import SOME, Epoch, KeyedObservation, Measured, Observation, Section
 
 #: The fields of a metadata record, by Kafka's names. They depend on the record's type.
 RecordFields = dict[str, Any]
@@ -148,7 +148,7 @@ class ControllerClaimed(ControllerEvent, f="controller-claimed"):
     Real clusters have no offsets.
     """
 
-    next_offset: int = SOME
+    next_offset: Measured[int] = SOME
     epoch_start_offset: int = SOME
 
 
@@ -217,7 +217,7 @@ class BrokerRegistration(Observation, f="broker-registration", section=Section.C
     incarnation_id: str
     previous_incarnation_id: str | None = None
     previous_fenced: bool | None = None
-    previous_silent_us: int | None = None
+    previous_silent_us: Measured[int | None] = None
     broker_epoch: Epoch
     previous_broker_epoch: Epoch = -1
 
@@ -272,9 +272,9 @@ class BrokerChanged(Observation, f="broker-changed", section=Section.CONTROLLER)
     broker: int
     state: Literal["UNFENCED", "SHUTDOWN_NOW", "FENCED"]
     awaited_offset: int
-    reported: Sequence[tuple[int, int]]
+    reported: Measured[Sequence[tuple[int, int]]]
     leads: Sequence[str] = ()
-    silent_us: int | None = None
+    silent_us: Measured[int | None] = None
     broker_epoch: Epoch
 
 

@@ -5,6 +5,7 @@
         min_isr: int | None = None    # optional: an event without it gives the default
         left: Sequence[str] = SOME    # only some events have it; the others raise KeyError
         leader_epoch: Epoch           # epochs["leader_epoch"]
+        age_us: Measured[int]         # the node's own measurement, which no rule may take on trust
         from_: int                    # value["from"]: the underscore avoids a keyword or an attribute of `Event`
 
 A field without a default is never guessed. If a damaged history lacks it, reading it raises KeyError (TypeError if
@@ -15,12 +16,16 @@ import inspect
 from collections.abc import Callable, Mapping
 from enum import Enum, auto
 from types import MappingProxyType
-from typing import Annotated, Any, ClassVar, NamedTuple, get_args
+from typing import Annotated, Any, ClassVar, NamedTuple, TypeVar, get_args
 
 from fencepost.histories.event import CLASSES, FAULT_CLASSES, Event
 
 #: The type of a field in `epochs`.
 Epoch = Annotated[int, "epochs"]
+_T = TypeVar("_T")
+#: A figure that the checked server has measured itself, such as an age or a size. A broken server reports a wrong
+#: one. So a rule may hold it against the server, or compare it with the history, but no tolerance may rest on it.
+Measured = Annotated[_T, "measured"]
 #: In place of a default: only some events have the field, and reading it from another raises KeyError.
 SOME: Any = object()
 #: The default of a mapping.
@@ -58,6 +63,7 @@ class Field(NamedTuple):
     type: Any
     is_epoch: bool
     is_optional: bool
+    is_measured: bool = False
 
 
 class Declared(Event):
@@ -80,7 +86,10 @@ class Declared(Event):
                 continue
             default = vars(cls).get(attribute, _ALWAYS)
             is_epoch = Epoch in (annotation, *get_args(annotation))
-            field = fields[attribute] = Field(attribute.removesuffix("_"), annotation, is_epoch, default is not _ALWAYS)
+            is_measured = getattr(annotation, "__metadata__", ()) == ("measured",)
+            kind = get_args(annotation)[0] if is_measured else annotation
+            field = Field(attribute.removesuffix("_"), kind, is_epoch, default is not _ALWAYS, is_measured)
+            fields[attribute] = field
             setattr(cls, attribute, property(_getter(field, default)))
         cls.FIELDS = fields
         if f is not None:

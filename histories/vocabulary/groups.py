@@ -9,6 +9,7 @@ from fencepost.histories.vocabulary.declaration import (
     SOME,
     Epoch,
     KeyedObservation,
+    Measured,
     Section,
 )
 
@@ -38,8 +39,8 @@ class CoordinatorLoaded(CoordinatorEvent, f="coordinator-loaded"):
     loaded_to is an offset.
     """
 
-    loaded_to: int
-    log_end_offset: int
+    loaded_to: Measured[int]
+    log_end_offset: Measured[int]
 
 
 class CoordinatorUnloaded(CoordinatorEvent, f="coordinator-unloaded"):
@@ -105,7 +106,7 @@ class GroupMemberExpired(KeyedObservation, f="group-member-expired", section=Sec
 
     member: str
     timer: Literal["session", "rebalance"]
-    waited_us: int
+    waited_us: Measured[int]
     timeout_us: int
     partition: str
 
@@ -349,8 +350,8 @@ class TxnResponse(Exchange, f="txn-response", section=Section.TRANSACTIONS, key=
 class TxnCoordinatorLoaded(CoordinatorEvent, f="txn-coordinator-loaded", section=Section.TRANSACTIONS):
     """Like coordinator-loaded."""
 
-    loaded_to: int
-    log_end_offset: int
+    loaded_to: Measured[int]
+    log_end_offset: Measured[int]
 
 
 class TxnCoordinatorUnloaded(CoordinatorEvent, f="txn-coordinator-unloaded", section=Section.TRANSACTIONS):

@@ -3,7 +3,7 @@
 from collections.abc import Mapping, Sequence
 from typing import Literal
 
-from fencepost.histories.vocabulary.declaration import EMPTY, SOME, Epoch, KeyedObservation, Section
+from fencepost.histories.vocabulary.declaration import EMPTY, SOME, Epoch, KeyedObservation, Measured, Section
 from fencepost.histories.vocabulary.operations import KeyedOperation
 
 #: What a member can say about a record that it holds. A gap is an offset without a record.
@@ -90,7 +90,7 @@ class ShareLeaderEvent(ShareEvent, key="partition"):
     topic_id: str
     loading: int
     start_offset: int
-    log_start_offset: int
+    log_start_offset: Measured[int]
     leader_epoch: Epoch
     state_epoch: Epoch
 
@@ -106,6 +106,7 @@ StoredRanges = Sequence[tuple[int, int, bool, int]]
 class ShareLoaded(ShareLeaderEvent, f="share-loaded"):
     """It got the state: ranges that are finished or not, with counts. Without a stored start, reset gave one."""
 
+    start_offset: Measured[int]
     reset: str | None
     ranges: StoredRanges
 
@@ -153,7 +154,7 @@ class ShareReleased(ShareLeaderEvent, f="share-released"):
 class ShareDrained(ShareLeaderEvent, f="share-drained"):
     """A fetch found no available record below end_offset, up to which the group may read."""
 
-    end_offset: int
+    end_offset: Measured[int]
 
 
 #: The state epoch, the leader epoch, the start offset and the ranges of a share-partition.

@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 
 from fencepost.histories.vocabulary.brokers import ReplicaEvent
-from fencepost.histories.vocabulary.declaration import Epoch, KeyedObservation, Section
+from fencepost.histories.vocabulary.declaration import Epoch, KeyedObservation, Measured, Section
 
 
 class SegmentCopying(ReplicaEvent, f="segment-copying", section=Section.TIERED_STORAGE):
@@ -15,7 +15,7 @@ class SegmentCopying(ReplicaEvent, f="segment-copying", section=Section.TIERED_S
     segment: str
     start_offset: int
     end_offset: int
-    max_timestamp_us: int
+    max_timestamp_us: Measured[int]
     leader_epoch: Epoch
 
 
@@ -64,6 +64,11 @@ class LocalSegments(ReplicaEvent, f="local-segments", section=Section.TIERED_STO
     """
 
     local_start_offset: int
-    segments: Sequence[tuple[int, int, int]]
-    wall_us: int
+    segments: Measured[Sequence[tuple[int, int, int]]]
+    wall_us: Measured[int]
     leader_epoch: Epoch
+
+    @property
+    def end_offsets(self) -> list[int]:
+        """The offsets at which the leader has decided to end its segments."""
+        return [end_offset for end_offset, _, _ in self.segments]

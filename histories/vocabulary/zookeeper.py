@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from typing import Literal
 
-from fencepost.histories.vocabulary.declaration import SOME, Declared, Epoch, Observation, Section
+from fencepost.histories.vocabulary.declaration import SOME, Declared, Epoch, Measured, Observation, Section
 
 
 class ZkEvent(Observation, section=Section.ZOOKEEPER):
@@ -88,7 +88,7 @@ class ZkSessionExpired(ZkEvent, f="zk-session-expired"):
 
     session: int
     timeout_us: int
-    silent_us: int
+    silent_us: Measured[int]
 
 
 class ZkSessionAttached(ZkEvent, f="zk-session-attached"):

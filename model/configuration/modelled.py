@@ -11,8 +11,8 @@ failovers.
 from dataclasses import Field, dataclass, field
 from typing import Any
 
-#: The assumed size of a simulated record, for Kafka's limits in bytes.
-BYTES_PER_RECORD = 64
+from fencepost.histories.vocabulary import BYTES_PER_RECORD as BYTES_PER_RECORD
+
 #: Kafka's value for "never": Long.MAX_VALUE.
 NEVER = 2**63 - 1
 #: The assignors of Kafka's classic consumer, by the names of their protocols.

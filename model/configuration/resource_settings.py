@@ -5,7 +5,6 @@ tests/support/wire_exchanges/settings.py has what real brokers answer.
 
 import re
 from collections.abc import Callable, Mapping
-from decimal import Decimal
 
 from fencepost.histories.tiered_storage import AS_WHOLE_LOG, TIERED_BROKERS, TIERED_TOPIC, is_on
 from fencepost.model.configuration.known import LOG_PROPERTIES, Definition, definitions
@@ -82,13 +81,6 @@ def check_group(own: Mapping[str, str], release: str, broker_value: BrokerValue,
             raise refused(item, "one of the brokers' group.streams.assignors")
         if definition.kind in ("int", "long"):
             _check_bounds(item, broker_value)
-
-
-def reset_duration_us(reset: str) -> int:
-    """Return the time in a valid share.auto.offset.reset such as `by_duration:PT1H`."""
-    units_s = {"D": 86_400, "H": 3_600, "M": 60, "S": 1}
-    parts = re.findall(r"([\d.]+)([DHMS])", reset)
-    return int(sum(Decimal(number) * units_s[unit] for number, unit in parts) * 1_000_000)
 
 
 def is_group_setting(name: str, value: str) -> bool:

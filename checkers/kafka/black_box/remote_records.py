@@ -61,7 +61,8 @@ class RemoteRecords(BaseChecker):
 
     def _why_within_retention(self, read: ev.FinalRead) -> str | None:
         limit_ms = self._lowest_limit(topic_of(read.key), "retention.ms")
-        if limit_ms is not None and limit_ms * 1000 < read.time_us + self.state.faults.clock_error_us:
+        error_us = self.state.clocks.error_us(self.header.brokers, 0, read.time_us)
+        if limit_ms is not None and limit_ms * 1000 < read.time_us + error_us:
             return None
         limit_bytes = self._lowest_limit(topic_of(read.key), "retention.bytes")
         if limit_bytes is None:

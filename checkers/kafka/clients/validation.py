@@ -6,7 +6,7 @@ sets min.insync.replicas=0 for orders, and the request succeeds. From then on ac
 """
 
 import re
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
@@ -61,7 +61,7 @@ class InvalidRequestRefused(BaseChecker):
         if invocation is None or event.type != OK:
             return
         self.compared(REFUSED)
-        why = self._request_error(invocation)
+        why = request_error(invocation, self._brokers)
         if why is not None:
             self.report(
                 REFUSED,
@@ -71,32 +71,39 @@ class InvalidRequestRefused(BaseChecker):
                 (invocation.index,),
             )
 
-    def _request_error(self, request: ev.CreateTopic | ev.AlterConfig | ev.Reassign) -> str | None:
-        """Return why a request is invalid, or None if it is valid."""
-        if isinstance(request, ev.Reassign):
-            return self._replicas_error(request.replicas)
-        if isinstance(request, ev.AlterConfig):
-            return _setting_error(request.name, request.value_)
-        if request.key in (".", "..") or re.fullmatch(r"[a-zA-Z0-9._-]{1,249}", request.key) is None:
-            return "the topic name is illegal"
-        partitions, factor = request.partitions, request.replication_factor
-        if partitions != _DEFAULT and partitions < 1:
-            return "a topic needs at least one partition"
-        if factor != _DEFAULT and (factor < 1 or factor > len(self._brokers) > 0):
-            return f"the cluster cannot have a replication factor of {factor}"
-        errors = [_setting_error(name, setting) for name, setting in (request.configs or {}).items()]
-        errors += map(self._replicas_error, request.assignments or ())
-        return next((error for error in errors if error is not None), None)
 
-    def _replicas_error(self, replicas: Sequence[int] | None) -> str | None:
-        if replicas is None:
-            return None
-        if not replicas:
-            return "a partition needs at least one replica"
-        if len(set(replicas)) < len(replicas):
-            return f"{replicas} names a broker twice"
-        unknown = [replica for replica in replicas if self._brokers and replica not in self._brokers]
-        return f"there is no broker {unknown[0]}" if unknown else None
+def is_legal_name(topic: str) -> bool:
+    """Whether Kafka allows a topic of this name."""
+    return topic not in (".", "..") and re.fullmatch(r"[a-zA-Z0-9._-]{1,249}", topic) is not None
+
+
+def request_error(request: ev.CreateTopic | ev.AlterConfig | ev.Reassign, brokers: Collection[int]) -> str | None:
+    """Return why a request is invalid, or None if it is valid."""
+    if isinstance(request, ev.Reassign):
+        return _replicas_error(request.replicas, brokers)
+    if isinstance(request, ev.AlterConfig):
+        return _setting_error(request.name, request.value_)
+    if not is_legal_name(request.key):
+        return "the topic name is illegal"
+    partitions, factor = request.partitions, request.replication_factor
+    if partitions != _DEFAULT and partitions < 1:
+        return "a topic needs at least one partition"
+    if factor != _DEFAULT and (factor < 1 or factor > len(brokers) > 0):
+        return f"the cluster cannot have a replication factor of {factor}"
+    errors = [_setting_error(name, setting) for name, setting in (request.configs or {}).items()]
+    errors += [_replicas_error(replicas, brokers) for replicas in request.assignments or ()]
+    return next((error for error in errors if error is not None), None)
+
+
+def _replicas_error(replicas: Sequence[int] | None, brokers: Collection[int]) -> str | None:
+    if replicas is None:
+        return None
+    if not replicas:
+        return "a partition needs at least one replica"
+    if len(set(replicas)) < len(replicas):
+        return f"{replicas} names a broker twice"
+    unknown = [replica for replica in replicas if brokers and replica not in brokers]
+    return f"there is no broker {unknown[0]}" if unknown else None
 
 
 def _setting_error(name: str | None, value: str | None) -> str | None:

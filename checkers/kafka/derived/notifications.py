@@ -3,7 +3,8 @@
 *MetadataMatchesRecords.* Kafka writes a setting or an ACL to its znode, and then creates a notification. If the writer
 dies between the two, running brokers never learn of the change. So a difference in a resource whose change was
 indeterminate is counted as `not-observed`, until the broker restarts or a later change of the resource is acknowledged.
-So is one whose request is still open, because the writer can also stall between the two.
+So is one whose request is still open, because the writer can also stall between the two, and a dual write
+whose batch ZooKeeper has refused half-way.
 """
 
 from itertools import takewhile

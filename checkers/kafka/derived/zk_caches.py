@@ -26,7 +26,9 @@ from fencepost.checkers.kafka.derived.rows import RowChecker, Rows
 from fencepost.checkers.kafka.recovery.liveness import GRACE_US
 from fencepost.checkers.policy.causes import DELETED_TOPIC, NODE_MISSING, NOT_OBSERVED, POSTPONED
 from fencepost.checkers.state.fault_windows import Needs
+from fencepost.checkers.state.majorities import lost_majority
 from fencepost.checkers.state.shared import SharedState
+from fencepost.checkers.state.znode_writes import sender_of
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
@@ -112,6 +114,8 @@ class ZkCaches(RowChecker):
                 self.skip(METADATA, NODE_MISSING)  # A permanent fault keeps the news from it.
             elif isinstance(event, ev.ControllerReady):
                 self._check(report, self._known_until(_MIRRORED[report.what], self._claims[event.node].time_us))
+            elif (reason := lost_majority(self.state).reason) is not None:
+                self.skip(METADATA, reason)  # Nobody can read the znodes.
             elif isinstance(event, ev.QuietEnd):
                 self._check(report, self._known_until(_MIRRORED[report.what], event.time_us - GRACE_US))
             elif report.what == _CACHE:
@@ -174,13 +178,31 @@ class ZkCaches(RowChecker):
 
     def _may_have_missed(self, row: str, report: ev.DerivedState, due_us: int) -> bool:
         """Whether the broker may have had no reason to read the row's znode since its last change."""
-        change = self._notifications.unannounced_change(row, due_us)
+        change = self._notifications.unannounced_change(row, due_us) or self._broken_dual_write(row)
         if change is None:
             return False
         # A broker that starts may read from a ZooKeeper server that lags, until the ensemble drops that server.
         lag_us = self.header.recovery_us.get("quorum", 0)
         start = self.state.timeline.last(report.index, ev.NodeStarted, node=report.node)
         return start is None or start.time_us <= change.time_us + lag_us
+
+    def _broken_dual_write(self, row: str) -> Event | None:
+        """Return the last change of a notified row, if ZooKeeper has refused the rest of its batch of dual writes.
+
+        That rest has the notification. The controller then compares all znodes, and finds nothing to announce.
+        """
+        change = next((change.event for change in reversed(self._replay.changes) if change.name == row), None)
+        if not isinstance(change, ev.MetadataApplied) or not row.startswith(("config/", "acl/")):
+            return None
+        writer = sender_of(self.state.timeline, change.end_offset - 1)
+        if writer not in self.header.controllers:
+            return None
+        for event in self.state.timeline.later(change.index, ev.ZkAnswered, ev.MetadataWrite, node=writer):
+            if not isinstance(event, ev.ZkAnswered):
+                break
+            if event.operation == "Multi" and event.error is not None:
+                return change
+        return None
 
     def _rows_being_deleted(self) -> set[str]:
         """A topic's znodes are deleted one by one, and only the last deletion has a record."""

@@ -42,7 +42,6 @@ from fencepost.checkers.core.rule import ZK
 from fencepost.checkers.kafka.groups.consumers import ConsumerChecker
 from fencepost.checkers.kafka.groups.rules import CONVERGES
 from fencepost.checkers.kafka.offsets.loaded_groups import loaded_groups
-from fencepost.checkers.kafka.recovery.accepted_operations import DELETIONS_ZNODE
 from fencepost.checkers.policy.causes import (
     BUSY_APPLICATION,
     DELETED_TOPIC,
@@ -57,6 +56,7 @@ from fencepost.checkers.state.metadata_view import identity
 from fencepost.checkers.state.roles import Consumer
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.survivors import Survivors, first_expected
+from fencepost.checkers.state.znode_writes import DELETIONS_ZNODE
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE, OK, Event

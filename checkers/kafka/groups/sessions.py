@@ -190,9 +190,7 @@ class Sessions(ExchangeChecker, DeadlineChecker):
     def _check_expiry(self, event: ev.GroupMemberExpired) -> None:
         asked = self._timeouts.get((event.key, event.member), ())
         timeout_us = min((timeout_us for timer, timeout_us in asked if timer == event.timer), default=0)
-        heard: Event | None = (
-            self._heard.get((event.node, event.key, event.member)) if event.timer == "session" else None
-        )
+        heard = self._earliest_start(event)
         waited_us = event.waited_us if heard is None else min(event.waited_us, event.time_us - heard.time_us)
         self.compared(EARLY)
         if waited_us < timeout_us:
@@ -201,6 +199,21 @@ class Sessions(ExchangeChecker, DeadlineChecker):
                 f"{event.key} after {seconds(waited_us)}. That member's {event.timer} timeout is {seconds(timeout_us)}"
             )
             self.report(EARLY, message, event, () if heard is None else (heard.index,))
+
+    def _earliest_start(self, expiry: ev.GroupMemberExpired) -> Event | None:
+        """Return an event before which the expired timer cannot have started."""
+        if expiry.timer == "session":
+            return self._heard.get((expiry.node, expiry.key, expiry.member))
+        kinds = ev.GroupGeneration, ev.ConsumerGroupChanged
+        for change in self.state.timeline.earlier(expiry.index, *kinds, node=expiry.node, key=expiry.key):
+            if isinstance(change, ev.GroupGeneration):
+                # A static member that returns changes the members, but begins no generation.
+                generations = self.state.timeline.all(ev.GroupGeneration, node=expiry.node, key=expiry.key)
+                return next(first for first in generations if first.generation == change.generation)
+            member = change.members.get(expiry.member) if isinstance(change, ev.ConsumerGroupChanged) else None
+            if member is not None and member["protocol"] != "classic" and not member["revoking"]:
+                return change
+        return None
 
 
 def _asks_for(request: ev.GroupRequest | None, removal: ev.GroupMemberRemoved) -> bool:

@@ -10,7 +10,7 @@ Each record has an id of its own, and becomes one `Send`. The client's retries a
 from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
-from fencepost.checkers.core.claims import Count
+from fencepost.checkers.core.claims import ClaimKind, Count
 from fencepost.checkers.core.observations import acknowledged_records, is_read_committed, polls_of
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.kafka.final_reads import why_records_unread
@@ -26,6 +26,7 @@ from fencepost.checkers.policy.causes import (
     Reason,
 )
 from fencepost.checkers.policy.policy import Finding
+from fencepost.checkers.state.basis import basis_of
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import COMPLETIONS, INVOKE, OK, Event
@@ -155,7 +156,8 @@ class OperationReader(Reader):
             return Absence(Count.EXPECTED_LOSSES, WEAK_ACKS)
         if send.is_transactional and (reason := self.why_misplaced(Partition(key), send).reason) is not None:
             return Absence(Count.EXPECTED_LOSSES, reason)
-        finding = Finding(NO_CAUSE, ACKED.assumes, (*send.events, read.index), key)
+        basis = basis_of(self.state, ClaimKind.ACKNOWLEDGED_RECORDS, [key])
+        finding = Finding(NO_CAUSE, ACKED.assumes, (*send.events, read.index), basis)
         is_destroyed = self.state.policy.decide(finding).reason is not None
         return Absence(Count.EXPECTED_LOSSES, CATASTROPHE) if is_destroyed else None
 

@@ -93,17 +93,34 @@ class BrokerAdmission(BaseChecker):
     def _check_caught_up(self, event: ev.BrokerChanged) -> None:
         if event.state != "FENCED":  # A broker is fenced only after it was unfenced, which is a check.
             self.compared(CAUGHT_UP)
-        behind = [broker for broker, offset in event.reported if offset < event.awaited_offset]
+        # In KRaft mode, a broker's epoch is the offset of its registration.
+        awaited = max(event.awaited_offset, event.broker_epoch if event.state == "UNFENCED" else -1)
+        behind = [
+            broker for broker, offset in event.reported if offset < awaited or not self._has_applied(broker, awaited)
+        ]
         if behind:
             action = "unfenced" if event.state == "UNFENCED" else "ended the controlled shutdown of"
             self.report(
                 CAUGHT_UP,
                 f"At {seconds(event.time_us)} controller {event.node} {action} broker {event.broker}, "
-                f"although broker {behind[0]} had reported offset {dict(event.reported)[behind[0]]} as applied, "
-                f"and not {event.awaited_offset}",
+                f"although broker {behind[0]} had not yet applied offset {awaited}",
                 event,
                 node=behind[0],
             )
+
+    def _has_applied(self, broker: int, offset: int) -> bool:
+        """Whether the broker's own events show that. One that is still in ZooKeeper mode applies no records."""
+        timeline = self.state.timeline
+        if self.header.is_migration or not timeline.all(ev.NodeStarted, node=broker):
+            return True
+        # Batches without a real record are not in the history.
+        needed = max(
+            (batch.end_offset for batch in timeline.all(ev.MetadataApplied) if batch.end_offset <= offset + 1),
+            default=0,
+        )
+        applied = [batch.end_offset for batch in timeline.all(ev.MetadataApplied, node=broker)]
+        loaded = [snapshot.end_offset for snapshot in timeline.all(ev.RaftSnapshotLoaded, node=broker)]
+        return max([0, *applied, *loaded]) >= needed
 
     @handles()
     def _check_awaited(self, event: ev.BrokerChanged) -> None:
@@ -152,6 +169,15 @@ class BrokerAdmission(BaseChecker):
         broker, silent_us = event.broker, event.silent_us
         if silent_us is None:
             return
+        # The history has only the heartbeats that changed the broker's state.
+        changes = self.state.timeline.earlier(event.index, ev.BrokerChanged, node=event.node)
+        last = next((change for change in changes if change.broker_epoch == event.broker_epoch), None)
+        if (
+            last is not None
+            and last.state == "UNFENCED"
+            and self.state.faults.healthy_since((event.node,)) < last.time_us - self._session_us
+        ):
+            silent_us = min(silent_us, event.time_us - last.time_us)
         self.compared(NOT_SPURIOUS)
         if silent_us < self._session_us:
             self.report(

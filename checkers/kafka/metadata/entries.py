@@ -14,11 +14,13 @@ acknowledge it. So any state counts that a server could still have had when the 
 a resource's last ACL is acknowledged, and no record removes it.
 
 *DeletionRequested.* A record removes an entry only if a client asked for that. Example: `delete-acl` of one ACL also
-removes the resource's other ACL. In KRaft mode, each unanswered attempt explains one later removal of an entry. In
-ZooKeeper mode a broker repeats its write, and settings are deleted by the topic's name, after the response.
+removes the resource's other ACL. Each attempt of a request explains one removal of an entry, and a broker that has
+missed ZooKeeper's response makes one more. In ZooKeeper, a topic's settings go after the topic, but before
+the controller turns to its next event.
 """
 
-from dataclasses import dataclass
+from collections import Counter
+from dataclasses import dataclass, field
 from types import MappingProxyType
 from typing import Any
 
@@ -29,12 +31,14 @@ from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.metadata.reads import ACKNOWLEDGED, COMMITTED, differences
 from fencepost.checkers.kafka.metadata.versions import AppliedEverywhere, Versions
-from fencepost.checkers.state.late_effects import LateEffects
+from fencepost.checkers.state.late_effects import LateEffects, Unanswered
 from fencepost.checkers.state.shared import SharedState
+from fencepost.checkers.state.znode_writes import is_answered, is_cleaned_up
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAIL, INVOKE, OK, Event
 from fencepost.histories.header import Header
+from fencepost.histories.zxids import QUORUM_BASE
 
 REQUESTED = Rule(
     "DeletionRequested", "Settings, quotas, credentials, ACLs and offsets are deleted only on request.", "manual"
@@ -45,7 +49,6 @@ _TABLES = {
     "describe-config": "settings",
     "alter-config": "settings",
     "create-topic": "settings",
-    "delete-topic": "settings",
     "describe-client": "quotas and credentials",
     "alter-client": "quotas and credentials",
     "describe-acls": "ACLs",
@@ -61,14 +64,14 @@ class _Request:
     """A client's operation.
 
     oldest_offset: of the oldest state that a server had when it began.
-    ended: the index of its completion, or -1 if it has failed; None while it is open.
-    attempts: how many can take effect after that.
+    completion: None while it is open.
+    removals: by entry, how many removals only this request can have made while it was open.
     """
 
     invocation: ev.Administration
     oldest_offset: int
-    ended: int | None = None
-    attempts: int = 0
+    completion: ev.Administration | None = None
+    removals: Counter[str] = field(default_factory=Counter)
 
 
 class MetadataEntries(BaseChecker):
@@ -93,6 +96,8 @@ class MetadataEntries(BaseChecker):
         self._writes: dict[_Resource, list[_Request]] = {}
         self._reads: list[ev.EntriesRead] = []
         self._late_removals = LateEffects()
+        #: (resource, entry) -> the event and the offset of each of its removals in ZooKeeper
+        self._znode_removals: dict[tuple[_Resource, str], list[tuple[Event, int]]] = {}
 
     @handles()
     def _on_observation(
@@ -145,16 +150,10 @@ class MetadataEntries(BaseChecker):
     def _check_removal(self, resource: _Resource, name: str, offset: int, event: Event) -> None:
         set_by = self._set_by[resource, name]
         self.compared(REQUESTED)
-        requests = [request for request in self._writes.get(resource, ()) if _removes(request.invocation, name)]
-        if any(request.ended is None or request.ended > set_by for request in requests):
-            return
-        # No request was open since the entry was set. An earlier attempt without a response can explain one removal.
-        unanswered = [
-            self.state.requests.forwarded(request.invocation.f, request.invocation.index, request.attempts)
-            for request in requests
-            if request.attempts
-        ]
-        if self._late_removals.explain(unanswered, (resource, name), offset) is None:
+        is_requested = self._is_requested(resource, name, offset)
+        if event.node in self._ensemble:
+            self._znode_removals.setdefault((resource, name), []).append((event, offset % QUORUM_BASE))
+        if not is_requested:
             self.report(
                 REQUESTED,
                 f"At {seconds(event.time_us)} a committed record removed '{name}' from the {resource[0]} of "
@@ -164,12 +163,49 @@ class MetadataEntries(BaseChecker):
                 key=resource[1],
             )
 
+    def _is_requested(self, resource: _Resource, name: str, offset: int) -> bool:
+        """Whether an attempt is left that explains this removal. If it is clear which one, that is used up."""
+        if self._late_removals.explain(self._cleanups(resource), (resource, name), offset) is not None:
+            return True
+        requests = [request for request in self._writes.get(resource, ()) if self._removes(request.invocation, name)]
+        under_way = [request for request in requests if request.completion is None]
+        unanswered = [left for request in requests if (left := self._attempts_left(request, name)) is not None]
+        if len(under_way) == 1 and not unanswered:
+            under_way[0].removals[name] += 1
+        return bool(under_way) or self._late_removals.explain(unanswered, (resource, name), offset) is not None
+
+    def _removes(self, invocation: ev.Administration, name: str) -> bool:
+        """Return whether a write may remove the entry. On ZooKeeper, a topic's creation replaces all its settings."""
+        if isinstance(invocation, ev.CreateTopic):
+            return bool(self._ensemble) and name not in _written(invocation)
+        return _written(invocation) == {name: None}
+
+    def _cleanups(self, resource: _Resource) -> list[Unanswered]:
+        """Return the removals of topics whose controllers have yet to delete these settings."""
+        table, topic = resource
+        metadata = self.state.metadata
+        return [
+            Unanswered(metadata.removed[topic_id].event, 1)
+            for topic_id in metadata.ids_of(topic)
+            if table == "settings" and topic_id in metadata.removed and not is_cleaned_up(self.state.timeline, topic_id)
+        ]
+
+    def _attempts_left(self, request: _Request, name: str) -> Unanswered | None:
+        """Return how often a request that has ended can still remove the entry; None if it has no open attempt."""
+        invocation, completion = request.invocation, request.completion
+        if completion is None or completion.type == FAIL or not completion.open_attempts:
+            return None
+        used = max(0, request.removals[name] - (completion.type == OK))
+        resent = sum(
+            removal.index > invocation.index and not is_answered(self.state.timeline, offset)
+            for removal, offset in self._znode_removals.get((_resource(invocation), name), ())
+        )
+        return self.state.requests.forwarded(invocation.f, invocation.index, completion.open_attempts + resent - used)
+
     # --- clients ----------------------------------------------------------------------------------------------------
 
     @handles()
-    def _on_operation(
-        self, event: ev.EntriesRead | ev.SettingChange | ev.AclChange | ev.CreateTopic | ev.DeleteTopic
-    ) -> None:
+    def _on_operation(self, event: ev.EntriesRead | ev.SettingChange | ev.AclChange | ev.CreateTopic) -> None:
         process = event.process
         is_read = isinstance(event, ev.EntriesRead)
         if event.type == INVOKE:
@@ -180,14 +216,11 @@ class MetadataEntries(BaseChecker):
         request = self._open.pop(process, None)
         if request is None:
             return
-        if event.type == FAIL:
-            request.ended = -1
-        elif event.type == OK and isinstance(event, ev.EntriesRead):
+        request.completion = event
+        if event.type == OK and isinstance(event, ev.EntriesRead):
             self._check_read(request, event)
-        elif event.f != "delete-topic" or not self._ensemble:  # on ZooKeeper its settings go after the response
-            request.ended, request.attempts = event.index, event.open_attempts
-            if event.type == OK and event.f != "delete-topic":
-                self._check_write(request, event)
+        elif event.type == OK:
+            self._check_write(request, event)
 
     def _check_read(self, request: _Request, event: ev.EntriesRead) -> None:
         if event.offset >= 0:
@@ -250,11 +283,6 @@ def _written(invocation: Event) -> dict[str, str | None]:
         case ev.SettingChange():
             return {invocation.name: _text(invocation.value_)}
     return {}
-
-
-def _removes(invocation: Event, name: str) -> bool:
-    """Return whether a write may remove the entry. On ZooKeeper, a topic's creation replaces all its settings."""
-    return invocation.f in ("create-topic", "delete-topic") or _written(invocation) == {name: None}
 
 
 def _change(kind: str, fields: dict[str, Any]) -> tuple[_Resource, str, str | None] | None:

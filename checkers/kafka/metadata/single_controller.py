@@ -2,12 +2,18 @@
 
 *SingleControllerPerEpoch.* The controller epoch is the quorum's epoch in KRaft mode, and the content of
 /controller_epoch in ZooKeeper mode. A node acts as the controller when it claims the epoch, writes metadata, or (in
-ZooKeeper mode) sends requests to brokers.
+ZooKeeper mode) sends requests to brokers. Each action is compared with the process that has won the epoch: by an
+election of the quorum, or by its own transaction in ZooKeeper.
+
+*SingleControllerInMigration.* ZooKeeper's order of transactions decides who came first. What a deposed broker still
+sends is a matter of epoch fencing.
 
 Examples of violations:
 
 - SingleControllerPerEpoch: nodes 101 and 102 both write a TopicRecord in epoch 4. A node that led an epoch before a
   restart has lost its state, and must not act in that epoch again (KAFKA-17333).
+- SingleControllerInMigration: the quorum's /controller is ephemeral. Its session expires, and broker 2 is elected
+  beside the active KRaft controller.
 - ControllerStateIsPrefix: node 102 claims epoch 5, which begins at offset 90, with its state at offset 88. It misses
   the topic that was created at offset 89, and creates it again.
 """
@@ -16,11 +22,13 @@ from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import Rule
+from fencepost.checkers.core.rule import MIGRATION, WITH_QUORUM, ZK, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.state.shared import SharedState
+from fencepost.checkers.state.znode_writes import sender_of
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
+from fencepost.histories.event import Event
 from fencepost.histories.header import Header
 
 SINGLE_CONTROLLER = Rule(
@@ -32,7 +40,15 @@ PREFIX = Rule(
     "ControllerStateIsPrefix",
     "A controller becomes active only after it has loaded all metadata of earlier epochs.",
     "KAFKA-15345",
+    modes=WITH_QUORUM,
 )
+IN_MIGRATION = Rule(
+    "SingleControllerInMigration",
+    "Between the quorum's takeover and a rollback, no broker wins `/controller`.",
+    "KIP-866",
+    modes=(MIGRATION,),
+)
+_Action = ev.ControllerClaimed | ev.MetadataWrite | ev.ControlRequest
 
 
 _ACTIONS = {
@@ -43,71 +59,116 @@ _ACTIONS = {
 
 
 class SingleController(BaseChecker):
-    """Takes constant time for each event."""
+    """Compares each action of a controller with the winner of its epoch. In a migration, each side has its own."""
 
     name = "single-controller"
     claim = ClaimKind.SINGLE_CONTROLLER
-    rules = (SINGLE_CONTROLLER, PREFIX)
-    due = MappingProxyType(
-        {SINGLE_CONTROLLER: ev.ControllerClaimed | ev.MetadataWrite | ev.ControlRequest, PREFIX: ev.ControllerClaimed}
-    )
+    rules = (SINGLE_CONTROLLER, IN_MIGRATION)
+    due = MappingProxyType({SINGLE_CONTROLLER: _Action})
     views = (View.QUORUM, View.ZOOKEEPER)
     needs = frozenset({"controller-claimed"})
 
     def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
-        self._sees_elections = header.mode != "zk" and header.offers("raft-state")
-        #: controller epoch -> (node, event index) of the first action in that epoch
-        self._actors: dict[int, tuple[int, int]] = {}
-        #: node -> epoch -> event index, for all elections won since the node started, because a claim may be late
-        self._won: dict[int, dict[int, int]] = {}
+        self._sees_elections = header.mode != ZK and header.offers("raft-state")
+        #: controller epoch -> the event in which a process has won it
+        self._winners: dict[int, ev.RaftState | ev.ControllerClaimed] = {}
+        #: node -> the start of its current process
+        self._starts: dict[int, ev.NodeStarted] = {}
 
     @handles()
     def _on_started(self, event: ev.NodeStarted) -> None:
-        self._won.pop(event.node, None)
+        self._starts[event.node] = event
 
     @handles()
     def _on_state(self, event: ev.RaftState) -> None:
-        if event.state == "leader":
-            self._won.setdefault(event.node, {})[event.leader_epoch] = event.index
+        if self._sees_elections and event.state == "leader":
+            self._winners.setdefault(event.leader_epoch, event)
 
     @handles()
-    def _check_action(self, event: ev.ControllerClaimed | ev.MetadataWrite | ev.ControlRequest) -> None:
-        node, epoch = event.node, event.controller_epoch
-        first, index = self._actors.setdefault(epoch, (node, event.index))
+    def _on_claim(self, claim: ev.ControllerClaimed) -> None:
+        if self._sees_elections:
+            return
+        if sender_of(self.state.timeline, claim.epoch_start_offset) in (claim.node, None):
+            self._winners.setdefault(claim.controller_epoch, claim)
+        if self.header.is_migration:
+            self._check_takeover(claim)
+
+    @handles()
+    def _check_action(self, action: _Action) -> None:
+        node, epoch = action.node, action.controller_epoch
+        win, start = self._winners.get(epoch), self._starts.get(node)
         self.compared(SINGLE_CONTROLLER)
-        if first != node:
-            action = _ACTIONS[event.f]
-            self.report(
-                SINGLE_CONTROLLER,
-                f"At {seconds(event.time_us)} node {node} {action} controller epoch {epoch}, in which node {first} had "
-                f"acted (event {index}). An epoch must have only one controller.",
-                event,
-                (index,),
-            )
+        if win is None:
+            why = "which it had not won"
+        elif win.node != node:
+            why = f"which node {win.node} had won (event {win.index})"
+        elif start is not None and start.index > win.index:
+            why = f"which it had won before its restart at {seconds(start.time_us)}"
+        else:
+            return
+        self.report(
+            SINGLE_CONTROLLER,
+            f"At {seconds(action.time_us)} node {node} {_ACTIONS[action.f]} controller epoch {epoch}, {why}. Only the "
+            "process that has won an epoch may act in it.",
+            action,
+            () if win is None else (win.index,),
+        )
+
+    def _check_takeover(self, latest: ev.ControllerClaimed) -> None:
+        """Compare a claim of /controller with those of the other side. Either response may be the first to arrive."""
+        timeline, quorum = self.state.timeline, self.header.controllers
+        for earlier in timeline.earlier(latest.index, ev.ControllerClaimed):
+            if (earlier.node in quorum) == (latest.node in quorum):
+                continue
+            takeover, election = (latest, earlier) if latest.node in quorum else (earlier, latest)
+            self.compared(IN_MIGRATION)
+            is_later = election.epoch_start_offset > takeover.epoch_start_offset
+            if is_later and not self._was_released(takeover, election) and self.is_new(election.index):
+                message = (
+                    f"At {seconds(election.time_us)} broker {election.node} won /controller in epoch "
+                    f"{election.controller_epoch}, although KRaft controller {takeover.node} had taken over in epoch "
+                    f"{takeover.controller_epoch}, and nobody had rolled back. The cluster has two controllers."
+                )
+                self.report(IN_MIGRATION, message, latest, (earlier.index,), election.node)
+
+    def _was_released(self, takeover: Event, election: Event) -> bool:
+        """Whether the operator has deleted the quorum's /controller, as the last step of a rollback."""
+        steps = self.state.timeline.later(takeover.index, ev.MigrationStep)
+        return any(step.step == "delete-znodes" and step.index < election.index for step in steps)
+
+
+class ControllerState(BaseChecker):
+    """Compares what a KRaft controller has applied, when it becomes active, with the log before its epoch.
+
+    A ZooKeeper-mode controller loads its state after its election. The rules about its failover check that.
+    """
+
+    name = "controller-state"
+    claim = ClaimKind.SINGLE_CONTROLLER
+    rules = (PREFIX,)
+    due = MappingProxyType({PREFIX: ev.ControllerClaimed})
+    views = (View.QUORUM,)
+    needs = frozenset({"controller-claimed"})
 
     @handles()
-    def _check_claim(self, event: ev.ControllerClaimed) -> None:
-        node, epoch = event.node, event.controller_epoch
-        won = self._won.get(node, {})
-        index = won.get(epoch, event.index)
-        if self._sees_elections and epoch not in won:
-            last = f"last won epoch {max(won)} (event {won[max(won)]})" if won else "has won no election"
-            self.report(
-                SINGLE_CONTROLLER,
-                f"At {seconds(event.time_us)} the controller of node {node} became active in epoch {epoch}, but its "
-                f"replica {last} since the process started. Only the leader of the quorum's epoch may act.",
-                event,
-                (index,),
-            )
-        next_offset, epoch_start = event.next_offset, event.epoch_start_offset
+    def _check_claim(self, claim: ev.ControllerClaimed) -> None:
+        timeline, epoch = self.state.timeline, claim.controller_epoch
         self.compared(PREFIX)
-        if next_offset <= epoch_start:
-            self.report(
-                PREFIX,
-                f"At {seconds(event.time_us)} the controller of node {node} became active in epoch {epoch} with its "
-                f"state at offset {next_offset}, although its epoch begins at offset {epoch_start}. Its state lacks "
-                "records that were committed earlier.",
-                event,
-                (index,),
-            )
+        applied_end = timeline.applied_end(claim.node, "controller", claim.index)
+        batches = timeline.earlier(claim.index, ev.MetadataApplied)
+        committed_end = max((batch.end_offset for batch in batches if batch.leader_epoch < epoch), default=0)
+        if claim.next_offset <= claim.epoch_start_offset:
+            why = f"at offset {claim.next_offset}, although its epoch begins at offset {claim.epoch_start_offset}"
+        # A quorum that has forgotten uses offsets again. LeaderCompleteness reports what its leader lacks.
+        elif applied_end < committed_end and not self.state.branches.has_lost_synced_data:
+            why = f"at offset {applied_end}, although earlier epochs had committed up to offset {committed_end}"
+        else:
+            return
+        self.report(
+            PREFIX,
+            f"At {seconds(claim.time_us)} the controller of node {claim.node} became active in epoch {epoch} with its "
+            f"state {why}. Its state lacks records that were committed earlier.",
+            claim,
+            against=timeline.last(claim.index, ev.RaftState, node=claim.node),
+        )

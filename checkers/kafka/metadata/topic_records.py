@@ -16,7 +16,7 @@ from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import WITH_QUORUM, Rule
+from fencepost.checkers.core.rule import WITH_QUORUM, ZK, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.state.metadata_view import NO_LEADER_CHANGE
 from fencepost.checkers.state.shared import SharedState
@@ -74,7 +74,7 @@ class TopicRecords(BaseChecker):
     def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
         self._has_committed_records = False
-        #: The index of the first event that wrote metadata.version, committed or not.
+        #: The index of the event in which the quorum got its first controller, which owes that record.
         self._bootstrap: int | None = None
         #: name -> topic id, for the topics that exist
         self._topics: dict[str, str] = {}
@@ -92,9 +92,8 @@ class TopicRecords(BaseChecker):
         return isinstance(event, ev.MetadataApplied) and any(kind == "TopicRecord" for _, kind, _ in event.records)
 
     @handles()
-    def _on_written(self, event: ev.MetadataWrite) -> None:
-        is_first = self._bootstrap is None and not self._has_committed_records
-        if is_first and any(map(_is_version, event.records)):
+    def _on_claimed(self, event: ev.ControllerClaimed) -> None:
+        if self._bootstrap is None and self.header.mode != ZK:
             self._bootstrap = event.index
 
     @handles()
@@ -107,16 +106,15 @@ class TopicRecords(BaseChecker):
             if handler is not None:
                 handler(event, offset, fields)
 
-    def _check_bootstrap(self, event: Event, written: int, offset: int, record: tuple[str, ev.RecordFields]) -> None:
+    def _check_bootstrap(self, event: Event, claimed: int, offset: int, record: tuple[str, ev.RecordFields]) -> None:
         self.compared(BOOTSTRAP)
         if not _is_version(record):
             self.report(
                 BOOTSTRAP,
                 f"The first committed record of the new cluster, at offset {offset}, is a {record[0]}. The first "
-                f"controller wrote metadata.version (event {written}), but that record was never committed or written "
-                "again.",
+                "controller must write metadata.version before all else, and its successor if that was not committed.",
                 event,
-                (written,),
+                (claimed,),
             )
 
     # --- partitions -------------------------------------------------------------------------------------------------

@@ -17,9 +17,9 @@ from fencepost.checkers.state.metadata_view import PRE_MIGRATION
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import OK, Event
 from fencepost.histories.header import Header
+from fencepost.histories.zxids import QUORUM_BASE
 
-#: Added to the offsets of the quorum, and to those of ZooKeeper after a rollback, so that merged offsets only rise.
-QUORUM_BASE = 10**18
+#: Added to ZooKeeper's offsets after a rollback, as `QUORUM_BASE` is to the quorum's, so that merged offsets only rise.
 ROLLBACK_BASE = 2 * QUORUM_BASE
 
 #: offset, kind, fields

@@ -42,6 +42,7 @@ from fencepost.checkers.kafka.recovery.final_state import AWAIT, Operator, read
 from fencepost.checkers.policy.causes import NODE_MISSING, Cause
 from fencepost.checkers.state.event_index import NOW
 from fencepost.checkers.state.fault_windows import FOREVER_US, Needs, ProcessEvent
+from fencepost.checkers.state.majorities import can_ensemble_elect, can_quorum_elect
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
@@ -159,7 +160,12 @@ class MigrationProgress(MigrationChecker, DeadlineChecker):
     needs = frozenset({"migration-state"})
     #: The quorum's fetches only show that time passes.
     frequent = frozenset({"raft-fetch"})
-    consumes = DeadlineChecker.consumes | needs | frequent | {"migration-step", "metadata-applied"}
+    consumes = (
+        DeadlineChecker.consumes
+        | needs
+        | frequent
+        | {"migration-step", "metadata-applied", "controller-claimed", "controller-renounced"}
+    )
 
     def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
@@ -167,7 +173,7 @@ class MigrationProgress(MigrationChecker, DeadlineChecker):
             DUAL_WRITE,
             dual_write_limit_us(header),
             "Controller {node} should have begun dual writes",
-            "Its migration driver has been active",
+            "They have been due",
             self._dual_writes_needs,
         )
         self._taken_over_us: int | None = None
@@ -176,8 +182,14 @@ class MigrationProgress(MigrationChecker, DeadlineChecker):
 
     def feed(self, event: Event) -> None:
         match event:
-            case ev.NodeStopped() | ev.MigrationState(state="INACTIVE" | "DUAL_WRITE"):
+            case ev.NodeStopped() | ev.ControllerRenounced() | ev.MigrationState(state="DUAL_WRITE"):
                 self.stop(self._dual_writes, event.node)
+            case ev.ControllerClaimed() if not self._is_finalising():
+                self.clocks.clear()
+                self.start(self._dual_writes, event, event.node)
+            case ev.MigrationState(state="INACTIVE"):
+                if self.state.timeline.node(event.node).now.claim is None or self._is_finalising():
+                    self.stop(self._dual_writes, event.node)
             case ev.MigrationState() if not self.clocks or event.state == "WAIT_FOR_CONTROLLER_QUORUM":
                 self.clocks.clear()
                 self.start(self._dual_writes, event, event.node)
@@ -194,6 +206,10 @@ class MigrationProgress(MigrationChecker, DeadlineChecker):
         if self.state.faults.end is None:
             self.notes.append(f"{COMPLETES.name} was not checked: the history ends before the recovery period does")
         return result if self.state.faults.end or self.violations else self.not_applicable()
+
+    def _is_finalising(self) -> bool:
+        """Whether controllers are being restarted without a driver. Until then, each active one owes dual writes."""
+        return any(step.step == "finalise-controller" for step in self.state.timeline.all(ev.MigrationStep))
 
     def _dual_writes_needs(self, clock: Clock) -> Iterator[Needs]:
         if self._taken_over_us is not None and self._dual_writes.within_us:
@@ -240,10 +256,9 @@ class MigrationProgress(MigrationChecker, DeadlineChecker):
         if operator.next not in (AWAIT, _REMOVE_QUORUM, _DELETE_ZNODES):
             return [operator.node]  # the step restarts this node
         # The ensemble or the quorum blocks the step only if it has lost its majority.
-        sides = [header.zookeepers] if operator.next == _DELETE_ZNODES else [header.zookeepers, header.controllers]
-        needed = [node for side in sides if 2 * len(failed.intersection(side)) >= len(side) for node in side]
-        if operator.next == _REMOVE_QUORUM:
+        needed = [] if can_ensemble_elect(self.state) else list(header.zookeepers)
+        if operator.next == _REMOVE_QUORUM or (operator.next == AWAIT and not can_quorum_elect(self.state)):
             needed += header.controllers
-        elif operator.next == AWAIT and self._taken_over_us is None:
+        if operator.next == AWAIT and self._taken_over_us is None:
             needed += failed.difference(header.zookeepers)
         return [*needed]

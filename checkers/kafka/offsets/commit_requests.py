@@ -17,7 +17,6 @@ from typing import NamedTuple
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
-from fencepost.checkers.kafka.deadlines import timed_rule
 from fencepost.checkers.kafka.exchanges import ExchangeChecker
 from fencepost.checkers.kafka.offsets.commits import entry_at
 from fencepost.checkers.kafka.offsets.loaded_groups import loaded_groups
@@ -34,7 +33,7 @@ AS_SENT = Rule(
     "A coordinator acknowledges a commit only after it has appended those offsets, for that member and generation.",
     "KIP-447",
 )
-RETAINED = timed_rule("OffsetKeptForRetention", "An offset expires only after its whole retention.", source="KIP-211")
+RETAINED = Rule("OffsetKeptForRetention", "An offset expires only after its whole retention.", source="KIP-211")
 
 
 class _Commit(NamedTuple):
@@ -43,7 +42,7 @@ class _Commit(NamedTuple):
     retention_us: the one that its request had, if any.
     """
 
-    event: Event
+    event: ev.OffsetsAccepted
     entry: LogEntry | None
     retention_us: int | None
 
@@ -64,7 +63,7 @@ class CommitRequests(ExchangeChecker):
         #: (group, partition) -> its commits
         self._commits: dict[tuple[str, str | None], list[_Commit]] = {}
         #: (coordinator, group) -> the earliest event with which it can have become empty; None while it has members
-        self._emptied: dict[tuple[int, str], Event | None] = {}
+        self._emptied: dict[tuple[int, str], ev.Observation | None] = {}
 
     def is_due(self, event: Event) -> bool:
         if isinstance(event, ev.CommitOffsets):
@@ -141,21 +140,29 @@ class CommitRequests(ExchangeChecker):
             self.skip(RETAINED, NOT_OBSERVED)
             return
         self.compared(RETAINED)
-        commit = min(possible, key=lambda candidate: self._due(candidate, event)[0])
-        due_us, since = self._due(commit, event)
-        if event.time_us + self.state.faults.clock_error_us < due_us:
+        if not any(self._may_look_expired(commit, event) for commit in possible):
+            commit = min(possible, key=lambda candidate: self._due(candidate, event)[0])
+            due_us, since = self._due(commit, event)
             message = (
                 f"At {seconds(event.time_us)} coordinator {event.node} expired the offset of group {event.key} for "
                 f"{event.of}. The commit of {seconds(commit.event.time_us)} had to stay until {seconds(due_us)}"
             )
             self.report(RETAINED, message, event, (commit.event.index, since.index))
 
-    def _due(self, commit: _Commit, expiry: ev.OffsetExpired) -> tuple[int, Event]:
+    def _may_look_expired(self, commit: _Commit, expiry: ev.OffsetExpired) -> bool:
+        """Whether the retention is over, by the clocks of the coordinators that took and read the timestamp."""
+        due_us, since = self._due(commit, expiry)
+        if since is commit.event:
+            return self.state.clocks.longest_age_us(since, expiry) >= due_us - since.time_us
+        # The group became empty at some time after that removal, perhaps under another coordinator.
+        return expiry.time_us + self.state.coordinators_clock_error_us(expiry.partition, since, expiry) >= due_us
+
+    def _due(self, commit: _Commit, expiry: ev.OffsetExpired) -> tuple[int, ev.Observation]:
         """Return when a commit may expire (microseconds), and the event from which its retention counts."""
         if commit.retention_us is not None:
             return commit.event.time_us + commit.retention_us, commit.event
         # If it is not known when the group became empty, assume the earliest possible start of the retention.
-        since = min([commit.event, *self.state.timeline.all(ev.GroupMemberRemoved, key=expiry.key)[:1]])
+        since: ev.Observation = min([commit.event, *self.state.timeline.all(ev.GroupMemberRemoved, key=expiry.key)[:1]])
         if (expiry.node, expiry.key) in self._emptied:
             since = self._emptied[expiry.node, expiry.key] or commit.event
         return since.time_us + self.header.timing["offsets_retention_us"], since

@@ -96,11 +96,11 @@ class KafkaStore:
     def load(self, event: ev.CoordinatorLoaded) -> None:
         """Note what a new coordinator has read."""
         epoch = event.coordinator_epoch
-        loaded_to = event.loaded_to
-        self._loaded[(event.key, epoch)] = loaded_to
         log = self._state.ledger.named.get(event.key)
         leader = None if log is None else log.leaders.get(event.node)
         replica = None if log is None else log.replicas.get(event.node)
+        loaded_to = event.loaded_to if replica is None else min(event.loaded_to, replica.end)
+        self._loaded[(event.key, epoch)] = loaded_to
         if replica is not None and replica.absent:
             compacted = self._compacted.setdefault((event.key, epoch), set())
             compacted.update(replica.entries[offset] for offset in replica.absent)

@@ -15,8 +15,10 @@ from fencepost.checkers.core.rule import ZK
 from fencepost.checkers.kafka.deadlines import RecoveryChecker, timed_rule
 from fencepost.checkers.kafka.recovery.liveness import GRACE_US
 from fencepost.checkers.policy.causes import NO_CAUSE, NODE_MISSING, NOT_YET_DUE, Cause
+from fencepost.checkers.state.majorities import lost_majority
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.survivors import Survivors, first_expected
+from fencepost.checkers.state.znode_writes import DELETIONS_ZNODE
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
@@ -28,7 +30,7 @@ ENDS = timed_rule(
     "After the faults, the controller has completed each accepted creation, deletion and reassignment.",
     modes=(ZK,),
 )
-_TOPICS, DELETIONS_ZNODE = "/brokers/topics", "/admin/delete_topics"
+_TOPICS = "/brokers/topics"
 
 
 class AcceptedOperations(RecoveryChecker):
@@ -104,7 +106,7 @@ class AcceptedOperations(RecoveryChecker):
             claim = self.state.timeline.last(end.index, ev.ControllerClaimed)
             who = "no controller has" if claim is None else f"the controller, broker {claim.node}, has not"
             what = f"{who} completed the {noun} of {key}, which has been due since {seconds(since.time_us)}"
-            cause = first_expected([cause, Survivors(self.header, self.state).no_majority()])
+            cause = first_expected([cause, lost_majority(self.state)])
             node = None if claim is None else claim.node
             self.report_unrecovered(ENDS, what, since.index, node=node, key=key, cause=cause)
 

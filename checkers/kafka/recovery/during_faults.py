@@ -28,7 +28,7 @@ Examples of violations:
 a fault on the nodes involved, after a change of controller, after an election with an unhealthy candidate, and when an
 unhealthy leader is replaced. Broken connections, ZooKeeper's own failover and the old session of a restarted replica
 get extra time; a failover only until the brokers are served again. A failed log directory exempts only its own
-replicas.
+replicas, and a held message only the repairs that use its connection.
 """
 
 from collections import defaultdict
@@ -37,7 +37,7 @@ from dataclasses import dataclass
 from itertools import chain, combinations
 from types import MappingProxyType
 
-from fencepost.checkers.core.claims import ClaimKind
+from fencepost.checkers.core.claims import ClaimKind, Count
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.routing import Handler, handles
 from fencepost.checkers.core.rule import MIGRATION, ZK
@@ -46,10 +46,12 @@ from fencepost.checkers.kafka.recovery.ensemble_failover import EnsembleFailover
 from fencepost.checkers.policy.causes import DELETED_TOPIC, Reason
 from fencepost.checkers.state.event_index import NOW
 from fencepost.checkers.state.fault_windows import FOREVER_US, Needs, ProcessEvent
+from fencepost.checkers.state.majorities import lost_majority
 from fencepost.checkers.state.metadata_view import identity
 from fencepost.checkers.state.remote_tier import RemoteTier
 from fencepost.checkers.state.settings import MIN_ISR
 from fencepost.checkers.state.shared import SharedState
+from fencepost.checkers.state.traffic import Traffic
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import OBSERVE, Event
@@ -209,7 +211,13 @@ class DuringFaults(DeadlineChecker):
                 self._restart_election(name, state.leader, event)
 
     def finish(self) -> Result:
-        """Note for how long the rules were suspended."""
+        """Note for how long the rules were suspended, and whether the run has ended without a controller."""
+        if (
+            self.is_applicable
+            and self.state.faults.end
+            and (self._controller is None or lost_majority(self.state).reason)
+        ):
+            self.claim_of(CONTROLLER).count(Count.ENDS_WITHOUT_CONTROLLER)
         total_us, kinds, next_us = 0, set(), self.now_us
         for event, until_us in reversed(self._suspensions):
             total_us += max(0, min(until_us, next_us) - event.time_us)
@@ -397,14 +405,18 @@ class DuringFaults(DeadlineChecker):
     def _restart_election(self, name: str, former: int, event: Event) -> None:
         """Restart the limit when an unhealthy leader stops or is replaced, so that its successor has the full time."""
         start = self.clocks.get((self._election, NO_NODE, name))
-        if start is not None and self._healthy_since_us(former) > start.time_us:
+        # A leader that is cut off from the controller never learns of its new epoch, although its session stays alive.
+        controller = () if self._controller is None else (self._controller,)
+        if start is not None and self._healthy_since_us(former, *controller) > start.time_us:
             self.restart(self._election, event, key=name)
 
     # --- what each deadline needs -------------------------------------------------------------------------------------
 
     def exemption(self, clock: Clock) -> Reason | None:
         """A ZooKeeper-mode controller repairs nothing of a topic that is marked for deletion."""
-        return DELETED_TOPIC if clock.key and self.state.is_deletion_requested(clock.key) else None
+        if clock.key and self.state.is_deletion_requested(clock.key):
+            return DELETED_TOPIC
+        return lost_majority(self.state).reason if self.state.faults.heal else None
 
     def _activation_needs(self, clock: Clock) -> list[Needs]:
         if self._is_zookeeper_mode:
@@ -455,9 +467,13 @@ class DuringFaults(DeadlineChecker):
             for former in self._former_controllers
         )
         extra_us = self._limits_us["connections"] if may_wait else 0
-        return self._with_controller(clock, [(leader, *group) for group in groups], extra_us)
+        return self._with_controller(
+            clock, [(leader, *group) for group in groups], extra_us, Traffic.CONTROL | Traffic.REPLICATION
+        )
 
-    def _with_controller(self, clock: Clock, groups: list[tuple[int, ...]], extra_us: int = 0) -> Iterator[Needs]:
+    def _with_controller(
+        self, clock: Clock, groups: list[tuple[int, ...]], extra_us: int = 0, traffic: Traffic = Traffic.CONTROL
+    ) -> Iterator[Needs]:
         """One of the groups of brokers must reach the active controller."""
         if self._controller is None:
             return
@@ -465,18 +481,31 @@ class DuringFaults(DeadlineChecker):
         for group in groups:
             nodes = (self._controller, *group)
             found_us = max(map(self._failover.until_us, nodes))
-            yield self._with_quorum(nodes, self._limits_us["connections"], max(since_us, found_us), extra_us)
+            # A broker has a connection to itself only as the controller, and may wait on it after it has resigned.
+            is_own = any(broker == self._controller or broker in self._former_controllers for broker in group)
+            needs = self._with_quorum(nodes, self._limits_us["connections"], max(since_us, found_us), extra_us)
+            yield needs._replace(traffic=traffic | Traffic.OWN_CONTROL if is_own else traffic)
 
     def _with_quorum(self, nodes: tuple[int, ...], settle_us: int, since_us: int = 0, extra_us: int = 0) -> Needs:
         """Require these nodes and a majority. Time counts from `settle_us` after a fault, and from `since_us`."""
         managed_us = max([0, *map(self._managed_us, nodes)])
-        return Needs(nodes, self._majorities(), settle_us, max(managed_us + settle_us, since_us), extra_us)
+        return Needs(
+            nodes,
+            self._majorities(),
+            settle_us,
+            max(managed_us + settle_us, since_us),
+            extra_us,
+            traffic=Traffic.CONTROL,
+        )
 
     def _healthy_since_us(self, *nodes: int) -> int:
         """Return since when a majority and these nodes are healthy. ZooKeeper mode needs at least one broker."""
         if self._is_zookeeper_mode and not nodes:
             return min(map(self._healthy_since_us, self._brokers), default=FOREVER_US)
-        return max([self.state.faults.majorities_since(self._majorities(), nodes), *map(self._managed_us, nodes)])
+        traffic = Traffic.CONTROL | Traffic.OWN_CONTROL if len({*nodes}) < len(nodes) else Traffic.CONTROL
+        return max(
+            [self.state.faults.majorities_since(self._majorities(), nodes, traffic), *map(self._managed_us, nodes)]
+        )
 
     def _online_isr(self, name: str) -> list[int]:
         return [one for one in self.state.metadata.partitions[name].isr if not self.state.faults.is_offline(name, one)]

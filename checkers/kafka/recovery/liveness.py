@@ -9,8 +9,8 @@ restarts nodes, there is no final state: these rules are counted as not checked,
 
 Examples of violations:
 
-- EventuallyLeaderElected: the voters name different leaders. A quorum that has permanently lost a majority of its
-  voters (kraft.version 1) cannot elect one; that is an expected loss, and nothing else is checked.
+- EventuallyLeaderElected: the voters name different leaders. A quorum or an ensemble that has lost its majority for
+  good cannot elect one. That is an expected loss, and no other recovery is required.
 - ControllerAvailability: an exception makes the controller renounce its epoch, but its replica still leads the quorum
   (KAFKA-13104).
 - EventuallyMetadataConverges: a broker stays at offset 40, although offset 90 is committed.
@@ -38,6 +38,7 @@ from fencepost.checkers.kafka.recovery.remaining_faults import blocked_by_transa
 from fencepost.checkers.kafka.recovery.services import CONSUMED, SERVICE_RULES, SERVICES, Attempts, LateOperations
 from fencepost.checkers.policy import causes
 from fencepost.checkers.policy.causes import NO_CAUSE, Cause
+from fencepost.checkers.state.majorities import lost_majority
 from fencepost.checkers.state.metadata_view import PartitionMetadata
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.survivors import Survivors, first_expected
@@ -158,7 +159,9 @@ class Liveness(RecoveryChecker):
         # Brokers may have been added since the header was written.
         added = [node for node, state in sorted(self._nodes.items()) if "broker" in state.roles]
         survivors.brokers = survivors.among(dict.fromkeys((*self.header.brokers, *added)))
-        if self._is_majority_lost(end):
+        if (no_majority := lost_majority(self.state)).reason is not None:
+            self.compared(LEADER_ELECTED)
+            self.report(LEADER_ELECTED, "No leader can be elected any more", end, cause=no_majority)
             for rule in self.rules[1:]:  # all but LEADER_ELECTED, which was just reported
                 self.skip(rule, causes.MAJORITY_LOST)
         else:
@@ -216,17 +219,6 @@ class Liveness(RecoveryChecker):
         """Return the surviving voters that have not lost their disks."""
         voters = self.state.voters
         return self._survivors.among(voter for voter in voters.in_force if voter not in voters.lost)
-
-    def _is_majority_lost(self, end: Event) -> bool:
-        """Return whether the quorum has permanently lost its majority. If so, report that as an expected loss."""
-        voters, left = list(self.state.voters.in_force), self._present_voters()
-        if not self.state.voters.can_change or 2 * len(left) > len(voters):
-            return False
-        loss = f"Only {left} of the voters {voters} are left. That is not a majority" if left else "No voter is left"
-        message = f"{loss}, so the quorum can never elect a leader or change its voters"
-        self.compared(LEADER_ELECTED)
-        self.report(LEADER_ELECTED, message, end, cause=Cause(causes.MAJORITY_LOST))
-        return True
 
     def _check_quorum(self) -> None:
         """Check that all voters follow one leader in the highest epoch, and that this is the active controller."""

@@ -16,11 +16,11 @@ request.
 permits a loss, the violation names the setting.
 
 *TopicLastsUntilDeleted.* The request must not have failed, and must have named the topic while it had this topic id. An
-indeterminate request may arrive at any later time. ZooKeeper deletes by name, so until a migration is finalised, the
-removal of a later topic of a requested name is counted as not checked.
+indeterminate request may arrive at any later time. ZooKeeper deletes by name, so if a deletion may have left its mark
+in /admin/delete_topics, the removal of the next topic of that name is counted as not checked.
 
 *TopicLastsUntilDeleted.* If a client's retry has succeeded, each of its unanswered attempts can still delete one later
-topic of that name. That is an expected loss. In KRaft mode, an indeterminate request also deletes only one topic for
+topic of that name. That is an expected loss. An indeterminate request also deletes only one topic for
 each attempt of its client or of a broker.
 
 `state.loss_causes` finds the cause of any other loss.
@@ -31,7 +31,7 @@ from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
-from fencepost.checkers.core.rule import INTACT_RECORDS, MIGRATION, WITH_QUORUM, ZK, Rule
+from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.policy.causes import DELETED_TOPIC, NO_CAUSE, UNANSWERED_ATTEMPT, Cause
 from fencepost.checkers.state.ledger import Ledger, RecordLoss
@@ -41,7 +41,7 @@ from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
-from fencepost.histories.vocabulary import MetadataApplied, MigrationStep
+from fencepost.histories.vocabulary import MetadataApplied
 
 COMPLETENESS = Rule(
     "LeaderCompleteness",
@@ -59,7 +59,6 @@ LASTS = Rule(
     "TopicLastsUntilDeleted",
     "A topic is removed only if a client requested the deletion of that topic.",
     "KIP-516",
-    modes=WITH_QUORUM,
     assumes=INTACT_RECORDS,
 )
 
@@ -118,8 +117,7 @@ class CommittedRecords(BaseChecker):
 
     def _check_removal(self, partition: PartitionLedger) -> None:
         removal = self.state.metadata.removed.get(partition.topic_id)
-        mode = self.header.mode
-        if removal is None or mode == ZK or not self.is_new(partition.topic_id):
+        if removal is None or not self.is_new(partition.topic_id):
             return
         self.compared(LASTS)
         created = self.state.metadata.created.get(partition.topic_id, 0)
@@ -131,9 +129,10 @@ class CommittedRecords(BaseChecker):
         if (request is not None and not request.is_leftover) or _is_handover(applied):
             return
         earlier = [one for one in requests.deletions(partition.topic) if one.invoked < removal.event]
-        steps = self.state.timeline.earlier(created, MigrationStep)
-        is_by_name = mode == MIGRATION and not any(step.step == "finalise-controller" for step in steps)
-        if is_by_name and earlier and request is None:
+        topic_ids = self.state.metadata.ids_of(partition.topic)
+        before = topic_ids[: topic_ids.index(partition.topic_id)][-1:] if partition.topic_id in topic_ids else []
+        is_by_mark = any(old in self.state.metadata.removed and self.state.may_keep_mark(old) for old in before)
+        if is_by_mark and earlier and request is None:
             self.withdraw(LASTS, DELETED_TOPIC)
             return
         message = (

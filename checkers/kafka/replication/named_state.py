@@ -25,6 +25,7 @@ from fencepost.checkers.kafka.recovery import final_state
 from fencepost.checkers.kafka.recovery.liveness import GRACE_US
 from fencepost.checkers.policy.causes import DELETED_TOPIC, NODE_MISSING, NOT_YET_DUE, Reason
 from fencepost.checkers.state.event_index import NOW
+from fencepost.checkers.state.majorities import lost_majority
 from fencepost.checkers.state.metadata_view import PartitionMetadata, identity
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.survivors import Survivors
@@ -180,7 +181,7 @@ class NamedState(BaseChecker):
             return NOT_YET_DUE
         # Permanent faults may have left the quorum without a majority, or a coordinator's partition unavailable.
         survivors = Survivors(self.header, self.state)
-        return survivors.no_majority().reason or (
+        return lost_majority(self.state).reason or (
             survivors.unavailable(key_of(name)).reason if topic_of(name) in _COORDINATORS else None
         )
 

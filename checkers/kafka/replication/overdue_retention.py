@@ -44,9 +44,7 @@ class OverdueRetention(RecoveryChecker):
                 continue
             if RemoteTier(self.header, self.state).is_tiered(name):
                 continue  # TieringCatchesUp checks both of its tiers.
-            if self.state.faults.clock_error_us:
-                self.skip(EXPIRED_DELETED, MOVED_CLOCK)
-            elif recovered is None or state.leader < 0 or end.time_us <= self._due_us(state.leader, recovered):
+            if recovered is None or state.leader < 0 or end.time_us <= self._due_us(state.leader, recovered):
                 self.skip(EXPIRED_DELETED, NOT_YET_DUE)
             else:
                 self._check(name, state.leader, recovered)
@@ -72,7 +70,12 @@ class OverdueRetention(RecoveryChecker):
         if retentions_us[0] < 0 or not all("delete" in policy for policy in policies):
             return
         segment_us = settings.numbers(leader, name, SEGMENT_TIME, first.index)[-1]
-        if first.time_us < recovered.time_us - retentions_us[-1] - segment_us:
+        # Each former leader has stamped its records with its own clock.
+        error_us = self.state.clocks.error_us((start.node for start in partition.starts), 0, recovered.time_us)
+        overdue_us = recovered.time_us - first.time_us - retentions_us[-1] - segment_us
+        if 0 < overdue_us <= 2 * error_us:
+            self.withdraw(EXPIRED_DELETED, MOVED_CLOCK)
+        elif overdue_us > 0:
             what = (
                 f"broker {leader} still has offset {log.start} of {partition.key}, which it appended at "
                 f"{seconds(first.time_us)}, although retention.ms is {seconds(retentions_us[-1])}"

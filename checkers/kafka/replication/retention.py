@@ -11,6 +11,10 @@ record is 3 s old.
 DeleteRecords explains a deletion only while one of its attempts is open. A real client's DeleteRecords and the fault
 `retention` may delete any record below the high watermark. Of a tiered log, each record of both tiers counts once.
 
+*OnlyExpiredPrefixDeleted.* Ages and sizes come from the leaders' appends, and from the clock faults of the two brokers
+involved. The history has neither for a real client's batch. Its deletion is a violation if the broker's own figures
+forbid it, and otherwise counts as not checked.
+
 *NoOffsetReused.* Example: retention empties a log that ends at offset 40, and the next record gets offset 0.
 
 *FollowerBehindStartReturns.* Example: broker 3 comes back with a log that ends at 10, and its leader's starts at 25. It
@@ -25,7 +29,7 @@ from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker
-from fencepost.checkers.policy.causes import NODE_MISSING, NOT_YET_DUE
+from fencepost.checkers.policy.causes import NODE_MISSING, NOT_OBSERVED, NOT_YET_DUE
 from fencepost.checkers.state.event_index import NOW
 from fencepost.checkers.state.late_effects import LateEffects, Unanswered
 from fencepost.checkers.state.partition_ledger import LeaderView, PartitionLedger
@@ -35,9 +39,8 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE, OK
-from fencepost.histories.group_partitions import SHARE_TOPIC
 from fencepost.histories.header import Header
-from fencepost.histories.partition_names import index_of, topic_of
+from fencepost.histories.partition_names import index_of
 
 ONLY_EXPIRED = Rule(
     "OnlyExpiredPrefixDeleted",
@@ -76,14 +79,16 @@ class Retention(BaseChecker):
         super().__init__(header, state)
         #: The deletions by time or size of a history without `settings-received`. They are checked at the end,
         #: because a broker can use a setting before a controller has reported it.
-        self._deletions: list[ev.LogStart] = []
+        self._deletions: list[tuple[ev.LogStart, int | None]] = []
+        #: The deletions that are blamed on the fault `retention`, whose own event follows them.
+        self._by_fault: list[ev.LogStart] = []
         self._late_deletions = LateEffects()
         #: log -> its last deletion, unless the log has been cut below that since
         self._last: dict[ReplicaLog, ev.LogStart | ev.LogReset] = {}
 
     @property
     def has_pending_checks(self) -> bool:
-        return bool(self._deletions)
+        return bool(self._deletions or self._by_fault)
 
     def _log(self, event: ev.ReplicaEvent) -> ReplicaLog:
         return self.state.ledger.of(event).replica(event.node)
@@ -109,15 +114,27 @@ class Retention(BaseChecker):
             followed = self.state.timeline.last(event.index, ev.FollowerStart, node=event.node, key=event.key)
             self._check_leaders_start(event, -1 if followed is None else followed.leader)
         elif event.why in ("time", "size") and self.state.settings.has_receipts:
-            self._check_setting(event)
+            self._check_setting(event, self._measure(event))
         elif event.why in ("time", "size"):
-            self._deletions.append(event)
+            self._deletions.append((event, self._measure(event)))
+        elif event.why == "fault":
+            self._by_fault.append(event)
         elif event.why == "request" and not self._is_requested(event, high_watermark):
             self._report(ONLY_EXPIRED, event, "no client had asked for that offset")
         elif event.why == "remote" and not self.header.has_simulated_store:
             self._report(ONLY_EXPIRED, event, "the cluster has no tiered storage")
-        elif event.why == "pruning" and topic_of(event.key) != SHARE_TOPIC:
-            self._report(ONLY_EXPIRED, event, "only a share coordinator prunes its log")
+        elif event.why == "pruning" and not self._is_pruned(event):
+            self._report(ONLY_EXPIRED, event, "only a share coordinator prunes its log, below what it still needs")
+
+    def _is_pruned(self, event: ev.LogStart) -> bool:
+        """ShareStatePruned checks what the coordinator says that it needs."""
+        plans = self.state.timeline.all(ev.ShareStatesPruning, node=event.node, key=event.key)
+        return any(plan.needed_offset >= event.log_start_offset for plan in plans)
+
+    def _check_fault(self, event: ev.LogStart) -> None:
+        faults = (fault for fault in self.state.timeline.faults if fault.time_us == event.time_us)
+        if all(fault.log_starts.get(event.key, 0) < event.log_start_offset for fault in faults):
+            self._report(ONLY_EXPIRED, event, "no fault had asked for that offset")
 
     def _is_requested(self, event: ev.LogStart, high_watermark: int) -> bool:
         operations = self.state.timeline.all(ev.DeleteRecords, key=event.key)
@@ -156,24 +173,44 @@ class Retention(BaseChecker):
         if not any(one.topic_id == event.topic_id and one.log_start_offset >= event.log_start_offset for one in starts):
             self._report(ONLY_EXPIRED, event, f"the log of its leader, broker {leader}, had never started that late")
 
-    def _check_setting(self, event: ev.LogStart) -> None:
+    def _measure(self, event: ev.LogStart) -> int | None:
+        """Return at most how many bytes are left, or how old the last deleted record can have looked (microseconds).
+
+        None if the history does not show it.
+        """
+        partition, log = self.state.ledger.of(event), self._log(event)
+        if event.why == "size":
+            kept = range(event.log_start_offset, log.end)
+            size_bytes = self.state.appends.size_bytes(partition, log, kept)
+            # A batch that compaction has emptied keeps one byte.
+            return None if size_bytes is None else size_bytes + len(log.absent.intersection(kept))
+        earlier = self.state.timeline.last(event.index, ev.LogStart, node=event.node, key=event.key)
+        former_start = earlier.log_start_offset if earlier and earlier.topic_id == event.topic_id else 0
+        deleted = log.entries[min(former_start, event.log_start_offset - 1) : event.log_start_offset]
+        last = next((entry for entry in reversed(deleted) if entry.offset not in log.absent), None)
+        append = None if last is None else self.state.appends.of(partition, last)
+        return None if append is None else self.state.clocks.longest_age_us(append, event)
+
+    def _check_setting(self, event: ev.LogStart, measured: int | None) -> None:
         settings = self.state.settings
         partition = self.state.ledger.of(event).name
+        figure = _lower_figure(event, measured)
+        is_by_size = event.why == "size"
+        limit = _lowest_limit(
+            settings.numbers(event.node, partition, RETENTION_BYTES if is_by_size else RETENTION_TIME)
+        )
         if not any("delete" in policy for policy in settings.values(event.node, partition, CLEANUP_POLICY)):
             self._report(ONLY_EXPIRED, event, "the topic's cleanup.policy does not include delete")
-        elif event.why == "size":
-            least_bytes = _lowest_limit(settings.numbers(event.node, partition, RETENTION_BYTES))
-            if least_bytes is None or event.kept_bytes < least_bytes:
-                limit = "unlimited" if least_bytes is None else f"{least_bytes:,}"
-                self._report(
-                    ONLY_EXPIRED, event, f"only {event.kept_bytes:,} bytes were left, and retention.bytes is {limit}"
-                )
-        else:
-            shortest_us = _lowest_limit(settings.numbers(event.node, partition, RETENTION_TIME))
-            if shortest_us is None or (event.age_us or 0) <= shortest_us:
-                limit = "unlimited" if shortest_us is None else seconds(shortest_us)
-                age = f"the newest of those records was only {seconds(event.age_us or 0)} old"
-                self._report(ONLY_EXPIRED, event, f"{age}, and retention.ms is {limit}")
+        elif is_by_size and (limit is None or figure < limit):
+            setting = "unlimited" if limit is None else f"{limit:,}"
+            self._report(ONLY_EXPIRED, event, f"only {figure:,} bytes were left, and retention.bytes is {setting}")
+        elif not is_by_size and (limit is None or figure <= limit):
+            age = f"the newest of those records was only {seconds(figure)} old"
+            self._report(
+                ONLY_EXPIRED, event, f"{age}, and retention.ms is {'unlimited' if limit is None else seconds(limit)}"
+            )
+        elif measured is None:
+            self.withdraw(ONLY_EXPIRED, NOT_OBSERVED)
 
     def _report(self, rule: Rule, event: ev.LogStart | ev.LogReset, although: str) -> None:
         if self.is_new(rule, event.node, event.key):
@@ -232,7 +269,9 @@ class Retention(BaseChecker):
 
     def finish(self) -> Result:
         while self._deletions:
-            self._check_setting(self._deletions.pop(0))
+            self._check_setting(*self._deletions.pop(0))
+        while self._by_fault:
+            self._check_fault(self._by_fault.pop(0))
         if (end := self.state.faults.end) is not None:
             for name, state in self.state.metadata.partitions.items():
                 partition = self.state.ledger.partitions.get(name)
@@ -275,6 +314,12 @@ class Retention(BaseChecker):
                 partition.key,
                 decisive=passed,
             )
+
+
+def _lower_figure(deletion: ev.LogStart, measured: int | None) -> int:
+    """Return the size or the age that the history shows, or the broker's own figure if that speaks against it."""
+    reported = deletion.kept_bytes if deletion.why == "size" else deletion.age_us or 0
+    return reported if measured is None else min(reported, measured)
 
 
 def _lowest_limit(values: list[int]) -> int | None:

@@ -16,6 +16,7 @@ from fencepost.checkers.core.rule import Assumption
 from fencepost.checkers.kafka.checker import BaseChecker, Target, View
 from fencepost.histories.durations import seconds
 from fencepost.histories.header import Header
+from fencepost.histories.plurals import count
 
 
 class RunGaps(BaseChecker):
@@ -47,8 +48,11 @@ _CONSEQUENCES = {
         "the quorum may have lost committed metadata",
         "all rules except those that each node can keep on its own",
     ),
-    Assumption.RECORDS: ("partitions may have lost acknowledged records", "the rules about records and offsets"),
-    Assumption.TIME: ("timeouts are unreliable", "the rules with a time limit"),
+    Assumption.RECORDS: (
+        "partitions may have lost acknowledged records",
+        "the rules about records and offsets that rest on {logs}",
+    ),
+    Assumption.TIME: ("timeouts are unreliable", "the time limits that rest on the clocks of the nodes {nodes}"),
 }
 
 
@@ -64,9 +68,13 @@ class BeyondPromises(BaseChecker):
         return bool(header.beyond)
 
     def finish(self) -> Result:
-        for assumption, (start, fault) in self.state.policy.catastrophes.destroyed.items():
+        catastrophes = self.state.policy.catastrophes
+        first, *others = catastrophes.damaged_logs or [""]
+        logs = f"{first} or {count(len(others), 'other damaged log')}" if others else first
+        for assumption, (start, fault) in catastrophes.destroyed.items():
             consequence, rules = _CONSEQUENCES[assumption]
-            end = self.state.policy.catastrophes.end_of(assumption)
+            rules = rules.format(logs=logs, nodes=sorted(catastrophes.moved_clocks))
+            end = catastrophes.end_of(assumption)
             # Lost metadata never comes back, but the nodes can agree on one log again (`agreed`). If that log has not
             # forked, all rules apply from then on. If it has, they apply to the topics that the fork did not touch.
             branches = self.state.branches

@@ -15,8 +15,8 @@ from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.notes import Note, NoteKind
 from fencepost.checkers.kafka.checker import BaseChecker, Target, View
 from fencepost.checkers.kafka.run.asked_operations import AskedOperations
+from fencepost.checkers.state.majorities import lost_majority
 from fencepost.checkers.state.shared import SharedState
-from fencepost.checkers.state.survivors import Survivors
 from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.header import Header
 from fencepost.histories.plurals import count
@@ -101,7 +101,7 @@ class ServedClients(BaseChecker):
         if not gaps and must_write and self._done.keys().isdisjoint(("produce", "txn")):
             errors = self._errors.get("produce", {})
             # Without a quorum no write can succeed, so then the faults are to blame, and not the cluster.
-            has_no_quorum = Survivors(self.header, self.state).no_majority().reason is not None
+            has_no_quorum = lost_majority(self.state).reason is not None
             self.gap(
                 f"no write succeeded, so no record could be lost ({', '.join(errors) or _NO_RESPONSE})",
                 GapKind.IDLE_WORKLOAD if has_no_quorum else None,

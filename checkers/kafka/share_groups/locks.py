@@ -17,8 +17,10 @@ from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker
+from fencepost.checkers.kafka.derived.log_transactions import LogTransactions
 from fencepost.checkers.kafka.share_groups.rules import (
     DELIVERED,
+    ONLY_COMMITTED,
     WITHIN_LIMIT,
     leader_words,
     partition_by_id,
@@ -41,6 +43,7 @@ LOCK_ENDS = share_rule(
     "ShareLockEnds", "A lock ends with its session, or when its time is over, and does not expire earlier."
 )
 _MARGIN_US = 1_000_000
+_ISOLATION, _UNCOMMITTED = "share.isolation.level", "read_uncommitted"
 
 
 @dataclass(slots=True)
@@ -58,7 +61,7 @@ class ShareLocks(BaseChecker):
 
     name = "share-locks"
     claim = ClaimKind.SHARE_GROUPS
-    rules = (ONE_HOLDER, BY_HOLDER, LOCK_ENDS, WITHIN_LIMIT, DELIVERED)
+    rules = (ONE_HOLDER, BY_HOLDER, LOCK_ENDS, WITHIN_LIMIT, DELIVERED, ONLY_COMMITTED)
     due = MappingProxyType(
         {
             ONE_HOLDER: ev.ShareAcquired,
@@ -75,10 +78,12 @@ class ShareLocks(BaseChecker):
         self._loadings: dict[int, dict[int, _Loading]] = {}
         #: group -> the highest limit that a leader has used. A record may have been released under an earlier one.
         self._limits: dict[str, int] = {}
+        self._transactions = LogTransactions()
 
     def _loading(self, event: ev.ShareLeaderEvent) -> _Loading:
         loading = self._loadings.get(event.node, {}).get(event.loading) or _Loading()
-        for offset in [offset for offset in loading.locks if offset < min(event.start_offset, event.log_start_offset)]:
+        log_start = self.state.ledger.of(event).replica(event.node).start
+        for offset in [offset for offset in loading.locks if offset < min(event.start_offset, log_start)]:
             del loading.locks[offset]
         return loading
 
@@ -86,6 +91,24 @@ class ShareLocks(BaseChecker):
         self.compared(rule)
         if not holds and self.is_new(rule, event.index):
             self.report(rule, f"{leader_words(event)} {did}", event, against=lock)
+
+    def _values(self, event: ev.ShareLeaderEvent, name: str, default: object) -> list[str]:
+        """Return the values of one of the group's settings that the leader can hold."""
+        static = self.header.properties.get(f"group.{name}", str(default))
+        return self.state.settings.of_group(event.node, event.group, name, static)
+
+    @handles()
+    def _check_settings(self, event: ev.ShareLockEvent | ev.ShareReleased) -> None:
+        """Check that the leader uses the group's settings, because the other checks go by what it reports."""
+        used: list[tuple[Rule, str, object, object]] = [(WITHIN_LIMIT, "share.delivery.count.limit", event.limit, 5)]
+        if isinstance(event, ev.ShareLockEvent):
+            used.append((LOCK_ENDS, "share.record.lock.duration.ms", event.lock_us // 1000, 30_000))
+        if isinstance(event, ev.ShareAcquired):
+            level = ev.READ_COMMITTED if event.read_committed else _UNCOMMITTED
+            used.append((ONLY_COMMITTED, _ISOLATION, level, _UNCOMMITTED))
+        for rule, name, value, default in used:
+            values = self._values(event, name, default)
+            self._check(rule, str(value) in values, f"used {name}={value} instead of {' or '.join(values)}", event)
 
     @handles()
     def _on_loaded(self, event: ev.ShareLoaded) -> None:
@@ -153,10 +176,24 @@ class ShareLocks(BaseChecker):
 
     @handles()
     def _on_drained(self, event: ev.ShareDrained) -> None:
-        loading, offsets = self._loading(event), range(event.start_offset, event.end_offset)
+        loading = self._loading(event)
+        offsets = range(event.start_offset, max(event.end_offset, self._readable_end(event)))
         free = next((one for one in offsets if one not in loading.finished and one not in loading.locks), None)
         self._check(DELIVERED, free is None, f"found nothing to deliver, although offset {free} was available", event)
         self._check_overdue(loading, event)
+
+    @handles()
+    def _on_append(self, event: ev.LogAppend) -> None:
+        if event.is_of_transaction:
+            self._transactions.note(event, self.state.ledger.of(event).replica(event.node))
+
+    def _readable_end(self, event: ev.ShareDrained) -> int:
+        """Return the offset up to which the group may read: the leader's high watermark or last stable offset."""
+        log = self.state.ledger.of(event).replica(event.node)
+        ends = [log.high_watermark or 0]
+        if ev.READ_COMMITTED in self._values(event, _ISOLATION, _UNCOMMITTED):
+            ends += [unstable.offsets[0] for unstable in self._transactions.of(event.key, log).unstable(ends[0])]
+        return min(ends)
 
     @handles()
     def _on_session_ended(self, event: ev.ShareSessionEnded) -> None:

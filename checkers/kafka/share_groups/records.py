@@ -6,7 +6,8 @@ from a deposed share coordinator: a read in the stored leader epoch writes nothi
 
 *ShareRecordDelivered.* In the simulation, the start offset may pass only records that a member has accepted or
 rejected, that have used up their attempts, or that the log no longer has. A fetch must find each available record. A
-partition that is added to a topic of the group starts at its first record.
+partition that is added to a topic of the group starts at its first record. Any other starts where the group's
+share.auto.offset.reset or an administrator says.
 
 *ShareLeaderFenced.* Example: broker 2 has loaded orders-0 in leader epoch 5. Broker 1, in epoch 4, then takes an
 acknowledgement and confirms it, so broker 2 delivers that record again.
@@ -30,6 +31,7 @@ from fencepost.checkers.kafka.share_groups.rules import (
     loss_of_state,
     share_rule,
 )
+from fencepost.checkers.kafka.share_groups.start_offsets import highest_reset_offset, highest_stored_offset
 from fencepost.checkers.policy.causes import DEPOSED_LEADER, FIRST_START_OFFSET, Cause
 from fencepost.checkers.state.group_losses import loss_at
 from fencepost.checkers.state.shared import SharedState
@@ -137,12 +139,24 @@ class ShareRecords(BaseChecker):
                     self._report(STAYS_FINISHED, did, event, done, cause)
                 if cause is None:
                     break
-        is_added = self._is_added.get((_share_partition(event), event.state_epoch), False)
+        self._check_start(event, asked, sorted(finished))
+
+    def _check_start(self, loaded: ev.ShareLoaded, asked: Event, finished: list[int]) -> None:
+        """Check that a loading passes only what the group has finished, or what it was never owed."""
+        progress, name = self._of(loaded), _share_partition(loaded)
+        if not loaded.reset:
+            highest = highest_stored_offset(self.state, loaded, name) if progress.owed_from is None else 0
+        elif self._is_added.get((name, loaded.state_epoch), False):
+            highest = 0
+        else:
+            highest = highest_reset_offset(self.state, loaded)
+        start = _allowed_start(loaded, highest)
         if progress.owed_from is None:
-            progress.owed_from = 0 if is_added and event.reset else event.start_offset
-            progress.ended |= finished
-        is_unstored = event.reset and not is_added and (progress.stored is None or progress.stored.index > asked.index)
-        self._check_passed(event, sorted(finished), Cause(FIRST_START_OFFSET, UNSTORED_START) if is_unstored else None)
+            progress.owed_from = start
+            progress.ended.update(finished)
+        elif loaded.reset and (progress.stored is None or progress.stored.index > asked.index):
+            self._check_passed(loaded, cause=Cause(FIRST_START_OFFSET, UNSTORED_START), until=start)
+        self._check_passed(loaded, finished)
 
     def _read_by_deposed_pair(self, loaded: ev.ShareLoaded, asked: Event, done: ev.ShareAcknowledged) -> Cause | None:
         """Return a cause if successors of both the leader and a running coordinator have made the confirmation."""
@@ -165,16 +179,21 @@ class ShareRecords(BaseChecker):
         return None
 
     def _check_passed(
-        self, event: ev.ShareLeaderEvent, finished: Iterable[int] = (), cause: Cause | None = None
+        self,
+        event: ev.ShareLeaderEvent,
+        finished: Iterable[int] = (),
+        cause: Cause | None = None,
+        until: int | None = None,
     ) -> None:
+        """Check the offsets below the leader's start offset, or only those below `until`."""
         progress = self._of(event)
         if progress.owed_from is None:
             return
         self.compared(DELIVERED)
-        passed = range(max(progress.owed_from, event.log_start_offset), event.start_offset)
-        progress.owed_from = max(progress.owed_from, event.start_offset)
+        passed = range(progress.owed_from, event.start_offset if until is None else until)
+        progress.owed_from = max(progress.owed_from, passed.stop)
         for offset in (*passed, *finished):
-            if offset not in progress.ended and not self.state.expiry_of(event.key, offset):
+            if offset not in progress.ended and not self.state.ledger.of(event).expiry_of(offset):
                 did = (
                     f"had passed offset {offset}, which no member had accepted or rejected. Its delivery count was "
                     f"{progress.deliveries.get(offset, 0)}"
@@ -261,6 +280,11 @@ class ShareRecords(BaseChecker):
             if all(one.verdict == COMMIT for one in markers):
                 did = f"skipped offset {offset}, which was not aborted"
                 self._report(DELIVERED, did, read, None, loss_at(self.state, read.key, offset))
+
+
+def _allowed_start(loaded: ev.ShareLoaded, highest: int) -> int:
+    """Return the start offset of a loading, as far as the history allows it."""
+    return min(loaded.start_offset, highest)
 
 
 def _share_partition(event: ev.ShareLeaderEvent) -> str:

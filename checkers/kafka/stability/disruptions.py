@@ -235,7 +235,7 @@ class Disruptions(BaseChecker):
         """
         partitions = self.state.metadata.partitions.items()
         home = next((one for name, one in partitions if key_of(name) == event.partition), None)
-        if home is None or home.leader != event.node or event.waited_us >= event.time_us:
+        if home is None or home.leader != event.node:
             return
         involved = (sending.node, *home.replicas, *self._servers())
         if not self._are_settled(involved, event, "groups"):

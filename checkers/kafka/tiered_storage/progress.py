@@ -2,7 +2,8 @@
 
 *TieringCatchesUp.* Example: a copier gives up after its first failed upload, and the disk fills up. The rule is checked
 at the end, for the segments that were closed and stable when the cluster had recovered. A leader gets two rounds of
-each task from then on. ReassignmentEnds checks that new replicas catch up.
+each task from then on. ReassignmentEnds checks that new replicas catch up. The history has no ages or sizes of a
+real client's records, so only their copies are checked.
 
 *NoOrphanedSegment.* Example: an upload succeeds without an answer, and the broker marks it as deleted without asking
 the store. An unfinished copy is no orphan while its metadata remains, because it expires with the others.
@@ -18,7 +19,7 @@ from fencepost.checkers.kafka.tiered_storage.segments import tiering_rule
 from fencepost.checkers.policy.causes import NO_CAUSE, NOT_YET_DUE
 from fencepost.checkers.state.partition_ledger import PartitionLedger, RemoteCopy
 from fencepost.checkers.state.remote_tier import RemoteTier
-from fencepost.checkers.state.replica_logs import ReplicaLog
+from fencepost.checkers.state.replica_logs import LogEntry, ReplicaLog
 from fencepost.checkers.state.settings import (
     LOCAL_RETENTION_BYTES,
     LOCAL_RETENTION_TIME,
@@ -151,18 +152,20 @@ class TieringProgress(RecoveryChecker):
     def _local_backlog(self, partition: PartitionLedger, local: ev.LocalSegments, recovery: Event) -> str | None:
         log = partition.replica(local.node)
         then = self._offsets.get(log, _Offsets())
-        closed = [segment for segment in local.segments if segment[0] <= then.stable and segment[0] < then.end]
+        closed = [end for end in local.end_offsets if end <= then.stable and end < then.end]
         if not closed:
             return None
         uncopied = self._tier.first_uncopied(partition, log, local.local_start_offset)
-        if uncopied < closed[-1][0]:
+        if uncopied < closed[-1]:
             return f"broker {local.node} has not copied offset {uncopied} of {local.key}, whose segment is closed"
         limit_us = self._limit(local, recovery, LOCAL_RETENTION_TIME, RETENTION_TIME)
         limit_bytes = self._limit(local, recovery, LOCAL_RETENTION_BYTES, RETENTION_BYTES)
-        is_too_old = limit_us is not None and _age_us(closed[0][2], local, recovery) > limit_us
-        is_too_large = limit_bytes is not None and sum(size for _, size, _ in closed[1:]) >= limit_bytes
+        oldest = log.entries[max(log.start, log.local_start) : closed[0]]
+        rest_bytes = self.state.appends.size_bytes(partition, log, range(closed[0], closed[-1]))
+        is_too_old = limit_us is not None and self._is_older(oldest, limit_us, local, recovery)
+        is_too_large = limit_bytes is not None and (rest_bytes or 0) >= limit_bytes
         if is_too_old or is_too_large:
-            return f"broker {local.node} still has offset {closed[0][0] - 1} of {local.key}, beyond its local retention"
+            return f"broker {local.node} still has offset {closed[0] - 1} of {local.key}, beyond its local retention"
         return None
 
     def _remote_backlog(self, partition: PartitionLedger, local: ev.LocalSegments, recovery: Event) -> str | None:
@@ -177,14 +180,20 @@ class TieringProgress(RecoveryChecker):
         oldest = list(self._tier.copies_at(partition, log, log.start))
         if limit_us is None or not oldest or any(copy.begun.index > recovery.index for copy in oldest):
             return None
-        if _age_us(max(copy.begun.max_timestamp_us for copy in oldest), local, recovery) > limit_us:
+        entries = [entry for copy in oldest for entry in copy.entries[copy.begun.start_offset :]]
+        if self._is_older(entries, limit_us, local, recovery):
             return f"the store still has {_words(oldest[0])}, beyond retention.ms"
         return None
 
-
-def _age_us(timestamp_us: int, local: ev.LocalSegments, recovery: Event) -> int:
-    """Return how old a record was at the recovery, by the leader's clock."""
-    return local.wall_us - (local.time_us - recovery.time_us) - timestamp_us
+    def _is_older(self, entries: list[LogEntry], limit_us: int, local: ev.LocalSegments, recovery: Event) -> bool:
+        """Whether each record has looked older than the limit to the leader, ever since the recovery."""
+        partition, clocks = self.state.ledger.of(local), self.state.clocks
+        appends = (self.state.appends.of(partition, entry) for entry in entries)
+        return bool(entries) and all(
+            append is not None
+            and clocks.shortest_age_us(append, local.node, recovery.time_us, local.time_us) > limit_us
+            for append in appends
+        )
 
 
 def _words(copy: RemoteCopy) -> str:

@@ -85,7 +85,8 @@ def _open_periods(states: Sequence[State], now: Event) -> Iterator[tuple[State, 
 def _was_due_to_abort(shared: SharedState, first: State, until: Event) -> bool:
     """Whether the open transaction outlasted its timeout, or its coordinator got a rival's InitProducerId."""
     timeline, home = shared.timeline, first.partition.key
-    if until.time_us - first.event.time_us + shared.faults.clock_error_us >= first.event.timeout_us:
+    error_us = shared.coordinators_clock_error_us(home, first.event, until)
+    if until.time_us - first.event.time_us + error_us >= first.event.timeout_us:
         return True
     for request in timeline.later(first.event.index, ev.TxnRequest, key=first.event.key):
         if request.api == "init" and request.index < until.index and (*request.producer,) != first.producer:
@@ -138,7 +139,7 @@ def overtaking(shared: SharedState, transaction: Transaction, key: str, expirati
             if (
                 expiry.index < batch.event.index
                 and expiry.producer == batch.producer_id
-                and expiry.age_us >= expiration_us
+                and _verification_age_us(shared, transaction, expiry) >= expiration_us
             ):
                 return _forgotten(expiry, "verification")
         if _may_have_missed_leader(shared, transaction, batch):
@@ -194,9 +195,37 @@ def _was_refused_by(transaction: Transaction, key: str) -> bool:
 def _forgotten_verification(shared: SharedState, transaction: Transaction, expiration_us: int) -> Event | None:
     for expiry in shared.timeline.later(transaction.invocation.index, ev.VerificationExpired):
         is_own = expiry.producer == transaction.completion.producer_id
-        if is_own and _was_refused_by(transaction, expiry.key) and expiry.age_us >= expiration_us:
+        if (
+            is_own
+            and _was_refused_by(transaction, expiry.key)
+            and _verification_age_us(shared, transaction, expiry) >= expiration_us
+        ):
             return expiry
     return None
+
+
+def _verification_age_us(shared: SharedState, transaction: Transaction, expiry: ev.VerificationExpired) -> int:
+    """Return how old the expired verification can have looked to its broker.
+
+    A batch of this transaction has asked for it, or one of an earlier transaction that was never appended.
+    """
+    timeline = shared.timeline
+    appends = timeline.earlier(expiry.index, ev.LogAppend, node=expiry.node, key=expiry.key)
+    batches = (append for append in appends if append.transactional)
+    last_batch = next((batch.index for batch in batches if batch.producer and batch.producer[0] == expiry.producer), 0)
+    asked: list[Event] = [transaction.invocation]
+    asked += [
+        request
+        for request in timeline.later(last_batch, ev.TxnRequest, key=transaction.id)
+        if expiry.key in request.partitions
+    ]
+    asked += [
+        earlier.invocation
+        for earlier in shared.transactions.all
+        if earlier.id == transaction.id and earlier.completion.type != OK and earlier.completion.index > last_batch
+    ]
+    since_us = min(asked).time_us
+    return expiry.time_us - since_us + shared.clocks.error_us((expiry.node,), since_us, expiry.time_us)
 
 
 def _repeated_marker(shared: SharedState, transaction: Transaction) -> Cause | None:
@@ -232,7 +261,7 @@ def _forgotten_sequence(shared: SharedState, transaction: Transaction, key: str,
     leaders = {each.event.node for each in written if each.event.index > batch.index}
     leaders.update(start.node for start in timeline.later(batch.index, ev.LeaderStart, key=key))
     for expiry in timeline.later(batch.index, ev.ProducersExpired, key=key):
-        is_due = expiry.time_us - batch.time_us + shared.faults.clock_error_us >= expiration_us
+        is_due = shared.clocks.longest_age_us(batch, expiry) >= expiration_us
         is_before_marker = expiry.index < written[-1].event.index
         is_of_producer = transaction.completion.producer_id in expiry.producer_ids
         if is_of_producer and expiry.node in leaders and is_due and is_before_marker:

@@ -129,10 +129,10 @@ class Markers(TransactionChecker):
 
     def _expiry_between(self, last: Appended, new: Appended) -> Cause | None:
         """Return why the leader did not know a producer's last append. An open transaction's state never expires."""
-        due_us = last.event.time_us + self._expiration_us - self.state.faults.clock_error_us
         node, key = new.event.node, new.partition.key
         for expiry in self.state.timeline.later(last.event.index, ev.ProducersExpired, node=node, key=key):
-            if last.verdict is not None and last.producer_id in expiry.producer_ids and expiry.time_us >= due_us:
+            is_due = self.state.clocks.longest_age_us(last.event, expiry) >= self._expiration_us
+            if last.verdict is not None and last.producer_id in expiry.producer_ids and is_due:
                 words = f"At {seconds(expiry.time_us)} broker {expiry.node} forgot the producer"
                 return Cause(PRODUCER_EXPIRED, words, (expiry.index,))
         return self.state.started_over(new.event, last.entry.offset)

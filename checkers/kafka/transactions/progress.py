@@ -32,6 +32,7 @@ from fencepost.checkers.kafka.run.gaps import is_recovery_checked
 from fencepost.checkers.kafka.transactions.base import ENDS, HANGING, TransactionChecker
 from fencepost.checkers.policy import causes
 from fencepost.checkers.policy.causes import Cause
+from fencepost.checkers.state.majorities import lost_majority
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.survivors import Survivors, first_expected
 from fencepost.checkers.state.transactions import FinalReadCommitted, Transaction
@@ -125,7 +126,7 @@ class AfterFaults(TransactionChecker):
         survivors = Survivors(self.header, self.state)
         if self.is_real:
             needed = (*places, *map(survivors.seen_home, ids))
-            missing = first_expected([survivors.no_majority(), *map(survivors.seen_unavailable, needed)])
+            missing = first_expected([lost_majority(self.state), *map(survivors.seen_unavailable, needed)])
         else:
             missing = first_expected([survivors.unavailable(*places), *map(survivors.stuck_transaction, ids)])
         return missing if cause.reason is None and missing.reason else cause
@@ -285,7 +286,11 @@ class TransactionProgress(AfterFaults):
         timeout_us = max((call.completion.timeout_us for call in inits), default=0)
         cleanup_us = self.header.timing.get(CLEANUP_INTERVAL, _KAFKAS_CLEANUP_INTERVAL_US)
         aborted_by_us = max(end.time_us, self.late_us or 0) + timeout_us + 2 * cleanup_us
-        return read.completion.time_us < aborted_by_us + self.state.faults.clock_error_us
+        # Clients do not see which broker is the coordinator.
+        error_us = self.state.clocks.error_us(
+            self.header.brokers, transaction.invocation.time_us, read.completion.time_us
+        )
+        return read.completion.time_us < aborted_by_us + error_us
 
     def _may_hold(self, invocation: Event, partition: str, final: FinalReadCommitted) -> bool:
         """Whether a transaction that never completed may have written the record at the last stable offset.

@@ -98,14 +98,23 @@ class TransactionTimeouts(AfterFaults):
                 since = since.previous
             limit_us = self._timing.get("transactional_id_expiration_us", 0)
             words = f"{words} expired the id {key}"
-        waited_us = state.event.time_us - self._idle_since_us(since, state.why)
+        since_us = self._idle_since_us(since, state.why)
+        waited_us = event.time_us - since_us
+        error_us = self.state.coordinators_clock_error_us(
+            event.partition, since.event._replace(time_us=since_us), event
+        )
         if state.why == "expired" and since is before and since.name in OPEN:
             words = f"{words}, although its state was {since.name}"
-        elif waited_us + self.state.faults.clock_error_us < limit_us and since is not state:
+        elif waited_us + error_us < limit_us and since is not state:
             words = f"{words} after only {seconds(waited_us)}; the limit is {seconds(limit_us)}"
         else:
             return
         self.report(SPURIOUS, words, state.event, (since.event.index,), cause=self.cause_in((), [key], since.event))
+
+    def _expiry_us(self, first: State, until: Event) -> int:
+        """Return by when a transaction that began with this state has timed out, on the clock of any coordinator."""
+        error_us = self.state.coordinators_clock_error_us(first.partition.key, first.event, until)
+        return first.event.time_us + first.event.timeout_us + error_us
 
     def _idle_since_us(self, state: State, why: str) -> int:
         """Return from when a timeout or an expiry counts. Until an append works, an id is as old as its request."""
@@ -176,7 +185,7 @@ class TransactionTimeouts(AfterFaults):
             if event.time_us > chain[-1].event.time_us + timeout_us + interval_us + _MARGIN_US:
                 self.withdraw(HANGING, NOT_OBSERVED)
             return
-        expiry_us = first.event.time_us + timeout_us + self.state.faults.clock_error_us
+        expiry_us = self._expiry_us(first, event)
         since_us = max(expiry_us, _pending_until_us(state, event), *self._changes_us(state.partition.key))
         due_us = self.state.faults.ready_since(Needs((event.node,), not_before_us=since_us)) + interval_us + _MARGIN_US
         if event.time_us > due_us and event.time_us > self._had_id_since_us(event) + interval_us + _MARGIN_US:
@@ -233,7 +242,7 @@ class TransactionTimeouts(AfterFaults):
         since_us = max(state.event.time_us, heal.time_us + recovery_us.get("brokers", 0), *changes_us, 0)
         if state.name == ONGOING:
             timeout_us = state.event.timeout_us
-            expiry_us = state.first_ongoing().event.time_us + timeout_us + self.state.faults.clock_error_us
+            expiry_us = self._expiry_us(state.first_ongoing(), until)
             since_us = max(since_us, expiry_us)
             slack_us = recovery_us.get("connections", 0) + 2 * self._timing.get(CLEANUP_INTERVAL, 0)
             rule, what = HANGING, f"its timeout of {seconds(timeout_us)} had passed"

@@ -88,7 +88,7 @@ class _Session:
 
 
 class ZooKeeperSessions(BaseChecker):
-    """Memory grows with the number of sessions and watches."""
+    """Checks what each session sees, and how it ends. Memory grows with the number of sessions and watches."""
 
     name = "zookeeper-sessions"
     claim = ClaimKind.METADATA_CONSISTENCY
@@ -143,7 +143,18 @@ class ZooKeeperSessions(BaseChecker):
 
     @handles()
     def _on_expired(self, event: ev.ZkSessionExpired) -> None:
-        silent_us, timeout_us = event.silent_us, event.timeout_us
+        timeline = self.state.timeline
+        # The history has no pings, but each write of the session has reached the leader too.
+        appends = timeline.earlier(event.index, ev.ZkAppend, node=event.node)
+        write = next(
+            (append for append in appends if any(entry[3] == event.session and entry[4] for entry in append.entries)),
+            None,
+        )
+        silent_us = min(event.silent_us, event.time_us - write.time_us) if write else event.silent_us
+        granted = (
+            begun for begun in timeline.all(ev.ZkSession) if (begun.session, begun.what) == (event.session, "created")
+        )
+        timeout_us = next(granted, event).timeout_us
         self.compared(SESSION_KEPT)
         if silent_us < timeout_us:
             self.report(

@@ -12,7 +12,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from fencepost.checkers.core.claims import Claim
+from fencepost.checkers.core.claims import Claim, Count
 from fencepost.checkers.core.rule import ENSEMBLE
 from fencepost.checkers.suite.layers import lowest_first
 from fencepost.harness.results.analysis.coverage import checked_words
@@ -214,6 +214,8 @@ def add_verdict(
     claims = guarantees.claims_in(data)
     shown = f": {guarantees.runs_words(1, guarantees.faults_in(claims))}" if verdict == "valid" and claims else ""
     shown += guarantees.unchecked_words(claims) if shown else ""
+    if any(claim.counts[Count.ENDS_WITHOUT_CONTROLLER] for claim in claims):
+        shown += "; the run ended without a controller"
     screen.heading(label, (verdict.upper(), COLOURS[verdict]), broken, shown, hang=9)
     add_guarantees(screen, verdict, claims)
     for place, violation in enumerate(violations if screen.verbose else violations[:MAX_SHOWN]):

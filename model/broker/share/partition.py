@@ -7,10 +7,10 @@ held. As in Kafka, a start offset that comes from share.auto.offset.reset is sto
 from collections.abc import Callable, Sequence
 from functools import partial
 
+from fencepost.histories.durations import reset_duration_us
 from fencepost.histories.offset_ranges import ranges_of
 from fencepost.histories.vocabulary import READ_COMMITTED
 from fencepost.model.broker.share.locks import InFlight, RecordLocks
-from fencepost.model.configuration.resource_settings import reset_duration_us
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.data import (
     EARLIEST,

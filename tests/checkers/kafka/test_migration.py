@@ -180,8 +180,7 @@ def test_no_topic_is_removed_unasked_before_the_finalisation(history, is_migrate
     )
     (history.in_quorum if is_migrated else history.in_zookeeper)(("RemoveTopicRecord", {"topic_id": "orders@1"}))
     result = result_of(history.header, history.recorder.events, CommittedRecords)
-    assert bool(result.unchecked) == (requested == "orders")
-    assert list(result.counts) == ["TopicLastsUntilDeleted"] * (requested == "audit")
+    assert (result.unchecked, list(result.counts)) == ({}, ["TopicLastsUntilDeleted"])
 
 
 def test_the_quorum_commits_no_metadata_before_the_handover(history: MigrationHistory) -> None:

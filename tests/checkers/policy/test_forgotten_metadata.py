@@ -29,7 +29,9 @@ class Forgetful(PartitionHistory):
         self.add(FAULT, "wiped-disk", value={"nodes": [101, 102], "beyond": True})
         self.log.pop()
         for controller in (101, 102):
-            self.observe("disk-lost", controller, "__cluster_metadata-0", {"from_offset": 1, "wiped": True})
+            self.observe(
+                "disk-lost", controller, "__cluster_metadata-0", {"from_offset": 1, "end_offset": 9, "wiped": True}
+            )
             self.restarts(controller)
 
     def applies(self, node: int, end: int | None = None) -> None:

@@ -609,6 +609,7 @@ def expired_verification(bug):
     """Beside: the transaction gets an error that the expiry does not explain. After: the next one is refused too."""
     history = ProducerHistory()
     history.begin()
+    history.idle()
     history.forgets_verification()
     history.fails("PRODUCER_FENCED" if bug == BESIDE else "INVALID_TXN_STATE")
     if bug == AFTER:
@@ -793,7 +794,7 @@ def deposed_share_leader_and_coordinator(bug):
 
     history.observe("share-states-loaded", 1, states, {}, coordinator_epoch=0)
     leader("share-acknowledging", 2)
-    stored = {"share_partition": f"g:{TOPIC_ID}:0", "state": [0, 2, 1, []]}
+    stored = {"share_partition": f"g:{TOPIC_ID}:0", "state": [0, 2, 1, []], "why": "write"}
     history.observe("share-state-changed", 2, states, stored, coordinator_epoch=1)
     leader("share-acknowledged", 2)
     if bug == AFTER:

@@ -142,6 +142,14 @@ def cache_of_a_failed_broker(is_wrong):
     return with_final_cache(history, {})
 
 
+@pair(causes.MAJORITY_LOST, MATCHES)
+def cache_without_an_ensemble(is_wrong):
+    """Outside: a majority of the ZooKeeper servers is left."""
+    history = with_topic(mode="zk", zookeepers=[1, 2, 3])
+    history.fault("heal", {"outside": [2] if is_wrong else [2, 3]})
+    return with_final_cache(history, {})
+
+
 @pair(causes.DELETED_TOPIC, MATCHES)
 def cache_during_a_deletion(is_wrong):
     """Outside: another topic is being deleted."""

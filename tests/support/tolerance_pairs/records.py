@@ -188,12 +188,12 @@ def records_of_a_deleted_topic(is_wrong):
 
 @pair(causes.DELETED_TOPIC, "TopicLastsUntilDeleted")
 def deletion_by_name_in_a_migration(is_wrong):
-    """ZooKeeper deletes by name, and may take the next topic too. Outside: that was created after the migration."""
+    """ZooKeeper deletes by name, and may take the next topic too. Outside: the quorum has deleted the first."""
     history = Log(mode="migration", zookeepers=[101, 102])
     history.asks("delete-topic", TOPIC, {}, OK, {"topic_id": TOPIC_ID})
     history.commit(("RemoveTopicRecord", {"topic_id": TOPIC_ID}))
     if is_wrong:
-        history.observe("migration-step", 101, None, {"step": "finalise-controller", "node": 101})
+        history.observe("metadata-write", 103, None, {"records": [("RemoveTopicRecord", {"topic_id": TOPIC_ID})]})
     history.commit(("TopicRecord", {"name": TOPIC, "topic_id": "new"}))
     history.observe("log-opened", 1, KEY, {"topic_id": "new", "end_offset": 0, "high_watermark": 0})
     history.commit(("RemoveTopicRecord", {"topic_id": "new"}))

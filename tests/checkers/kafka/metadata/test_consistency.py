@@ -2,7 +2,7 @@
 
 import pytest
 from written_history import WrittenHistory
-from written_metadata import committed, partition, register, topic, unregister
+from written_metadata import claim, committed, partition, register, topic, unregister
 
 # --- StateMachineDeterminism, MetadataLogMatching ---------------------------------------------------------------------
 
@@ -131,12 +131,14 @@ VERSION = ("FeatureLevelRecord", {"name": "metadata.version", "level": 25})
     [
         (VERSION, VERSION, []),
         (VERSION, register(11, "a", 4), ["BootstrapRecordsPresent"]),
-        (topic("orders", "id"), register(11, "a", 4), []),
+        (topic("orders", "id"), register(11, "a", 4), ["BootstrapRecordsPresent"]),
     ],
 )
 def test_a_new_cluster_commits_its_version_first(written, first, rules):
-    """Records from before the start of the history are not checked."""
+    """The first controller owes that record, even if it never begins to write it."""
     history = WrittenHistory()
+    history.state(1, "leader", 1)
+    claim(history, 1, 1)
     value = {"base_offset": 1, "end_offset": 2, "records": [list(written)]}
     history.observe("metadata-write", 1, value, controller_epoch=1)
     history.commit(100)

@@ -155,11 +155,44 @@ def test_a_second_late_removal_needs_a_second_attempt(setting, removal, request_
     assert rules(history) == expected
 
 
-@pytest.mark.parametrize(("header", "expected"), [({}, ["DeletionRequested"]), ({"mode": "zk", "zookeepers": [1]}, [])])
-def test_only_on_zookeeper_does_a_topics_deletion_remove_settings_after_its_response(header, expected):
+ON_ZOOKEEPER = {"mode": "zk", "zookeepers": [1], "voters": 0}
+
+
+@pytest.mark.parametrize(("is_answered", "expected"), [(False, []), (True, ["DeletionRequested"])])
+def test_an_attempt_removes_an_entry_again_only_if_its_broker_has_missed_the_response(is_answered, expected):
     setting, removal, _, _ = ENTRIES[3]
-    history = WrittenHistory(**header)
+    history, request = WrittenHistory(**ON_ZOOKEEPER), {"name": setting[1]["name"], "value": None}
+    history.applied(1, 1001, "set", TOPIC, (1000, *setting))
+    history.client("invoke", "alter-config", "orders", request)
+    history.applied(1, 2001, "removed", (2000, *removal))
+    history.client("info", "alter-config", "orders", request)
+    if is_answered:
+        history.observe("zk-answered", 11, {"operation": "SetData", "zxid": 2})
+    history.applied(1, 4001, "again", (3000, *setting), (4000, *removal))
+    assert rules(history) == expected
+
+
+@pytest.mark.parametrize("header", [{}, ON_ZOOKEEPER])
+def test_a_creation_does_not_explain_the_later_removal_of_its_own_settings(header):
+    setting, removal, _, _ = ENTRIES[3]
+    history, request = WrittenHistory(**header), {"configs": {setting[1]["name"]: setting[1]["value"]}}
+    history.client("invoke", "create-topic", "orders", request)
+    history.applied(1, 1001, "created", TOPIC, (1000, *setting))
+    history.client("ok", "create-topic", "orders", request)
+    history.applied(1, 2001, "removed", (2000, *removal))
+    assert rules(history) == ["DeletionRequested"]
+
+
+@pytest.mark.parametrize(("has_moved_on", "expected"), [(False, []), (True, ["DeletionRequested"])])
+def test_a_topics_settings_go_only_until_its_controller_lists_the_deletions_again(has_moved_on, expected):
+    setting, removal, _, _ = ENTRIES[3]
+    gone = "RemoveTopicRecord", {"topic_id": TOPIC[2]["topic_id"]}
+    history = WrittenHistory(**ON_ZOOKEEPER)
     history.client("invoke", "delete-topic", "orders", {})
+    history.applied(1, 2001, "deleted", TOPIC, (1000, *setting), (2000, *gone))
+    history.observe("metadata-write", 11, {"records": [gone]}, controller_epoch=1)
     history.client("ok", "delete-topic", "orders", {})
-    history.applied(1, 2001, "removed", TOPIC, (1000, *setting), (2000, *removal))
+    if has_moved_on:
+        history.observe("zk-answered", 11, {"path": "/admin/delete_topics"})
+    history.applied(1, 3001, "removed", (3000, *removal))
     assert rules(history) == expected

@@ -212,6 +212,8 @@ def test_the_message_lists_the_changes_of_a_zombies_request(changed, words):
 
 def test_a_controller_that_writes_under_an_earlier_epoch():
     history = WrittenHistory()
+    for epoch in (4, 5):
+        history.state(1, "leader", epoch)
     write(history, 1, 5)
     write(history, 1, 4)
     assert history.rules() == ["EpochFencing"]

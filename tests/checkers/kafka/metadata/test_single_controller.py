@@ -1,8 +1,11 @@
-"""SingleControllerPerEpoch and ControllerStateIsPrefix, each with a violating history and a valid one."""
+"""The rules of the single controller, each with a violating history and a valid one."""
 
 import pytest
+from checked_history import broken_rules, results_of
 from written_history import WrittenHistory
 from written_metadata import claim, write
+
+from fencepost.checkers.kafka.metadata.single_controller import ControllerState, SingleController
 
 
 def test_two_controllers_of_one_epoch():
@@ -13,7 +16,7 @@ def test_two_controllers_of_one_epoch():
     write(history, 2, 4)
     (violation,) = history.violations("SingleControllerPerEpoch")
     assert violation.node == 2
-    assert "wrote metadata in controller epoch 4, in which node 1 had acted" in violation.message
+    assert "wrote metadata in controller epoch 4, which node 1 had won" in violation.message
 
 
 def test_a_controller_that_claims_an_epoch_won_before_its_restart():
@@ -42,3 +45,70 @@ def test_a_controller_claims_once_its_state_has_reached_its_epoch(next_offset, r
     history.state(1, "leader", 4)
     claim(history, 1, 4, next_offset)
     assert history.rules() == rules
+
+
+@pytest.mark.parametrize(("has_applied", "rules"), [(False, ["ControllerStateIsPrefix"]), (True, [])])
+def test_a_controllers_own_offset_does_not_show_that_it_has_applied_the_log(has_applied, rules):
+    history = WrittenHistory()
+    for node in (2, 1) if has_applied else (2,):
+        history.applied(node, 8, "image", epoch=3)
+    claim(history, 1, 4, 10)
+    assert broken_rules(history.header, history.recorder.events, ControllerState) == rules
+
+
+def test_the_state_of_a_zookeeper_mode_controller_is_not_counted():
+    history = WrittenHistory(mode="zk")
+    claim(history, 11, 4)
+    results = results_of(history.header, history.recorder.events, SingleController, ControllerState)
+    assert [result.compared for result in results] == [{"SingleControllerPerEpoch": 1}, {}]
+
+
+@pytest.mark.parametrize("mode", ["kraft", "zk"])
+@pytest.mark.parametrize(
+    ("restarted", "writer", "epoch", "is_valid"), [(2, 1, 4, True), (1, 1, 4, False), (3, 2, 9, False)]
+)
+def test_each_write_comes_from_the_process_that_has_won_its_epoch(mode, restarted, writer, epoch, is_valid):
+    history = WrittenHistory(mode=mode)
+    history.state(1, "leader", 4)
+    claim(history, 1, 4)
+    history.start(restarted)
+    write(history, writer, epoch)
+    rules = broken_rules(history.header, history.recorder.events, SingleController)
+    assert rules == ([] if is_valid else ["SingleControllerPerEpoch"])
+
+
+@pytest.mark.parametrize(("sender", "rules"), [(11, []), (12, ["SingleControllerPerEpoch"])])
+def test_a_broker_wins_only_by_its_own_transaction(sender, rules):
+    history = WrittenHistory(mode="zk")
+    history.observe("zk-answered", sender, {"session": 77})
+    history.observe("zk-append", 1, {"entries": [[5, "digest", "Multi", 77, 1]]})
+    history.observe("controller-claimed", 11, {"epoch_start_offset": 5_000}, controller_epoch=1)
+    assert broken_rules(history.header, history.recorder.events, SingleController) == rules
+
+
+@pytest.mark.parametrize(
+    ("steps", "is_valid"),
+    [
+        ("older quorum", True),
+        ("quorum older", True),
+        ("quorum newer", False),
+        ("newer quorum", False),
+        ("quorum rollback newer", True),
+        ("rollback quorum newer", False),
+    ],
+)
+def test_no_broker_wins_between_the_takeover_and_a_rollback(steps, is_valid):
+    history = WrittenHistory(mode="migration", zookeepers=[201])
+    claims = {
+        "older": ("controller-claimed", 11, 1),
+        "quorum": ("migration-claimed", 1, 2),
+        "newer": ("controller-claimed", 12, 3),
+    }
+    for step in steps.split():
+        if step == "rollback":
+            history.observe("migration-step", 1, {"step": "delete-znodes", "node": None})
+        else:
+            f, node, epoch = claims[step]
+            history.observe(f, node, {"epoch_start_offset": 1_000 * epoch}, controller_epoch=epoch)
+    rules = broken_rules(history.header, history.recorder.events, SingleController)
+    assert rules == ([] if is_valid else ["SingleControllerInMigration"])

@@ -149,6 +149,7 @@ def test_a_snapshot_against_the_image_at_its_offset(digest, rules):
 @pytest.mark.parametrize(("digest", "rules"), [("ten", []), ("eleven", ["SnapshotEquivalence"])])
 def test_a_snapshot_at_an_offset_after_only_control_records(digest, rules):
     history = committed(14)
+    history.state(1, "leader", 1)
     wrote(history, 9, 10)
     wrote(history, 13, 14)
     history.applied(1, 10, "ten")
@@ -160,6 +161,7 @@ def test_a_snapshot_at_an_offset_after_only_control_records(digest, rules):
 def test_a_snapshot_is_skipped_if_the_image_at_its_offset_is_unknown():
     history = committed(14)
     history.applied(1, 10, "ten")
+    history.state(1, "leader", 1)
     wrote(history, 11, 12)
     created(history, 2, 13, "twelve")
     assert history.rules() == []

@@ -53,6 +53,7 @@ def healed(
         )
         for broker in REPLICAS
     ]
+    records.insert(0, (10, "FeatureLevelRecord", {"name": "metadata.version"}))
     records.append((18, "TopicRecord", {"name": "orders", "topic_id": "t"}))
     records.append(
         (

@@ -82,7 +82,7 @@ def test_a_recovered_cluster_is_valid() -> None:
     [
         ([2], 40_000_000, []),
         ([2], 1_000_000, ["EventuallyMetadataConverges"]),
-        ([202], 40_000_000, ["EventuallyMetadataConverges"]),
+        ([4], 40_000_000, ["EventuallyMetadataConverges"]),
     ],
 )
 def test_a_topic_is_not_deleted_without_its_replicas(outside: list[int], asked_us: int, expected: list[str]) -> None:
@@ -110,7 +110,7 @@ def test_a_topic_is_deleted_as_a_whole(replica: int, expected: list[str]) -> Non
 
 @pytest.mark.parametrize(
     ("outside", "asked_us", "fires"),
-    [([3], 40_000_000, False), ([3], None, True), ([3], 1_000_000, True), ([202], 40_000_000, True)],
+    [([3], 40_000_000, False), ([3], None, True), ([3], 1_000_000, True), ([4], 40_000_000, True)],
 )
 def test_replicas_stay_out_of_the_isr_only_while_a_deletion_waits_for_a_failed_broker(
     outside: list[int], asked_us: int | None, fires: bool

@@ -5,6 +5,7 @@ from checked_history import broken_rules
 from partition_history import KEY, PartitionHistory
 from producer_history import EXPIRATION_US, ProducerHistory
 
+from fencepost.checkers.kafka.replication.producer_expiry import ProducerExpiry
 from fencepost.checkers.kafka.transactions.markers import Markers
 from fencepost.checkers.kafka.transactions.requests import TransactionRequests
 from fencepost.checkers.kafka.transactions.timeouts import TransactionTimeouts
@@ -22,7 +23,6 @@ SPURIOUS = ["NoSpuriousFatalError"]
         ({}, {"fatal": True, "offsets": {KEY: 1}}, SPURIOUS),
         ({"key": "audit-0"}, {}, SPURIOUS),
         ({"producer": 8}, {}, SPURIOUS),
-        ({"age_us": EXPIRATION_US - 1}, {}, SPURIOUS),
         (None, {}, SPURIOUS),
     ],
 )
@@ -127,7 +127,7 @@ def test_an_id_that_the_log_lacks_expires_only_without_an_epoch(epoch, rules):
     assert broken_rules(history.header, history.events, TransactionRequests) == rules
 
 
-@pytest.mark.parametrize("change", [{}, {"key": "audit-0"}, {"producer": 8}, {"age_us": EXPIRATION_US - 1}])
+@pytest.mark.parametrize("change", [{}, {"key": "audit-0"}, {"producer": 8}])
 def test_a_batch_may_be_overtaken_only_if_its_own_verification_has_expired(change):
     history = ProducerHistory()
     history.leads(1, 0, (1, 2, 3))
@@ -161,3 +161,22 @@ def test_a_first_batch_that_went_to_a_former_leader_may_be_overtaken(
     history.fails("OUT_OF_ORDER_SEQUENCE_NUMBER", sends=[[KEY, "x", None], [KEY, "r0", 0]])
     rules = broken_rules(history.header, history.events, Markers, TransactionTimeouts)
     assert rules == [*["ProducerOrder", *SPURIOUS] * is_wrong, "NoHangingTransaction"], "no marker follows"
+
+
+def test_a_verification_is_as_old_as_the_history_shows_whatever_its_broker_says():
+    history = ProducerHistory()
+    history.idle()
+    history.begin()
+    history.forgets_verification(age_us=10 * EXPIRATION_US)
+    history.fails("INVALID_TXN_STATE")
+    assert broken_rules(history.header, history.events, TransactionTimeouts) == SPURIOUS
+
+
+@pytest.mark.parametrize(("is_idle", "rules"), [(True, []), (False, ["ProducerKeptUntilExpiry"])])
+def test_a_replica_forgets_only_an_idle_producer(is_idle, rules):
+    history = ProducerHistory()
+    history.batch()
+    if is_idle:
+        history.idle()
+    history.forgets()
+    assert broken_rules(history.header, history.events, ProducerExpiry) == rules

@@ -6,8 +6,9 @@ import pytest
 from checked_history import broken_rules, result_of
 from partition_history import FAIL, INFO, INVOKE, KEY, OK, TOPIC, TOPIC_ID, PartitionHistory
 
-from fencepost.checkers.kafka.clients.false_refusals import FalseRefusals
+from fencepost.checkers.kafka.refusals.checker import FalseRefusals
 from fencepost.histories.event import FAULT
+from fencepost.histories.vocabulary import OBSERVATIONS
 
 DENIED, UNKNOWN, GAP = "TOPIC_AUTHORIZATION_FAILED", "UNKNOWN_TOPIC_OR_PARTITION", "OUT_OF_ORDER_SEQUENCE_NUMBER"
 WRITE = {"records": ["p0-0"], "acks": -1, "idempotent": True}
@@ -18,12 +19,17 @@ OPEN = {
     "recovery_us": {"clients": 5_000},
 }
 
+TIMED = {"observations": list(OBSERVATIONS), "scheduled_operations": 1, "recovery_us": {"clients": 5_000}}
+
 
 def create(history: PartitionHistory) -> None:
     history.asks("create-topic", TOPIC, {"partitions": 1}, OK, {"partitions": 1})
 
 
 def recover(history: PartitionHistory, outside: tuple[int, ...] = ()) -> None:
+    history.observe("controller-claimed", 101, None, {}, controller_epoch=1)
+    for broker in (1, 2, 3):
+        history.observe("broker-state", broker, None, {"state": "RUNNING", "incarnation_id": f"{broker}-1"})
     history.add(FAULT, "heal", value={"quiet_us": 0, "outside": list(outside)})
     history.add(FAULT, "recovered")
 
@@ -61,7 +67,7 @@ def write(history: PartitionHistory, lacking: int | None = None) -> None:
         (UNKNOWN, KEY, lambda history: None, False),
         (UNKNOWN, KEY, lambda history: recover(history, (3,)), True),
         (UNKNOWN, f"{TOPIC}-1", recover, False),
-        (UNKNOWN, KEY, lambda history: (history.recreates(), recover(history)), False),
+        (UNKNOWN, KEY, lambda history: (recover(history), history.recreates()), False),
         (UNKNOWN, KEY, lambda history: (history.recreates(), create(history), recover(history)), True),
         (UNKNOWN, KEY, lambda history: (history.asks("delete-topic", TOPIC, {}, FAIL, {}), recover(history)), True),
         (GAP, KEY, lambda history: history.asks("produce", KEY, WRITE, OK, WRITE), True),
@@ -164,9 +170,11 @@ def test_a_refused_move_needs_a_reason(f: str, value: dict, error: str, is_delet
     ("key", "paused", "is_false"), [(KEY, 1001, True), (KEY, 101, False), ("orders-1", 1001, False)]
 )
 def test_a_controller_knows_a_partition_from_before_the_faults(key: str, paused: int, is_false: bool) -> None:
-    history = PartitionHistory()
+    history = PartitionHistory(**TIMED)
     history.add(FAULT, "pause", value={"nodes": [paused], "duration_us": 1})
-    history.asks("create-topic", TOPIC, {"partitions": 1}, OK, {"partitions": 1})
+    for _ in range(40):
+        wait(history)
+    history.add(FAULT, "pause", value={"nodes": [101], "duration_us": 1_000_000})
     history.add(INVOKE, "reassign", process=0, key=key, value={"replicas": [1]})
     history.add(INFO, "reassign", process=0, key=key, error=UNKNOWN)
     assert broken_rules(history.header, history.events, FalseRefusals) == ["NoFalseRefusal"] * is_false
@@ -216,7 +224,7 @@ def test_a_refusal_says_nothing_else_about_a_missing_topic(f: str, key: str, err
 
 @pytest.mark.parametrize("has_resigned", [False, True])
 def test_a_voter_change_finds_the_leader_of_a_recovered_quorum(has_resigned: bool) -> None:
-    history = PartitionHistory()
+    history = PartitionHistory(**TIMED)
     recover(history)
     history.add(INVOKE, "remove-controller", process=0, key="103", value={})
     if has_resigned:

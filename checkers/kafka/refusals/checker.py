@@ -1,0 +1,154 @@
+"""NoFalseRefusal: a valid request to healthy nodes succeeds. `exceptions` lists when it need not.
+
+*NoFalseRefusal.* Other rules accept an error as a normal response, so a server that refuses too much would pass.
+Example: a leader refuses each acknowledgement of one record, which is delivered five times and archived. Or
+DeleteRecords takes effect, and always times out.
+
+*NoFalseRefusal.* The rule covers every operation of the simulated clients. The nodes are healthy if no fault affects
+the client, the brokers that can have answered, the controllers or a majority, and they have had the time to recover.
+That is not so in the middle of a migration. With simulated processing times, only the errors that state a fact are
+checked.
+
+*NoFalseRefusal.* A sequence may be out of order only if a write of that client has failed, or a leader has lacked one
+of its records. It is an expected loss if a later batch overtook the refused one at a leader without state for the
+producer (KAFKA-14359), or if a second such leader has just stored the overtaken batch.
+"""
+
+from types import MappingProxyType
+
+from fencepost.checkers.core.claims import ClaimKind
+from fencepost.checkers.core.routing import handles
+from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
+from fencepost.checkers.kafka.checker import BaseChecker
+from fencepost.checkers.kafka.deadlines import has_known_timing
+from fencepost.checkers.kafka.refusals.exceptions import DENIALS, FACTS, WITHOUT_FAULT
+from fencepost.checkers.kafka.refusals.failed_request import FailedRequest, PartitionVersion
+from fencepost.checkers.kafka.refusals.sequences import Sequences
+from fencepost.checkers.policy.causes import NO_CAUSE, NOT_OBSERVED, TIGHT_TIMING, Cause
+from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.durations import seconds
+from fencepost.histories.event import FAIL, INFO, INVOKE, OK, Event
+from fencepost.histories.header import Header
+from fencepost.histories.partition_names import key_of
+
+FALSE_REFUSAL = Rule(
+    "NoFalseRefusal",
+    "A valid request to healthy nodes succeeds, and an error that states a fact is true even during faults.",
+    "manual",
+    assumes=INTACT_RECORDS,
+)
+_FACT_OF = {error: fact for fact in FACTS for error in fact.errors}
+
+
+class FalseRefusals(BaseChecker):
+    """Looks for an explanation of each operation that ends with an error."""
+
+    name = "false-refusals"
+    claim = ClaimKind.RECOVERY
+    rules = (FALSE_REFUSAL,)
+    due = MappingProxyType({FALSE_REFUSAL: ev.KafkaOperation})
+    needs = frozenset({"authorised", "log-truncate"})
+
+    def __init__(self, header: Header, state: SharedState) -> None:
+        super().__init__(header, state)
+        self._sequences = Sequences(state)
+        #: process -> its open operation
+        self._invoked: dict[int, ev.KafkaOperation] = {}
+        self._versions: dict[str, list[PartitionVersion]] = {}
+
+    @classmethod
+    def is_wanted(cls, header: Header) -> bool:
+        """A real client's request can be malformed in ways that the history does not show."""
+        return bool(header.scheduled_operations) or header.observations is None
+
+    def is_due(self, event: Event) -> bool:
+        return event.type in (FAIL, INFO) and event.error is not None
+
+    @handles()
+    def _on_applied(self, event: ev.MetadataApplied) -> None:
+        if (changes := self.state.metadata.changes) is not None:
+            for change in changes.partitions:
+                versions = self._versions.setdefault(key_of(change.partition), [])
+                versions.append(PartitionVersion(event.time_us, change.after))
+
+    @handles()
+    def _on_append(self, event: ev.LogAppend) -> None:
+        if event.producer is not None:
+            self._sequences.take_append(event)
+
+    @handles()
+    def _on_expired(self, event: ev.ProducersExpired) -> None:
+        self._sequences.take_expiry(event)
+
+    @handles()
+    def _on_consumer(self, event: ev.ConsumerState) -> None:
+        if event.error == "INVALID_REQUEST" and event.state == "left":
+            self.report(
+                FALSE_REFUSAL,
+                f"The leave of member {event.member} from group {event.key} was "
+                "refused with INVALID_REQUEST, although its client had been able to join",
+                event,
+            )
+
+    @handles(INVOKE)
+    def _on_invocation(self, event: ev.KafkaOperation) -> None:
+        self._invoked[event.process] = event
+
+    @handles(FAIL, INFO)
+    def _on_failure(self, event: ev.KafkaOperation) -> None:
+        if event.error is not None:  # A write with acks=0 gets no response.
+            self._check(event, event.error)
+
+    @handles(OK)
+    def _on_partial_success(self, event: ev.CommitOffsets | ev.ShareAcknowledge) -> None:
+        for part, error in (event.refused if isinstance(event, ev.CommitOffsets) else event.errors).items():
+            self._check(event, error, part)
+
+    @handles(OK, FAIL, INFO)
+    def _on_write(self, event: ev.Produce) -> None:
+        self._sequences.take_completion(event)
+
+    def _check(self, completion: ev.KafkaOperation, error: str, part: str | None = None) -> None:
+        invocation = self._invoked[completion.process]
+        request = FailedRequest(self.header, self.state, self._versions, invocation, completion, error, part)
+        self.compared(FALSE_REFUSAL)
+        if isinstance(completion, ev.Produce) and error == "OUT_OF_ORDER_SEQUENCE_NUMBER":
+            self._check_sequence(request, completion)
+        elif error in _FACT_OF:
+            self._check_fact(request)
+        elif request.has_healthy_nodes and not _is_excepted(request):
+            if has_known_timing(self.header):
+                self._report(request, "it was valid, and the nodes that it needs were healthy")
+            else:
+                self.withdraw(FALSE_REFUSAL, TIGHT_TIMING)
+
+    def _check_fact(self, request: FailedRequest) -> None:
+        if _FACT_OF[request.error].applies(request):
+            return
+        # A broker records no decision about a resource without ACLs.
+        if request.error in DENIALS and self.header.properties.get("allow.everyone.if.no.acl.found") != "true":
+            self.withdraw(FALSE_REFUSAL, NOT_OBSERVED)
+        else:
+            self._report(request, "nothing in the request, or in a state that the node can have had, makes that true")
+
+    def _check_sequence(self, request: FailedRequest, refused: ev.Produce) -> None:
+        if (overtaking := self._sequences.overtaking(refused)) is not NO_CAUSE:
+            self._report(request, "the client had sent its batches in order", overtaking)
+        elif (reason := self._sequences.why_gap(refused)) is not None:
+            self.withdraw(FALSE_REFUSAL, reason)
+        else:
+            self._report(request, "none of the client's writes to that partition had failed or was lost since its last")
+
+    def _report(self, request: FailedRequest, although: str, cause: Cause = NO_CAUSE) -> None:
+        completion = request.completion
+        name = f"{completion.f} {request.key}".rstrip()
+        message = f"At {seconds(completion.time_us)} a client's {name} failed with {request.error}, although {although}"
+        self.report(FALSE_REFUSAL, message, completion, (request.invocation.index,), cause=cause)
+
+
+def _is_excepted(request: FailedRequest) -> bool:
+    return any(
+        request.error in errors and isinstance(request.invocation, operations) and applies(request)
+        for errors, applies, operations in WITHOUT_FAULT
+    )

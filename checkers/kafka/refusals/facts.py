@@ -1,0 +1,303 @@
+"""The errors that state a fact about the request or the cluster. Each function says whether that fact can be true.
+
+After a fault, the answering node may have old or uncommitted metadata. Only what no such state explains is false then.
+"""
+
+import re
+from collections.abc import Callable
+
+from fencepost.checkers.kafka.clients.validation import is_legal_name, request_error
+from fencepost.checkers.kafka.refusals.failed_request import FailedRequest
+from fencepost.checkers.state.metadata_view import PartitionMetadata
+from fencepost.checkers.state.settings import CLEANUP_POLICY
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.event import INVOKE, Event
+from fencepost.histories.partition_names import topic_of
+
+
+def may_be_denied(request: FailedRequest) -> bool:
+    """A broker has denied that resource since shortly before the request."""
+    timeline = request.state.timeline
+    since: Event = request.invocation
+    if request.error == "GROUP_AUTHORIZATION_FAILED":
+        # A consumer keeps this error until its next operation, and is closed by it.
+        states = timeline.all(ev.ConsumerState, key=request.group)
+        closed = {state.consumer for state in states if state.index > since.index and state.error == request.error}
+        since = min([since, *(state for state in states if state.consumer in closed)])
+        resources = [f"group:{request.group}"]
+    elif request.error == "TOPIC_AUTHORIZATION_FAILED" and request.group is None and request.invocation.f != ev.Txn.F:
+        resources = [f"topic:{topic_of(partition)}" for partition in request.partitions]
+    else:
+        resources = []  # any of its type, because a client asks for more than the operation names
+    kind = request.error.partition("_")[0].lower()
+    since_us = since.time_us - request.header.recovery_us.get("clients", 0)
+    if isinstance(request.invocation, ev.TransactionalOperation | ev.SharePoll):
+        since_us = 0  # These clients keep a denial.
+    for decision in timeline.earlier(request.completion.index, ev.Authorised):
+        if decision.time_us < since_us:
+            break
+        if not decision.allowed and (decision.key in resources if resources else decision.key.startswith(kind)):
+            return True
+    return False
+
+
+def has_no_authorizer(request: FailedRequest) -> bool:
+    """The cluster has no authorizer."""
+    return not request.header.properties.get("authorizer.class.name")
+
+
+def may_be_invalid(request: FailedRequest) -> bool:
+    """The request is malformed, or has a value whose range the checker does not know."""
+    match asked := request.invocation:
+        case ev.CreateTopic():
+            is_overstated = asked.assignments is not None and (asked.partitions, asked.replication_factor) != (-1, -1)
+            return is_overstated or not all(_is_plain(*setting) for setting in (asked.configs or {}).items())
+        case ev.AlterConfig():
+            return not _is_plain(asked.name, asked.value_)
+        case ev.AclChange():
+            kind, _, name = asked.key.partition(":")
+            return kind == "cluster" or not name
+        case ev.AlterClient():
+            kind, _, name = asked.key.partition(":")
+            is_misplaced = asked.name.startswith("SCRAM") and not (kind == "user" and name)
+            return is_misplaced or not (asked.value_ is None or _is_positive(asked.value_))
+        case ev.ShareAcknowledge():
+            return may_have_lost_lock(request)
+        case ev.ElectLeader():
+            return asked.election_type.lower() not in ("preferred", "unclean")
+    of_nodes = ev.UnregisterBroker | ev.AddController | ev.RemoveController
+    return isinstance(asked, ev.AlterBrokerConfig | ev.AlterGroupConfig | ev.Subscribe | ev.Poll | of_nodes)
+
+
+def _is_plain(name: str, value: object) -> bool:
+    """Whether a topic's setting is valid whatever its other settings are."""
+    return value is None or (name in ("min.insync.replicas", "segment.ms", "flush.messages") and _is_positive(value))
+
+
+def _is_positive(value: object) -> bool:
+    return re.fullmatch("[1-9][0-9]{0,8}", str(value)) is not None
+
+
+def may_be_illegal_topic(request: FailedRequest) -> bool:
+    """The name is illegal, internal or like another, or the topic is being deleted."""
+    topics = map(topic_of, request.partitions)
+    return any(
+        not is_legal_name(topic) or re.search("[._]", topic) or _may_be_deleted(request, topic) for topic in topics
+    )
+
+
+def may_be_missing(request: FailedRequest) -> bool:
+    """The topic or partition does not exist, is new, or is being deleted."""
+    partitions = request.partitions
+    if not partitions or any(
+        None in request.states(key) or _may_be_deleted(request, topic_of(key)) for key in partitions
+    ):
+        return True
+    if isinstance(request.invocation, ev.ShareAcknowledge):
+        return may_have_lost_lock(request)
+    # A broker that has just started knows no topic. A controller has read all that it was not cut off from.
+    return not request.has_healthy_nodes and not isinstance(request.invocation, ev.ElectLeader | ev.Reassign)
+
+
+def _may_be_deleted(request: FailedRequest, topic: str) -> bool:
+    state = request.state
+    applied = state.timeline.earlier(request.completion.index, ev.MetadataApplied)
+    known = next((event.index for event in applied if event.time_us <= request.known_until_us), 0)
+    return _may_have_existed(request, topic) and state.may_be_deleted(topic, known + 1)
+
+
+def _may_have_existed(request: FailedRequest, topic: str) -> bool:
+    return bool(request.state.metadata.ids_of(topic) or request.state.timeline.all(ev.CreateTopic, key=topic))
+
+
+def may_exist(request: FailedRequest) -> bool:
+    """The topic exists, or another attempt may have created it."""
+    if not isinstance(request.invocation, ev.CreateTopic):
+        return False
+    metadata = request.state.metadata
+    creations = request.state.timeline.all(ev.CreateTopic, key=request.key)
+    rivals = [other for other in creations if other.index not in (request.invocation.index, request.completion.index)]
+    is_contested = 2 * sum(rival.type == INVOKE for rival in rivals) > len(rivals) or any(
+        rival.may_act_later for rival in rivals
+    )
+    return (
+        not request.has_healthy_nodes
+        or is_contested
+        or any(
+            (metadata.created[topic_id] < request.invocation.index or rivals or request.completion.open_attempts > 1)
+            and (topic_id not in metadata.removed or metadata.removed[topic_id].time_us >= request.known_until_us)
+            for topic_id in metadata.ids_of(request.key)
+        )
+    )
+
+
+def _in_some_state(request: FailedRequest, holds: Callable[[PartitionMetadata], bool]) -> bool:
+    """Whether the request's partition has recently been in such a state."""
+    topic = topic_of(request.key)
+    if not request.has_healthy_nodes:
+        return _may_have_existed(request, topic)
+    states = list(request.states(request.key))
+    is_changing = None in states and _may_have_existed(request, topic)
+    return is_changing or _may_be_deleted(request, topic) or any(state and holds(state) for state in states)
+
+
+def may_have_wanted_leader(request: FailedRequest) -> bool:
+    """The preferred replica leads already, or any replica for an unclean election."""
+    is_unclean = (
+        isinstance(request.invocation, ev.ElectLeader) and request.invocation.election_type.lower() == "unclean"
+    )
+    return _in_some_state(request, lambda state: state.leader >= 0 if is_unclean else state.leader == state.replicas[0])
+
+
+def may_lack_candidate(request: FailedRequest) -> bool:
+    """The partition has no leader, or its preferred replica is not in sync."""
+    return _in_some_state(request, lambda state: state.leader < 0 or state.replicas[0] not in state.isr)
+
+
+def may_have_nothing_to_cancel(request: FailedRequest) -> bool:
+    """The request cancels a reassignment, and there is none."""
+    if not isinstance(request.invocation, ev.Reassign) or request.invocation.replicas is not None:
+        return False
+    return None in request.states(request.key) or _in_some_state(
+        request, lambda state: not state.adding and not state.removing
+    )
+
+
+def may_have_enough_partitions(request: FailedRequest) -> bool:
+    """The count is below 1, or the topic has that many partitions."""
+    match asked := request.invocation:
+        case ev.CreateTopic():
+            return asked.partitions < 1 and asked.partitions != -1
+        case ev.CreatePartitions() if _may_have_existed(request, asked.key):
+            has_rival = len(request.state.timeline.all(ev.CreatePartitions, key=asked.key)) > 2
+            is_known = request.has_healthy_nodes and not has_rival and None not in request.states(f"{asked.key}-0")
+            return not is_known or asked.count_ < 1 or any(request.states(f"{asked.key}-{asked.count_ - 1}"))
+    return False
+
+
+def may_lack_brokers(request: FailedRequest) -> bool:
+    """The replicas are not distinct, available brokers, or a cancellation would leave none in sync."""
+    asked, metadata = request.invocation, request.state.metadata
+    brokers = [broker for broker, registration in metadata.brokers.items() if registration.eligible]
+    if not request.has_healthy_nodes or (
+        isinstance(asked, ev.CreateTopic | ev.Reassign) and request_error(asked, brokers)
+    ):
+        return True
+    if isinstance(asked, ev.CreateTopic):
+        default = int(request.header.properties.get("default.replication.factor", 1))
+        is_uneven = len({*map(len, asked.assignments or ())}) > 1
+        return is_uneven or (asked.replication_factor == -1 and default > len(brokers))
+    if isinstance(asked, ev.Reassign):
+        return asked.replicas is None and _in_some_state(request, lambda state: {*state.isr} <= {*state.adding})
+    return any(
+        state and len(state.replicas) > len(brokers) for key in request.partitions for state in request.states(key)
+    )
+
+
+def may_be_unregistered(request: FailedRequest) -> bool:
+    """No such broker is registered."""
+    return not request.has_healthy_nodes or request.key not in map(str, request.state.metadata.brokers)
+
+
+def may_be_beyond_end(request: FailedRequest) -> bool:
+    """The offset is above the high watermark."""
+    asked = request.invocation
+    if (
+        not isinstance(asked, ev.DeleteRecords)
+        or not request.has_healthy_nodes
+        or len([*request.states(asked.key)]) > 1
+    ):
+        return True
+    positions = request.state.timeline.earlier(asked.index, ev.HighWatermark, ev.LeaderStart, key=asked.key)
+    of_leader = (
+        position.high_watermark
+        for position in positions
+        if isinstance(position, ev.LeaderStart)
+        or (isinstance(position, ev.HighWatermark) and position.role == "leader")
+    )
+    return not -1 <= asked.offset <= next(of_leader, 0)
+
+
+def may_be_compacted(request: FailedRequest) -> bool:
+    """The topic's `cleanup.policy` does not include `delete`."""
+    ledgers = (ledger for ledger in request.state.ledger.partitions.values() if ledger.key == request.key)
+    return not request.has_healthy_nodes or any(
+        "delete" not in policy
+        for ledger in ledgers
+        for broker in ledger.replicas
+        for policy in request.state.settings.values(broker, ledger.name, CLEANUP_POLICY, request.invocation.index)
+    )
+
+
+def may_have_lost_lock(request: FailedRequest) -> bool:
+    """The member's lock has ended with its time, session, loading or record; or it cannot be renewed."""
+    asked, timeline = request.invocation, request.state.timeline
+    if not isinstance(asked, ev.ShareAcknowledge) or not request.has_healthy_nodes:
+        return True
+    for key in request.partitions:
+        acquisitions = [
+            lock for lock in timeline.earlier(asked.index, ev.ShareAcquired, key=key) if lock.member == asked.consumer
+        ]
+        for offset, how in asked.offsets[key]:
+            lock = next(
+                (lock for lock in acquisitions if any(first <= offset <= last for first, last, _ in lock.ranges)), None
+            )
+            if lock is None or lock.time_us < request.healthy_since_us or _has_ended(request, lock, offset):
+                return True
+            renewals = request.state.settings.of_group(lock.node, lock.group, "share.renew.acknowledge.enable", "true")
+            if how == ev.RENEW and "false" in map(str.lower, renewals):
+                return True
+    return False
+
+
+def _has_ended(request: FailedRequest, lock: ev.ShareAcquired, offset: int) -> bool:
+    kinds = (
+        ev.ShareReleased,
+        ev.ShareAcknowledging,
+        ev.ShareUnloaded,
+        ev.ShareSessionEnded,
+        ev.LogStart,
+        ev.DeletionReceived,
+    )
+    for event in request.state.timeline.later(lock.index, *kinds, node=lock.node):
+        if isinstance(event, ev.ShareSessionEnded):
+            has_ended = event.member == lock.member
+        elif isinstance(event, ev.ShareReleased | ev.ShareAcknowledging):
+            is_earlier = isinstance(event, ev.ShareReleased) or event.index < request.invocation.index
+            has_ended = (
+                is_earlier
+                and event.loading == lock.loading
+                and any(first <= offset <= last for first, last, _ in event.ranges)
+            )
+        else:
+            has_ended = event.key in (lock.key, topic_of(lock.key))
+        if has_ended:
+            return True
+    return len([*request.states(lock.key, lock.time_us)]) > 1
+
+
+def may_have_members(request: FailedRequest) -> bool:
+    """The group has members, or one is joining."""
+    timeline = request.state.timeline
+    changes = ev.GroupGeneration, ev.ConsumerGroupChanged, ev.ShareGroupChanged
+    for event in timeline.earlier(request.completion.index, ev.GroupRequest, *changes, key=request.key):
+        if isinstance(event, ev.GroupRequest) and event.api != "join":
+            continue
+        is_empty = isinstance(event, ev.GroupGeneration | ev.ConsumerGroupChanged) and not event.members
+        # A new coordinator loads the members whose removal was never written.
+        loads = (load for log in request.logs for load in timeline.later(event.index, ev.CoordinatorLoading, key=log))
+        return not (is_empty and request.healthy_since_us <= event.time_us <= request.known_until_us) or any(loads)
+    return False
+
+
+def may_be_unknown_group(request: FailedRequest) -> bool:
+    """The group has no lasting offset, or is of another kind."""
+    timeline = request.state.timeline
+    if not isinstance(request.invocation, ev.DeleteGroup | ev.DeleteOffsets):
+        return True
+    commits = timeline.earlier(request.invocation.index, ev.OffsetCommitAccepted, key=request.key)
+    commit = next((commit for commit in commits if commit.store == ev.KAFKA and commit.offsets), None)
+    if commit is None or commit.time_us < request.healthy_since_us:
+        return True
+    has_moved = any(len([*request.states(log, commit.time_us)]) > 1 for log in request.logs)
+    return has_moved or any(timeline.later(commit.index, ev.Tombstone, key=request.key))
