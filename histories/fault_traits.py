@@ -157,6 +157,7 @@ TRAITS: dict[str, Trait] = {
     # Dependencies
     "refuse-calls": Trait.MEETS_CALLS | Trait.SIMULATION_ONLY,
     "slow-calls": Trait.MEETS_CALLS | Trait.SIMULATION_ONLY,
+    "reject-calls": Trait.MEETS_CALLS | Trait.SIMULATION_ONLY,
     "lose-answers": Trait.MEETS_CALLS | Trait.SIMULATION_ONLY,
 }
 

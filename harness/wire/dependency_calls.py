@@ -10,7 +10,14 @@ from fencepost.harness.wire.gateway import ApplicationHost
 from fencepost.histories.vocabulary import DependencyAnswer, DependencyCall, DependencyConnect
 from fencepost.model.cluster.simulated_cluster import SimulatedCluster
 from fencepost.nemesis.core.events import CALLED, CALLING
-from fencepost.nemesis.kinds.dependencies import CallFault, LoseAnswers, RefuseCalls, SlowCalls
+from fencepost.nemesis.kinds.dependencies import (
+    CallFault,
+    LoseAnswers,
+    RefuseCalls,
+    RejectCalls,
+    SlowCalls,
+    rejection_of,
+)
 
 #: The point that each step reaches, by the `f` of its event.
 POINTS = {DependencyCall.F: CALLING, DependencyAnswer.F: CALLED}
@@ -21,10 +28,12 @@ class Fate(NamedTuple):
 
     is_cut: reset the connection, and pass nothing on.
     delay_us: otherwise, wait this long first.
+    rejection: the code of the error that a call gets in its own protocol.
     """
 
     is_cut: bool = False
     delay_us: int = 0
+    rejection: str | None = None
 
 
 class DependencyCalls:
@@ -46,12 +55,21 @@ class DependencyCalls:
         """Deactivate a fault, and return it."""
         return self._active.pop(index)
 
-    def take(self, step: str, host: ApplicationHost, dependency: str, connection: int, is_untried: bool) -> None:
+    def take(
+        self,
+        step: str,
+        host: ApplicationHost,
+        dependency: str,
+        connection: int,
+        is_untried: bool,
+        protocol: str | None = None,
+    ) -> None:
         """Decide and record a step, given by the name of its event. A fault that it triggers can hit it.
 
         host: the simulated node of the calling instance.
         is_untried: this answers a recurring kind of call, of which no answer was lost yet. A fault with `untried` hits
             only those, so that a series of such faults tries each kind once.
+        protocol: that in which this call can be rejected.
         """
         cluster, probes = self._cluster, host.scheduler.probes
         if step in POINTS and probes is not None:
@@ -59,15 +77,19 @@ class DependencyCalls:
                 probes.reached(point, host.node_id, host.node_id, None)
             # Let the faults that waited for these points begin, without advancing the time.
             cluster.run_until(cluster.now_us)
-        fate = self.last_fate = self._fate(step, host, dependency, is_untried)
-        value = {"instance": host.index, "connection": connection}
+        fate = self.last_fate = self._fate(step, host, dependency, is_untried, protocol)
+        value: dict[str, object] = {"instance": host.index, "connection": connection}
+        if protocol:
+            value["protocol"] = protocol
+        if fate.rejection:
+            value["rejection"] = fate.rejection
         if fate.is_cut:
             value["cut"] = True
         if fate.delay_us:
             value["delay_us"] = fate.delay_us
         cluster.recorder.observe(cluster.now_us, step, host.node_id, dependency, value, None, None)
 
-    def _fate(self, step: str, host: ApplicationHost, dependency: str, is_untried: bool) -> Fate:
+    def _fate(self, step: str, host: ApplicationHost, dependency: str, is_untried: bool, protocol: str | None) -> Fate:
         def hitting(kind: str) -> list[CallFault]:
             active = [one for one in self._active.values() if one.fault.kind == kind]
             active = [one for one in active if is_untried or not one.fault.untried]
@@ -76,7 +98,10 @@ class DependencyCalls:
         if not host.running:
             return Fate(is_cut=True)
         if step != DependencyAnswer.F:
-            return Fate(is_cut=bool(hitting(RefuseCalls.name)))
+            is_cut = bool(hitting(RefuseCalls.name))
+            if protocol and not is_cut and (rejecting := hitting(RejectCalls.name)):
+                return Fate(rejection=rejection_of(protocol, rejecting[0].fault.error))
+            return Fate(is_cut)
         if hitting(LoseAnswers.name):
             return Fate(is_cut=True)
         return Fate(delay_us=max((one.fault.delay_us or 0 for one in hitting(SlowCalls.name)), default=0))

@@ -226,10 +226,10 @@ class WireExecution(Execution):
                 )
         elif one.kind == Kind.EXITED:
             self._host(one.connection, self.cluster.brokers[0]).report_exit()
-        elif one.kind in (Kind.DEPENDENCY, Kind.UNTRIED_ANSWER):
-            step, instance, name = json.loads(one.data)
+        elif one.kind in (Kind.DEPENDENCY, Kind.UNTRIED_ANSWER, Kind.REJECTABLE_CALL):
+            step, instance, name, *protocol = json.loads(one.data)
             host, is_untried = self._host(instance, self.cluster.brokers[0]), one.kind == Kind.UNTRIED_ANSWER
-            self.dependency_calls.take(step, host, name, one.connection, is_untried)
+            self.dependency_calls.take(step, host, name, one.connection, is_untried, *protocol)
         elif one.kind == Kind.FAULTS:
             self._add_faults(self._checked(json.loads(one.data)))
         elif one.kind == Kind.END_FAULTS:

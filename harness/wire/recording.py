@@ -59,6 +59,8 @@ class Kind(IntEnum):
     DEPENDENCY = 12
     #: Like `DEPENDENCY`, for an answer like an earlier one, of which none was lost yet.
     UNTRIED_ANSWER = 13
+    #: Like `DEPENDENCY`, for a call that can be rejected. The name of its protocol follows.
+    REJECTABLE_CALL = 14
 
 
 _JSON_TYPES: dict[Kind, Any] = {
@@ -67,6 +69,7 @@ _JSON_TYPES: dict[Kind, Any] = {
     Kind.CLOCK: int,
     Kind.DEPENDENCY: [str, int, str],
     Kind.UNTRIED_ANSWER: [str, int, str],
+    Kind.REJECTABLE_CALL: [str, int, str, str],
     Kind.IDENTITY: [str, bool],
 }
 

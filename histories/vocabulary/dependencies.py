@@ -17,7 +17,13 @@ class DependencyConnect(DependencyStep, f="app-dependency-connect"):
 
 
 class DependencyCall(DependencyStep, f="app-dependency-call"):
-    """An instance has sent the first bytes since the last answer. With cut, they did not reach the dependency."""
+    """An instance has sent the first bytes since the last answer. With cut, they did not reach the dependency.
+
+    protocol: that in which it could be rejected. rejection: the status or error code with which a fault has done so.
+    """
+
+    protocol: str | None = None
+    rejection: str | None = None
 
 
 class DependencyAnswer(DependencyStep, f="app-dependency-answer"):

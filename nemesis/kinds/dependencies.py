@@ -4,12 +4,33 @@ Without `dependency` they hit all dependencies, and without a target all instanc
 is recorded when it first hits a call, and as skipped if it ends before that.
 """
 
-from typing import ClassVar
+from collections.abc import Mapping
+from enum import StrEnum
+from typing import Any, ClassVar
 
 from fencepost.nemesis.kinds.kind import Injection, Kind, kind
 
 #: So many of the calls for one record are tried, each by its place.
 MOST_PLACES = 8
+
+
+class CallProtocol(StrEnum):
+    """The protocols in which a call can be rejected."""
+
+    HTTP = "HTTP"
+    POSTGRESQL = "PostgreSQL"
+    MYSQL = "MySQL"
+
+
+#: The values of `error`. The first is the default.
+HTTP_ERRORS = {"SERVICE_UNAVAILABLE": 503, "TOO_MANY_REQUESTS": 429}
+
+
+def rejection_of(protocol: str, error: str | None) -> str:
+    """Return the code with which a call is rejected: a status of HTTP, or that of a deadlock."""
+    if protocol == CallProtocol.HTTP:
+        return str(HTTP_ERRORS[error or next(iter(HTTP_ERRORS))])
+    return "40P01" if protocol == CallProtocol.POSTGRESQL else "1213"
 
 
 class CallFault:
@@ -82,6 +103,24 @@ class RefuseCalls(DependencyKind):
 
     name = "refuse-calls"
     description = "{dependency} refused the calls of {nodes}"
+
+
+@kind
+class RejectCalls(DependencyKind):
+    """A dependency answers with an error of its own protocol, and the call has no effect.
+
+    HTTP/1 gives status 503, or 429 with the `error` TOO_MANY_REQUESTS. PostgreSQL and MySQL fail a statement that takes
+    locks with a deadlock, and roll its transaction back. Other calls, and those behind TLS, are not hit or counted.
+
+    Stands for: a rate limit, an overloaded server, or two transactions that wait for each other.
+    """
+
+    name = "reject-calls"
+    may = (*DependencyKind.may, "error")
+    description = "{dependency} rejected the calls of {nodes}"
+
+    def refusal(self, fields: Mapping[str, Any]) -> str | None:
+        return None if fields.get("error") in (None, *HTTP_ERRORS) else f"error must be {' or '.join(HTTP_ERRORS)}"
 
 
 @kind

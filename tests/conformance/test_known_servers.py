@@ -1,11 +1,13 @@
 """The databases that `server` starts, and their dumps, on the real programs."""
 
+import gzip
 import json
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
+import bson
 import psycopg
 import pymongo
 import pymysql
@@ -14,6 +16,10 @@ import redis
 
 from fencepost.harness.application.cluster.live_cluster import LiveCluster
 from fencepost.harness.application.deployment.known_servers import SERVERS, Wanted
+from fencepost.harness.application.effects.databases import names_of
+from fencepost.harness.application.effects.items import MOST_BYTES
+from fencepost.harness.application.effects.places import Demands
+from fencepost.harness.application.effects.reading import DATABASE, TABLE, read_dump
 from fencepost.histories.errors import InputError
 
 pytestmark = pytest.mark.conformance
@@ -33,7 +39,16 @@ def rows_of(cluster: LiveCluster) -> list[tuple[str, Any]]:
     finished = cluster.dependencies.dump("db", 1 << 20)
     assert finished.code == 0, finished.stderr
     lines = (line.split("\t") for line in sorted(finished.stdout.splitlines()))
-    return [(table, json.loads(row)) for table, row in lines]
+    return [(table, json.loads(row)) for table, row in lines if table not in (DATABASE, TABLE)]
+
+
+def places_of(cluster: LiveCluster) -> dict[str, bool]:
+    """Return each place, and whether it has the token 100000007."""
+    finished = cluster.dependencies.dump("db", MOST_BYTES)
+    assert finished.code == 0, finished.stderr
+    dump = read_dump(finished.stdout, "db")
+    names = names_of(dump, {}, Demands())
+    return {names[location]: any("100000007" in item.tokens for item in items) for location, items in dump.items()}
 
 
 def test_only_the_script_of_postgresql_is_a_superuser(tmp_path: Path) -> None:
@@ -89,3 +104,47 @@ def test_redis_is_started_and_dumped() -> None:
             "ranks": ("(key)", {"d": "2"}),
             "stream": ("(key)", ["1-1", ["field", "e"]]),
         }
+
+
+@pytest.mark.parametrize("server", ["mysql", "mariadb"])
+def test_no_value_or_name_fails_a_dump_of_mysql(server: str, tmp_path: Path) -> None:
+    (script := tmp_path / "tables.sql").write_text("""CREATE TABLE t (id int, raw longblob, spot point,
+        a text COLLATE utf8mb4_general_ci, b text COLLATE utf8mb4_unicode_ci, c text COLLATE latin1_bin,
+        d text CHARSET utf16);
+        INSERT INTO t VALUES (100000007, REPEAT(' ', 9000000), POINT(1, 2), 'a', 'b', 'c', 'd');
+        CREATE TABLE oauth2client AS SELECT id FROM t; CREATE DATABASE other; CREATE TABLE other.t (id int)""")
+    with started(server, script=str(script), database="shop") as cluster:
+        assert places_of(cluster) == {"table:shop/t": True, "table:other/t": False, "table:oauth2client": True}
+
+
+def test_no_date_fails_a_dump_of_mongodb() -> None:
+    with started("mongodb") as cluster, pymongo.MongoClient(cluster.address_of("db")) as client:
+        client.shop.t.insert_one({"_id": 100000007, "until": bson.DatetimeMS(1 << 60)})
+        client.other.t.insert_one({})
+        assert places_of(cluster) == {"table:shop/t": True, "table:other/t": False}
+
+
+def test_the_databases_and_binary_values_of_redis_are_read() -> None:
+    with started("redis") as cluster, redis.Redis.from_url(cluster.address_of("db")) as client:
+        client.set("a", gzip.compress(b"order 100000007"), ex=90_000)
+        client.hset("b", (100000007).to_bytes(4), "ü")
+        client.move("b", 1)
+        client.set("b", "")
+        assert places_of(cluster) == {"cache:a": True, "redis:1/b": True, "redis:0/b": False}
+        assert "(long-lived)" in dict(rows_of(cluster))
+
+
+@pytest.mark.parametrize("server", ["mysql", "mariadb"])
+def test_a_deadlock_of_mysql_rolls_the_transaction_back(server: str) -> None:
+    with started(server, database="shop") as cluster:
+        port = int(cluster.dependencies.variables_of(0)["FENCEPOST_DEPENDENCY_DB_PORT"])
+        with pymysql.connect(host="127.0.0.1", port=port, user="root", database="shop", ssl_disabled=True) as database:
+            execute = database.cursor().execute
+            execute("CREATE TABLE t (n int)")
+            cluster.inject("reject-calls call=2 times=1")
+            execute("INSERT INTO t VALUES (1)")
+            with pytest.raises(pymysql.OperationalError, match="1213"):
+                execute("INSERT INTO t VALUES (2)")
+            execute("INSERT INTO t VALUES (3)")
+            database.commit()
+        assert rows_of(cluster) == [("t", {"n": "3"})]

@@ -1,6 +1,7 @@
 """A consumer of `orders` for the tests of effects.
 
 Its arguments are `early` or `late`, which says when it commits, and Python statements that handle one order.
+The topic and the statements for a bad record may follow.
 """
 
 import asyncio
@@ -33,7 +34,7 @@ def append(name: str, line: object) -> None:
         print(line, file=file)
 
 
-async def main(when: str, work: str, topic: str = "orders") -> None:
+async def main(when: str, work: str, topic: str = "orders", rejection: str = "raise ValueError") -> None:
     settings = {"group_id": topic, "enable_auto_commit": False, "auto_offset_reset": "earliest"}
     async with (
         AIOKafkaProducer(**SERVERS, enable_idempotence=True) as producer,
@@ -48,7 +49,11 @@ async def main(when: str, work: str, topic: str = "orders") -> None:
                 await consumer.commit()
             await asyncio.sleep(0.2)
             for record in [record for batch in batches.values() for record in batch]:
-                exec(work, names | json.loads(record.value))
+                try:
+                    order = json.loads(record.value)
+                except (TypeError, ValueError):
+                    order = {}
+                exec(work if order else rejection, names | order | {"record": record})
             while outbox:
                 output, value = outbox.pop(0)
                 await producer.send_and_wait(output, json.dumps(value).encode())

@@ -23,7 +23,7 @@ from fencepost.checkers.core.outcomes import Outcome
 from fencepost.checkers.core.routing import Handler
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.application import coverage, expiry, rules
-from fencepost.checkers.kafka.application.effects import FoundPipeline, Severity, effects_line
+from fencepost.checkers.kafka.application.effects import FoundPipeline, Severity
 from fencepost.checkers.kafka.application.groups import commit_beyond_end
 from fencepost.checkers.kafka.application.identities import group_changes, shared_transactional_ids
 from fencepost.checkers.kafka.application.known_bugs import bug_behind
@@ -38,6 +38,7 @@ from fencepost.checkers.kafka.application.pipelines.recovery import Flow, change
 from fencepost.checkers.kafka.application.pipelines.share_groups import accepts_of, exhausted_inputs
 from fencepost.checkers.kafka.application.pipelines.sides import Sides, stored_in, without_id_words
 from fencepost.checkers.kafka.application.progress import Progress
+from fencepost.checkers.kafka.application.questions import as_question, as_violation, partial_requests
 from fencepost.checkers.kafka.application.requests import ApplicationReader
 from fencepost.checkers.kafka.application.rules import ALLOWANCES as ALLOWANCES
 from fencepost.checkers.kafka.application.stopping import stalls_before_stop
@@ -71,6 +72,7 @@ class Application(Guarantees):
         rules.SKIPPED,
         rules.REPEATED,
         rules.ABORTED,
+        rules.PARTIAL,
         rules.EARLY_ACCEPT,
         rules.EXHAUSTED_INPUT,
         rules.KEY_ORDER,
@@ -146,7 +148,7 @@ class Application(Guarantees):
                 f"to check; if its work is outside Kafka, give {flags.VERIFY}"
             )
         topics = {each.topic for each in self.reader.finish()} | {
-            found.place for found in self.reader.effects.pipelines
+            place for found in self.reader.effects.pipelines for place in found.places
         }
         self.notes += [
             f"{flags.allow(text)} has no effect, because there is no such topic"
@@ -404,12 +406,22 @@ class Application(Guarantees):
         """Check the places that the harness has found, and return the accounts of those that count."""
         effects = self.reader.effects
         accounts = []
+        explained: dict[str, str] = {}
         for found, account in undeclared:
             if found.missing != Severity.NOTE:
                 accounts.append(account)
                 self._count_found(account)
             for finding in (*findings_in(account, self._mixed_groups), *order.reordered(account)):
-                self._weigh(finding, found.missing if finding.rule is rules.SKIPPED else found.extra, found.place)
+                if not found.question:
+                    self._weigh(finding, found, account)
+                elif finding.rule is rules.SKIPPED:
+                    explained[found.question] = as_question(finding, found, account)
+        self.compared(rules.PARTIAL, len(effects.unsure) if effects.pipelines[1:] else 0)
+        for partial in partial_requests(progress, end):
+            if isinstance(partial, Finding):
+                self.found(*partial, self.reader.by_tokens)
+            elif not self.violations:
+                self._ask(partial)
         for source, place in effects.states:
             claim = self.turn_to(ClaimId(ClaimKind.PIPELINE, f"{source}:{place}"))
             self.compared(rules.SAME_OUTPUT)
@@ -419,11 +431,11 @@ class Application(Guarantees):
         is_unfinished = self._facts.has_failed or any(standing.left for standing in coverage.checked_groups(progress))
         for severity, what, advice in effects.differences:
             if severity == Severity.VIOLATION and not is_unfinished:
-                self.report(rules.SAME_OUTPUT, f"The place {what}; {advice}", end)
+                self.report(rules.SAME_OUTPUT, f"The place {what}", end)
             elif severity == Severity.NOTE:
                 self.notes.append(what)
             elif not self.violations:
-                self._ask("; ".join(filter(None, (what, advice))))
+                self._ask("; ".join(filter(None, (explained.get(what, what), advice))))
         if effects.unchecked and not self._facts.has_verify:
             self.turn_to(ClaimId(ClaimKind.COMPLETE_RUN)).count(Count.UNCHECKED_CONSUMERS, len(effects.unchecked))
         return accounts
@@ -441,21 +453,21 @@ class Application(Guarantees):
         self.compared(rules.EARLY_ACCEPT, accepts_of(account).compared)
         claim.count(Count.RECORDS, compared)
         claim.count(Count.CHALLENGES, len(self.reader.faults))
-        claim.covers.append(f"{sides.source} to {sides.pipeline.place} ({count(compared, 'record')})")
+        place = sides.sink if sides.alternatives else sides.pipeline.place
+        claim.covers.append(f"{sides.source} to {place} ({count(compared, 'record')})")
 
-    def _weigh(self, finding: Finding, severity: str, place: str) -> None:
-        """Report a finding in a place that nobody has declared, with the line that accepts it."""
+    def _weigh(self, finding: Finding, found: FoundPipeline, account: Account) -> None:
+        """Report a finding in a place that nobody has declared."""
         rule, damage, topics, is_unexplained = finding
-        topics = [*topics, place]
-        line = effects_line(place, "optional")
+        topics = [*topics, *found.places]
+        is_missing = rule in (rules.SKIPPED, rules.CONSUMER_PROGRESS, rules.PRODUCER_PROGRESS)
+        severity = found.missing if is_missing else found.extra
         if severity == Severity.NOTE:
-            self.notes.append(Note.of(NoteKind.OPTIONAL_EFFECT, place, f"not required: {damage.what}"))
+            self.notes.append(Note.of(NoteKind.OPTIONAL_EFFECT, found.place, f"not required: {damage.what}"))
         elif severity == Severity.VIOLATION or self._facts.allows(rule, *topics, is_unexplained=is_unexplained):
-            advice = ". ".join(filter(None, (damage.blame.advice, f"If that place does not matter, add {line}")))
-            damage = damage._replace(blame=damage.blame._replace(advice=advice))
-            self.found(rule, damage, topics, is_unexplained, self.reader.by_tokens)
+            self.found(rule, as_violation(finding, found), topics, is_unexplained, self.reader.by_tokens)
         else:
-            self._ask(f'{damage.what}; if that is harmless, add {line}; "required" makes it a violation')
+            self._ask(as_question(finding, found, account))
 
     def _ask(self, question: str) -> None:
         """A user who has given `--verify` has said what matters."""

@@ -25,6 +25,12 @@ class FoundPipeline(NamedTuple):
     spoilt: those for which any output is right.
     aside: by input, the place in which it was set aside.
     missing, extra: the `Severity` of too few outputs, and of any other finding.
+    doubt: why the missing inputs may be no loss.
+    question: what the runs without faults have left open about it. It then shows only the missing inputs.
+    may_be_optional: nobody has required it, and another place has all that is missing here.
+    routes: by input, its place, if several places form this output.
+    keeps_last: it keeps the last input of each key.
+    after_stop: the inputs that came only when the application was stopped.
     """
 
     service: str
@@ -38,6 +44,34 @@ class FoundPipeline(NamedTuple):
     aside: Mapping[str, str] = {}
     missing: str = Severity.VIOLATION
     extra: str = Severity.VIOLATION
+    doubt: str = ""
+    question: str = ""
+    may_be_optional: bool = False
+    routes: Mapping[str, str] = {}
+    keeps_last: bool = False
+    after_stop: Sequence[str] = ()
+
+    @property
+    def places(self) -> list[str]:
+        return list(dict.fromkeys([self.place, *sorted(self.routes.values())]))
+
+    @property
+    def topics(self) -> list[str]:
+        return [place.removeprefix("topic:") for place in self.places if place.startswith("topic:")]
+
+
+class PartialRequest(NamedTuple):
+    """A failed request that has reached only some of the places of an accepted one.
+
+    is_violation: a required place has it, and another lacks it.
+    doubtful: the places that nobody has required.
+    """
+
+    name: str
+    reached: Sequence[str]
+    missing: Sequence[str]
+    is_violation: bool
+    doubtful: Sequence[str]
 
 
 class Difference(NamedTuple):
@@ -57,6 +91,7 @@ class FoundEffects(NamedTuple):
     states: the source and the place of each state without tokens that was compared.
     sources: the topics whose consumers have a lasting effect.
     unchecked: the other consumers, a phrase each.
+    keepers: the places that have set the unusual input aside.
     """
 
     pipelines: Sequence[FoundPipeline] = ()
@@ -68,6 +103,8 @@ class FoundEffects(NamedTuple):
     states: Sequence[Sequence[str]] = ()
     sources: Sequence[str] = ()
     unchecked: Sequence[str] = ()
+    partial: Sequence[PartialRequest] = ()
+    keepers: Sequence[str] = ()
 
     def to_data(self) -> dict[str, Any]:
         """Return it as plain JSON data."""
@@ -79,7 +116,8 @@ class FoundEffects(NamedTuple):
         """The inverse of `to_data`."""
         plain = cls(**data)
         return plain._replace(
-            pipelines=list(map(FoundPipeline._make, plain.pipelines)),
+            pipelines=[FoundPipeline(*fields) for fields in plain.pipelines],
+            partial=list(map(PartialRequest._make, plain.partial)),
             differences=list(map(Difference._make, plain.differences)),
         )
 
@@ -87,3 +125,8 @@ class FoundEffects(NamedTuple):
 def effects_line(place: str, demand: str) -> str:
     """Return the line of `fencepost.toml` that says this about a place."""
     return f'effects.{json.dumps(place, ensure_ascii=False)} = "{demand}"'
+
+
+def both_answers(place: str, harmless: str = "optional") -> str:
+    """Return the end of a question about a place."""
+    return f'if that is harmless, add {effects_line(place, harmless)}; "required" makes it a violation'

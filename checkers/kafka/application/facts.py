@@ -94,6 +94,7 @@ class Facts:
     reading: the partitions that it reads in a run without faults.
     closed_us: by group, when its consumers closed their last connection, if Fencepost has not started them.
     dead_letter: the service that sets the unusual input aside if no fault comes, and the topic in which it does so.
+    keepers: all places that keep that input then.
     """
 
     pipelines: Sequence[Sequence[str]] = ()
@@ -146,6 +147,7 @@ class Facts:
     dead_letter: Sequence[str] = ()
     closed_us: Mapping[str, int] | None = None
     was_stalled: bool = False
+    keepers: Sequence[str] = ()
 
     @classmethod
     def of(cls, header: Header) -> Self:

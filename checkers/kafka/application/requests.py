@@ -100,7 +100,7 @@ class ApplicationReader(Reader):
     commit_attempts: their invocations.
     aborted: partition -> the first offset and the send of each batch that its log has as aborted.
     expired: partition -> the offset below which the fault `retention` has deleted its records.
-    failed_calls: the steps towards a dependency that a fault has cut off or delayed.
+    failed_calls: the steps towards a dependency that a fault has cut off, rejected or delayed.
     errors: the completions of its writes, commits and transactions that have failed or lost their responses.
     commit_answers, calls: the completions of its commits, and all steps towards a dependency.
     dependencies: those that it has called, apart from the token endpoint.
@@ -145,14 +145,14 @@ class ApplicationReader(Reader):
     def by_tokens(self) -> "ApplicationReader":
         """The same history, with tokens as ids and the found places as pipelines. Ask only at its end."""
         effects = self.effects
-        found = [pipeline for pipeline in effects.pipelines if pipeline.missing != Severity.NOTE]
+        found = [pipeline for pipeline in effects.pipelines if pipeline.missing != Severity.NOTE or pipeline.question]
         view = copy.copy(self)
         view.has_tokens_as_ids = True
         view._origins = {}
         view.facts = replace(
             self.facts,
-            pipelines=[[pipeline.source, pipeline.topic or ""] for pipeline in found],
-            owners={f"{pipeline.source}:{pipeline.topic or ''}": pipeline.service for pipeline in found},
+            pipelines=[[pipeline.source, ",".join(pipeline.topics)] for pipeline in found],
+            owners={f"{pipeline.source}:{','.join(pipeline.topics)}": pipeline.service for pipeline in found},
             expect="each",
             baseline_ids=None,
             accepted_ids=list(effects.accepted_us),
@@ -170,7 +170,11 @@ class ApplicationReader(Reader):
         return self._is_found_output(topic) or any(topic in pipeline.outputs for pipeline in self.facts.described)
 
     def _is_found_output(self, topic: str) -> bool:
-        return any(pipeline.topic == topic and pipeline.extra != Severity.NOTE for pipeline in self.effects.pipelines)
+        return topic in self._found_outputs
+
+    @cached_property
+    def _found_outputs(self) -> set[str]:
+        return {topic for found in self.effects.pipelines if found.extra != Severity.NOTE for topic in found.topics}
 
     @property
     def checked_inputs(self) -> set[str]:
@@ -295,7 +299,7 @@ class ApplicationReader(Reader):
         if event.key != ev.TOKEN_ENDPOINT:
             self.dependencies[event.key] = None
             self.calls.append(event)
-        if event.cut:
+        if event.cut or (isinstance(event, ev.DependencyCall) and event.rejection):
             self.failed_calls.append(event)
         elif isinstance(event, ev.DependencyAnswer) and event.delay_us:
             self.failed_calls.append(event)

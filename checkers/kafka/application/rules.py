@@ -12,6 +12,12 @@ REPEATED = Rule("NoRepeatedInput", "A pipeline has at most one output for each i
 ABORTED = Rule(
     "NoAbortedInput", "A pipeline has no output for an input whose transaction was aborted.", "KIP-98", assumes=()
 )
+PARTIAL = Rule(
+    "NoPartialRequest",
+    "An HTTP request that has failed has all of its required effects, or none.",
+    "manual",
+    assumes=(),
+)
 EARLY_ACCEPT = Rule(
     "NoEarlyAccept", "A share consumer accepts a record only after its output is durable.", "KIP-932", assumes=()
 )
@@ -59,13 +65,13 @@ ALLOWANCES = {
     "duplicates": (TWICE, REPEATED),
     AFTER_FAILURE: (TWICE, REPEATED),
     "reordering": (ORDER, KEY_ORDER),
-    "skips": (SKIPPED, EARLY_ACCEPT, EXHAUSTED_INPUT),
+    "skips": (SKIPPED, PARTIAL, EARLY_ACCEPT, EXHAUSTED_INPUT),
     "early-accepts": (EARLY_ACCEPT,),
 }
 #: The worst first: a cause of other findings, a loss, a repeated or wrong effect, and a wrong order. Stalls follow.
 _BY_HARM = (
     (OWN_TRANSACTIONAL_ID,),
-    (LOST, SKIPPED, EXHAUSTED_INPUT, EARLY_ACCEPT, COMMIT_AHEAD),
+    (LOST, SKIPPED, PARTIAL, EXHAUSTED_INPUT, EARLY_ACCEPT, COMMIT_AHEAD),
     (TWICE, REPEATED, ABORTED, SAME_OUTPUT, OUTPUT_ENDS, VERIFIED),
     (ORDER, KEY_ORDER),
 )

@@ -298,8 +298,9 @@ class _Teller:
         end = min((one.index for distance, one in commits if distance > 0 and one.type == OK), default=NEVER)
         reached = {distance: one.index for distance, one in reversed(commits) if distance <= 0 and one.index < end}
         begin = reached[max(reached)] if reached else 0
+        failed = {call.index for call in self._reader.failed_calls}
         for call in self._reader.calls:
-            has_failed = bool(call.cut or (isinstance(call, ev.DependencyAnswer) and call.delay_us))
+            has_failed = call.index in failed
             # A commit is not awaited everywhere, so a failure just before that of the previous record counts too.
             if call.index < end and (has_failed or (begin < call.index and isinstance(call, ev.DependencyAnswer))):
                 fetches = (one.answer.index for one in deliveries if one.instance == call.instance)
@@ -348,6 +349,8 @@ def _result(answer: Event | None) -> str:
 
 
 def _call_result(call: ev.DependencyStep) -> str:
+    if isinstance(call, ev.DependencyCall) and call.rejection:
+        return f"got the {call.protocol} error {call.rejection}"
     if not isinstance(call, ev.DependencyAnswer):
         return "the call did not arrive"
     if call.cut:

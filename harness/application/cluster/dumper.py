@@ -11,7 +11,7 @@ from fencepost.harness.application.deployment.run_records import FeedRecord
 from fencepost.harness.application.effects.files import RunFiles
 from fencepost.harness.application.effects.items import MOST_BYTES, Dump, Item, fields_of
 from fencepost.harness.application.effects.places import Demand, Kind
-from fencepost.harness.application.effects.reading import call_item, dumped_items, record_item
+from fencepost.harness.application.effects.reading import call_item, read_dump, record_item
 from fencepost.harness.application.effects.traces import REQUESTS, Input
 from fencepost.harness.application.processes.output_tail import last_lines
 from fencepost.harness.wire.contents import UNREADABLE, current_logs
@@ -106,7 +106,9 @@ class OutsideDump:
         self.unread: list[str] = []
         for place, why in files.unread.items():
             self._note_unread(place, why)
-        for place, item in (*self._dumped(), *self._calls()):
+        for dump in self._dumps():
+            self.places |= dump
+        for place, item in self._calls():
             self.places.setdefault(place, []).append(item)
 
     def _note_unread(self, place: str, why: str) -> None:
@@ -115,10 +117,8 @@ class OutsideDump:
                 f"{place} was not read: {why}; correct that, or add {effects_line(place, Demand.IGNORED)}"
             )
 
-    def _dumped(self) -> Iterator[tuple[str, Item]]:
-        dependencies = self._deployment.dependencies
-        with_tables = [other for other in dependencies if other.dump and other.address.scheme != "redis"]
-        for dependency in dependencies:
+    def _dumps(self) -> Iterator[Dump]:
+        for dependency in self._deployment.dependencies:
             name = dependency.name
             place = Kind.DUMP.place(name)
             if (
@@ -133,7 +133,7 @@ class OutsideDump:
                 said = last_lines(finished.stderr)[-1:] if self._deployment.keeps_records else []
                 self._note_unread(place, ": ".join([f"its command {finished.no_result or 'failed'}", *said]))
             else:
-                yield from dumped_items(finished.stdout, name, f"{name}/" if with_tables[1:] else "")
+                yield read_dump(finished.stdout, name)
 
     def _calls(self) -> Iterator[tuple[str, Item]]:
         log = self._dependencies.calls

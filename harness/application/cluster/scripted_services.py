@@ -43,6 +43,8 @@ _PATIENCE_US = 70_000_000
 _RECOVERY_US = 5_000_000
 #: Input that is allowed this long before a periodic commit is fetched by then.
 _LEAD_US = 300_000
+#: The shortest time between two dumps.
+_LOOK_US = 3_000_000
 #: A script's amounts are for this rate. A slower feed gets up to so many times more, to reach each partition.
 _USUAL_PER_SECOND, _MOST_STRETCH = 10, 5
 
@@ -127,7 +129,7 @@ class ScriptedServices(RunningServices):
         #: The index of the event from which there is a record that it can never write.
         self._may_halt_from = NEVER
         dead_letter = (script.service, script.dead_letters) if script.dead_letters else ()
-        self._record = ScriptRecord(has_spare=script.has_spare, dead_letter=dead_letter)
+        self._record = ScriptRecord(has_spare=script.has_spare, dead_letter=dead_letter, keepers=script.keepers)
         course.is_seeded = True
 
     def start(self, supervise: Callable[[Command, Sequence[int]], Supervisor]) -> bool:
@@ -143,7 +145,31 @@ class ScriptedServices(RunningServices):
 
     def _take_steps(self) -> bool:
         """Return whether the run can go on."""
-        return all(map(self._take, self._script.steps))
+        steps = self._script.steps
+        effects = self._course.effects.effects if self._course.effects else ()
+        if steps[1:] and steps[-1].action in _SPEEDS and any(effect.keeps_last for effect in effects):
+            return all(map(self._take, steps[:-1])) and self._check_last_inputs() and self._take(steps[-1])
+        return all(map(self._take, steps))
+
+    def _check_last_inputs(self) -> bool:
+        """Wait until the places have the last input of each key, because the next input would overwrite a wrong one."""
+        tracer, feeder = self._tracer, self._feeder
+        assert tracer is not None
+        assert isinstance(feeder, _PacedFeeder)
+        self._course.script = replace(self._record, unusual=feeder.writer.written)
+        began_us = look_us = self._now_us
+
+        def is_over(status: Status) -> bool:
+            nonlocal began_us, look_us
+            if not status.reasons.isdisjoint({State.BEHIND, State.UNDER_FAULT}):
+                began_us = status.time_us
+            if status.time_us < look_us:
+                return False
+            # A dump may be slow, so the next comes only when the wait has doubled.
+            look_us = min(status.time_us + max(_LOOK_US, status.time_us - began_us), began_us + status.limit_us)
+            return tracer.has_last_inputs(self.fed_so_far()) or status.time_us >= began_us + status.limit_us
+
+        return self._until(is_over)
 
     def close(self) -> None:
         feeder = self._feeder

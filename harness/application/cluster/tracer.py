@@ -1,6 +1,6 @@
 """Follows the input of one run into all places, and says when no more effects are to be expected."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 
 from fencepost.checkers.core.gaps import Gap, GapKind
@@ -10,6 +10,7 @@ from fencepost.harness.application.cluster.waiting import State, Wait, awaited
 from fencepost.harness.application.dependencies.running import RunningDependencies
 from fencepost.harness.application.deployment.course import Course
 from fencepost.harness.application.deployment.run_records import FeedRecord
+from fencepost.harness.application.effects.databases import names_of
 from fencepost.harness.application.effects.expected import Consumer
 from fencepost.harness.application.effects.files import data_files_in
 from fencepost.harness.application.effects.items import Dump
@@ -18,13 +19,13 @@ from fencepost.harness.application.effects.observation import Observation
 from fencepost.harness.application.effects.outboxes import held_inputs
 from fencepost.harness.application.effects.places import Demand, Kind, kind_of
 from fencepost.harness.application.effects.reading import record_item
-from fencepost.harness.application.effects.traces import REQUESTS, Traces
+from fencepost.harness.application.effects.traces import REQUESTS, Delivery, Traces
 from fencepost.harness.application.processes.cluster_server import ClusterServer
 from fencepost.harness.application.processes.instances import Supervisor
 from fencepost.harness.application.results.wrong_address import DATABASE_PORTS
 from fencepost.histories.event import Event
 from fencepost.histories.partition_names import topic_of
-from fencepost.histories.vocabulary import TOKEN_ENDPOINT, AppFetch, AppWait, DependencyConnect, Injected
+from fencepost.histories.vocabulary import OWN_CLIENT_ID, TOKEN_ENDPOINT, AppFetch, AppWait, DependencyConnect, Injected
 
 #: How long an effect may follow the last other one. It is longer than the usual intervals of relays and of flushes.
 _LATE_US = 12_000_000
@@ -57,6 +58,9 @@ class Tracer:
         self._before: Dump | None = None
         self._last: OutsideDump | None = None
         self._passed: set[str] = set()
+        self._stale: dict[str, set[int]] = {}
+        #: The places at the last look, if nothing more was to be expected then.
+        self._settled: Traces | None = None
         #: Each consumer that was released, with the places at that moment.
         self._releases: list[tuple[Consumer, Dump]] = []
         #: By service, the databases that it has used although they are no dependencies.
@@ -70,12 +74,10 @@ class Tracer:
         self._before = self.dump()
 
     def dump(self) -> Dump:
-        """Return all places as they are now. One that is being written may be missing."""
+        """Return all places, those in databases by location. One that is being written may be missing."""
         with self._server.locked():
             committed = self._topics.committed(is_final=False)
-        return self._joined(
-            self._topics.dump(committed), OutsideDump(self._course, self._dependencies, self._directory)
-        )
+        return self._topics.dump(committed) | OutsideDump(self._course, self._dependencies, self._directory).places
 
     def begin_stage(self, consumer: Consumer, dump: Dump | None = None) -> None:
         """Take all changes since this dump, or since the start, as the work of one consumer."""
@@ -93,7 +95,7 @@ class Tracer:
         now_us = self._server.execution.cluster.now_us
         if now_us < self._next_look_us:
             return False
-        if not self._is_needed():
+        if not self._is_needed() or self._only_seeks_dead_letter:
             return True
         observation = self._observe(fed, self.dump())
         self._note_changes(observation.control.traces, now_us)
@@ -101,13 +103,26 @@ class Tracer:
         wait = awaited(self._waits(observation, limit_us), quiet_us)
         # A dump may be slow, so the next comes only when the silence has doubled.
         self._next_look_us = now_us + int(min(max(_LEAST_INTERVAL_US, quiet_us), wait.patience_us - quiet_us))
-        return wait.state is State.DONE
+        self._settled = observation.control.traces if wait.state is State.DONE else None
+        return self._settled is not None
+
+    def has_last_inputs(self, fed: FeedRecord) -> bool:
+        """Return whether each place that keeps the last input of each key has those. What it lacks is remembered."""
+        expected = self._course.effects
+        assert expected is not None
+        self._stale = {}
+        comparison = self._observe(fed, self.dump()).compared(expected)
+        self._stale = {effect.place: comparison.missing(effect) for effect in comparison.awaited() if effect.keeps_last}
+        return not any(self._stale.values())
 
     def has_held_input(self, fed: FeedRecord) -> bool:
         """Return whether an outbox has an input that has not reached its topic."""
         expected = self._course.effects
         return (
-            expected is not None and self._is_needed() and bool(held_inputs(self._observe(fed, self.dump()), expected))
+            expected is not None
+            and bool(expected.effects)
+            and self._is_needed()
+            and bool(held_inputs(self._observe(fed, self.dump()), expected))
         )
 
     def end(self) -> None:
@@ -119,9 +134,9 @@ class Tracer:
         """Return what a finished run has shown, or else why that is incomplete."""
         if self._last is None:
             return None, []
-        if self._last.unread:
+        if self._last.unread and not self._only_seeks_dead_letter:
             return None, [Gap(GapKind.NOT_CHECKED, why) for why in self._last.unread]
-        dump = self._joined(self._topics.dump(self._topics.committed(is_final=True)), self._last)
+        dump = self._topics.dump(self._topics.committed(is_final=True)) | self._last.places
         return self._observe(self._course.fed, dump), []
 
     def _is_needed(self) -> bool:
@@ -134,12 +149,31 @@ class Tracer:
     def _events(self) -> list[Event]:
         return self._server.execution.recorder.events[self._course.first_event : self._course.last_event]
 
-    def _joined(self, topics: Dump, outside: OutsideDump) -> Dump:
+    @property
+    def _only_seeks_dead_letter(self) -> bool:
+        """Whether each consumer has a declared pipeline, so that the places can only show a copy of a bad record."""
+        return self._course.effects is not None and not self._course.effects.consumers
+
+    def _named(self, dump: Dump, known: Mapping[str, str]) -> Dump:
         """An ignored topic stays, because it may be the source of another consumer."""
         demands = self._course.expected.effects
-        return topics | {
-            place: items for place, items in outside.places.items() if demands.of(place) is not Demand.IGNORED
+        names = names_of(dump, known, demands)
+        named = ((names.get(location, location), items) for location, items in dump.items())
+        return {
+            place: items
+            for place, items in named
+            if kind_of(place) is Kind.TOPIC or demands.of(place) is not Demand.IGNORED
         }
+
+    def _deliveries(self, events: Sequence[Event]) -> dict[str, list[Delivery]]:
+        instances = self._course.deployment.instances
+        deliveries: dict[str, list[Delivery]] = {}
+        for event in events:
+            if isinstance(event, AppFetch) and event.client_id != OWN_CLIENT_ID:
+                delivery = Delivery(event.key, instances[event.instance].name, event.connection)
+                for batch in filter(None, (batch for batch, _, _ in event.batches)):
+                    deliveries.setdefault(batch, []).append(delivery)
+        return deliveries
 
     def _note_changes(self, traces: Traces, now_us: int) -> None:
         self._first_look_us = self._first_look_us or now_us
@@ -174,8 +208,8 @@ class Tracer:
         stores = [
             place for place in traces.places if kind_of(place) is not Kind.TOPIC and observation.demands.counts(place)
         ]
-        for effect in filter(comparison.counts, expected.effects):
-            if missing := comparison.missing(effect):
+        for effect in comparison.awaited():
+            if missing := comparison.missing(effect).difference(self._stale.get(effect.place, ())):
                 # Another place may be an outbox, and no offset shows that a request is finished.
                 is_held = any(missing & traces.at(place).keys() for place in stores)
                 yield Wait(State.OWES_OUTPUT, limit_us if is_held or effect.consumer.source == REQUESTS else late_us)
@@ -183,12 +217,21 @@ class Tracer:
     def _observe(self, fed: FeedRecord, dump: Dump) -> Observation:
         course = self._course
         events = self._events()
-        traces = Traces(self._topics.inputs(fed), dump, self._before or {})
+        names = names_of(dump, course.effects.names if course.effects else {}, course.expected.effects)
+        before = self._named(self._before or {}, names)
+        traces = Traces(self._topics.inputs(fed), self._named(dump, names), before, self._deliveries(events))
         control = Control(
-            traces, consumers_in(events, course.deployment), input_us=fed.written_us, passed=frozenset(self._passed)
+            traces,
+            consumers_in(events, course.deployment),
+            input_us=fed.written_us,
+            passed=frozenset(self._passed),
+            names=names,
+            late_us=self._changed_us - (self._first_look_us or 0),
         )
         if self._last is not None and course.effects is None:
-            control = control._replace(stages=self._stages(traces), services=self._surroundings(events, self._last))
+            control = control._replace(
+                stages=self._stages(traces, names), services=self._surroundings(events, self._last)
+            )
         unusual = course.script.unusual
         schemas = self._server.execution.schemas
         spoilt = [record_item(record, unusual.topic, schemas) for record in unusual.droppable] if unusual else []
@@ -200,12 +243,21 @@ class Tracer:
             demands=course.expected.effects,
             read_topics=frozenset(topic_of(event.key) for event in events if isinstance(event, AppFetch | AppWait)),
             spoilt=frozenset(number for item in spoilt for number in traces.owners(item)),
+            declared=frozenset(
+                Kind.TOPIC.place(topic)
+                for pipeline in course.expected.pipelines
+                if not pipeline.inputs
+                for topic in pipeline.outputs
+            ),
+            stale=self._stale,
+            before_stop=self._settled,
+            has_bad_record=bool(spoilt),
             has_odd_input=unusual is not None
             or any(fault.sticky or fault.log_starts or fault.f == "add-partition" for fault in faults),
         )
 
-    def _stages(self, final: Traces) -> list[Stage]:
-        moments = [*(Traces(final.inputs, dump, final.before) for _, dump in self._releases), final]
+    def _stages(self, final: Traces, names: Mapping[str, str]) -> list[Stage]:
+        moments = [*(Traces(final.inputs, self._named(dump, names), final.before) for _, dump in self._releases), final]
         return [Stage(consumer, *moments[index : index + 2]) for index, (consumer, _) in enumerate(self._releases)]
 
     def _data_files_in_project(self) -> dict[str, int]:

@@ -26,8 +26,10 @@ def _as_text(value: object) -> str:
 
 def _dump(client: "MongoClient[Any]") -> None:
     for name in sorted(set(client.list_database_names()).difference(_SYSTEM)):
+        sys.stdout.write(f"(database)\t{name}\n")
         for collection in client[name].list_collections():
             if collection["type"] != "view" and not collection["name"].startswith("system."):
+                sys.stdout.write(f"(table)\t{collection['name']}\n")
                 for document in client[name][collection["name"]].find():
                     sys.stdout.write(f"{collection['name']}\t{json.dumps(document, default=_as_text)}\n")
 
@@ -35,7 +37,14 @@ def _dump(client: "MongoClient[Any]") -> None:
 def main(verb: str, port: str) -> int:
     """Return the exit code."""
     address = f"127.0.0.1:{port}"
-    with MongoClient[Any](address, directConnection=True, serverSelectionTimeoutMS=5_000) as client:
+    with MongoClient[Any](
+        address,
+        directConnection=True,
+        serverSelectionTimeoutMS=5_000,
+        # The server takes dates and texts that Python does not.
+        datetime_conversion="DATETIME_AUTO",
+        unicode_decode_error_handler="replace",
+    ) as client:
         if verb == "ready":
             return 0 if _is_ready(client, address) else 1
         _dump(client)

@@ -46,6 +46,8 @@ def serve(server: str, folder: str, port: str, user: str, database: str) -> int:
         Path(own, "accounts.sql").write_text(_ACCOUNTS.format(user=user, database=database))
         settings += ["--bind-address=127.0.0.1", f"--port={port}", f"--socket={folder}/socket", "--loose-mysqlx=OFF"]
         settings += [f"--init-file={own}/accounts.sql", f"--pid-file={own}/pid", "--character-set-server=utf8mb4"]
+        # A dump has each blob in hex. With a binary log, only an administrator could create a trigger.
+        settings += ["--max-allowed-packet=1G", "--skip-log-bin"]
         with subprocess.Popen([server, "--no-defaults", "--secure-file-priv=" + own, *settings]) as process:
             try:
                 return process.wait()

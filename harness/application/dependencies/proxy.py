@@ -1,6 +1,8 @@
 """TCP proxies between the instances of an application and its dependencies.
 
-They know no protocol, and store none of the bytes. A *call* begins with the first bytes that a client sends after the
+They store none of the bytes, and need a protocol only to reject a call in it.
+
+A *call* begins with the first bytes that a client sends after the
 last answer on its connection, and the server's next bytes are its *answer*. The cluster decides the fate of each.
 
 A dependency is a server beside Kafka, such as a database. The fault schedule lives in the simulated Kafka cluster, so
@@ -18,9 +20,11 @@ from collections import defaultdict
 from collections.abc import Iterator
 from dataclasses import dataclass
 from functools import partial
+from http import HTTPStatus
 
 from fencepost.harness.application.dependencies.call_log import CallLog
 from fencepost.harness.application.dependencies.call_places import CallPlaces, Sizes
+from fencepost.harness.application.dependencies.rejections import Dialogue, dialogue_for, http_refusal
 from fencepost.harness.application.deployment.addresses import Address, Listener
 from fencepost.harness.application.processes.cluster_server import ClusterServer
 from fencepost.harness.real.network.proxies import break_connection
@@ -36,6 +40,7 @@ from fencepost.histories.vocabulary import (
     DependencyConnect,
     DependencyStep,
 )
+from fencepost.nemesis.kinds.dependencies import CallProtocol
 
 _READ_BYTES = 1 << 16
 _CONNECT_S = 10
@@ -52,6 +57,7 @@ class _Connection:
 
     is_calling: it has sent a call, whose answer has not begun.
     call_bytes: the size of that call, up to `_LONG_CALL_BYTES`.
+    dialogue: None before its first bytes.
     """
 
     dependency: str
@@ -59,6 +65,7 @@ class _Connection:
     number: int
     is_calling: bool = False
     call_bytes: int = 0
+    dialogue: Dialogue | None = None
 
 
 class DependencyProxies:
@@ -143,7 +150,7 @@ class DependencyProxies:
                 self._waiting.discard(connection)
                 with _closing(server):
                     async with asyncio.TaskGroup() as directions:
-                        directions.create_task(self._pass_calls(connection, calls, server))
+                        directions.create_task(self._pass_calls(connection, calls, server, client))
                         directions.create_task(self._pass_answers(connection, answers, client))
         except* OSError:
             pass  # both ends have got a reset
@@ -160,23 +167,41 @@ class DependencyProxies:
             raise
 
     async def _pass_calls(
-        self, connection: _Connection, calls: asyncio.StreamReader, server: asyncio.StreamWriter
+        self,
+        connection: _Connection,
+        calls: asyncio.StreamReader,
+        server: asyncio.StreamWriter,
+        client: asyncio.StreamWriter,
     ) -> None:
         while data := await calls.read(_READ_BYTES):
+            dialogue = connection.dialogue = connection.dialogue or dialogue_for(data, is_of_server=False)
+            protocol, passed = dialogue.follow(data), data
             if not connection.is_calling:
                 connection.is_calling, connection.call_bytes = True, min(len(data), _LONG_CALL_BYTES)
                 self._waiting.add(connection)
-                if self._fate(DependencyCall, connection).is_cut:
+                fate = self._fate(DependencyCall, connection, protocol=protocol)
+                if fate.is_cut:
                     raise ConnectionResetError
-            self._log.note_sent(connection.dependency, connection.instance, connection.number, data)
-            server.write(data)
+                if fate.rejection and protocol is CallProtocol.HTTP:
+                    await _discard(calls)  # a client may not expect the response before it has sent its body
+                    client.write(http_refusal(HTTPStatus(int(fate.rejection))))
+                    connection.is_calling = False
+                    self._waiting.discard(connection)
+                    break
+                if fate.rejection:
+                    passed = dialogue.refusal(data)
+            self._log.note_sent(connection.dependency, connection.instance, connection.number, passed)
+            server.write(passed)
             await server.drain()
         server.write_eof()
 
     async def _pass_answers(
         self, connection: _Connection, answers: asyncio.StreamReader, client: asyncio.StreamWriter
     ) -> None:
-        while data := await answers.read(_READ_BYTES):
+        while received := await answers.read(_READ_BYTES):
+            connection.dialogue = connection.dialogue or dialogue_for(received, is_of_server=True)
+            if not (data := connection.dialogue.answer(received)):
+                continue
             if connection.is_calling:
                 self._log.note_answer(connection.number, data)
                 fate = self._fate_of_answer(connection, Sizes(connection.call_bytes, len(data)))
@@ -204,12 +229,21 @@ class DependencyProxies:
             places.note_answer(sizes, fate.is_cut)
             return fate
 
-    def _fate(self, step: type[DependencyStep], connection: _Connection, is_untried: bool = False) -> Fate:
+    def _fate(
+        self,
+        step: type[DependencyStep],
+        connection: _Connection,
+        is_untried: bool = False,
+        protocol: CallProtocol | None = None,
+    ) -> Fate:
         with self._server.locked() as execution:
             if not execution.is_accepting:
                 return Fate(is_cut=True)
-            kind = Kind.UNTRIED_ANSWER if is_untried else Kind.DEPENDENCY
-            execution.take(kind, connection.number, [step.F, connection.instance, connection.dependency])
+            fields = [step.F, connection.instance, connection.dependency]
+            if protocol:
+                execution.take(Kind.REJECTABLE_CALL, connection.number, [*fields, protocol])
+            else:
+                execution.take(Kind.UNTRIED_ANSWER if is_untried else Kind.DEPENDENCY, connection.number, fields)
             return execution.dependency_calls.last_fate
 
 
@@ -224,8 +258,8 @@ def _closing(end: asyncio.StreamWriter) -> Iterator[None]:
     end.close()
 
 
-async def _discard(answers: asyncio.StreamReader) -> None:
+async def _discard(stream: asyncio.StreamReader) -> None:
     with contextlib.suppress(TimeoutError):
         async with asyncio.timeout(_LONGEST_ANSWER_S):
-            while await asyncio.wait_for(answers.read(_READ_BYTES), _QUIET_S):
+            while await asyncio.wait_for(stream.read(_READ_BYTES), _QUIET_S):
                 pass

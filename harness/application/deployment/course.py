@@ -304,6 +304,7 @@ def _final_facts(execution: WireExecution, course: Course, gaps: Iterable[Gap]) 
         unusual_keys=contents.hashes(unusual.added_keys),
         batch_keys=_keys_beside_failures(execution, contents) or None,
         dead_letter=list(script.dead_letter) if script.unusual else [],
+        keepers=list(script.keepers),
     )
 
 

@@ -1,7 +1,7 @@
 """The commands that run and dump a fresh database, from the installed programs. All functions raise InputError.
 
 In them, `{port}` is the server's port, and `{server_dir}` a folder that only this user can enter. A dump prints a line
-for each row: the name of its table, a tab, and JSON.
+for each row: the name of its table, a tab, and JSON. Further lines name each database and table, even an empty one.
 """
 
 import glob
@@ -14,7 +14,7 @@ from functools import partial
 from pathlib import Path
 from typing import NamedTuple
 
-from fencepost.harness.application.effects.reading import EXPIRING_KEY, LASTING_KEY
+from fencepost.harness.application.effects.reading import DATABASE, EXPIRING_KEY, LASTING_KEY, LONG_LIVED_KEY, TABLE
 from fencepost.harness.wire.server import LOOPBACK
 from fencepost.histories.errors import InputError
 
@@ -26,21 +26,38 @@ _POSTGRESQL_OPENING = """DO $$ DECLARE login text; BEGIN
     EXECUTE format('ALTER ROLE %1$I NOSUPERUSER; GRANT fencepost_clients TO %1$I', login);
   END LOOP; END $$"""
 #: These two print the queries that dump the tables.
-_POSTGRESQL_TABLES = """SELECT format('SELECT %L || chr(9) || translate(to_json(whole.*)::text, %L, %L) FROM %s whole;',
+_POSTGRESQL_TABLES = f"""SELECT format('VALUES (%1$L), (%2$L || %3$L);
+  SELECT %3$L || chr(9) || translate(to_json(whole.*)::text, %4$L, %5$L) FROM %6$s whole;',
+  '{DATABASE}' || chr(9) || current_database(), '{TABLE}' || chr(9),
   replace(oid::regclass::text, '"', ''), chr(10) || chr(13), '  ', oid::regclass) FROM pg_class
   WHERE relkind IN ('r', 'p') AND NOT relispartition AND relnamespace::regnamespace::text !~ '^(pg_|information_)'"""
-_MYSQL_TABLES = """SET group_concat_max_len = 1000000;
-  SELECT CONCAT('SELECT ', QUOTE(c.table_name), ', JSON_OBJECT(', GROUP_CONCAT(QUOTE(column_name), ', ',
-    IF(data_type REGEXP 'binary|blob|bit', 'CONCAT(CHAR(92 USING ascii), "x", HEX(`', 'CONCAT("", (`'),
-    REPLACE(column_name, '`', '``'), '`))'), ') FROM `', c.table_schema, '`.`', REPLACE(c.table_name, '`', '``'), '`;')
+#: The columns of one table may have collations that do not go together.
+_MYSQL_TABLES = f"""SET group_concat_max_len = 1000000;
+  SELECT CONCAT('SELECT "{DATABASE}", ', QUOTE(c.table_schema), '; SELECT "{TABLE}", ', QUOTE(c.table_name),
+    '; SELECT ', QUOTE(c.table_name), ', JSON_OBJECT(', GROUP_CONCAT(QUOTE(column_name), ', CONVERT(',
+    IF(data_type REGEXP 'binary|blob|bit|geom|point|linestring|polygon|vector',
+      'CONCAT(CHAR(92 USING ascii), "x", HEX(`', 'CONCAT("", (`'),
+    REPLACE(column_name, '`', '``'), '`)) USING utf8mb4) COLLATE utf8mb4_bin'),
+    ') FROM `', c.table_schema, '`.`', REPLACE(c.table_name, '`', '``'), '`;')
   FROM information_schema.columns c JOIN information_schema.tables USING (table_schema, table_name)
   WHERE table_type NOT LIKE '%VIEW' AND c.table_schema NOT IN ('mysql', 'sys', 'performance_schema')
   GROUP BY c.table_schema, c.table_name"""
-_REDIS_KEYS = """local lines = { }
+_REDIS_KEYS = r"""local lines, hex, tab = { }, { }, string.char(9)
+for byte = 0, 255 do hex[string.char(byte)] = string.format("%02x", byte) end
+local function printable(value)
+  if type(value) == "table" then
+    local copy = { }
+    for name, inner in pairs(value) do copy[printable(name)] = printable(inner) end
+    return copy
+  end
+  if type(value) == "string" and value:find("[^ -~]") then return "\\x" .. value:gsub(".", hex) end
+  return value
+end
 local reads = { string = { "MGET" }, hash = { "HGETALL" }, set = { "SMEMBERS" }, list = { "LRANGE", 0, -1 },
   zset = { "ZRANGE", 0, -1, "WITHSCORES" }, stream = { "XRANGE", "-", "+" }, ["ReJSON-RL"] = { "JSON.GET" } }
 for database = 0, 15 do
   redis.call("SELECT", database)
+  lines[#lines + 1] = ARGV[4] .. tab .. database
   for _, key in ipairs(redis.call("KEYS", "*")) do
     local kind = redis.call("TYPE", key).ok
     local read = reads[kind] or { "DUMP" }
@@ -51,9 +68,10 @@ for database = 0, 15 do
       for at = 1, #values, 2 do named[values[at]] = values[at + 1] end
       values = { named }
     end
+    local seconds = redis.call("TTL", key)
+    local lifetime = ARGV[seconds < 0 and 1 or seconds <= 86400 and 2 or 3]
     for _, value in ipairs(values) do
-      local table = ARGV[redis.call("TTL", key) < 0 and 1 or 2]
-      lines[#lines + 1] = table .. string.char(9) .. cjson.encode({ key = key, value = value })
+      lines[#lines + 1] = lifetime .. tab .. cjson.encode(printable({ key = key, value = value }))
     end
   end
 end
@@ -146,7 +164,7 @@ def _mysql(servers: tuple[str, ...], wanted: Wanted) -> KnownServer:
     package = "MySQL or MariaDB, for example with `apt-get install mariadb-server`"
     server = _program(package, *servers)
     options = "--no-defaults --protocol=socket -S {server_dir}/socket -u root --default-character-set=utf8mb4 -BNr"
-    client = f"{_program(package, 'mariadb', 'mysql')} {options} {database}"
+    client = f"{_program(package, 'mariadb', 'mysql')} {options} --max-allowed-packet=1G {database}"
     return KnownServer(
         address=f"mysql://{user}@{LOOPBACK}:{{port}}/{database}",
         command=f"{_own_program('mysql')} {server} {{server_dir}} {{port}} {user} {database}",
@@ -178,13 +196,14 @@ def _redis(_: Wanted) -> KnownServer:
     package = "Redis, for example with `apt-get install redis-server`"
     server = _program(package, "redis-server", "valkey-server")
     client = f"{_program(package, 'redis-cli', 'valkey-cli')} -h {LOOPBACK} -p {{port}}"
+    script = shlex.join(["EVAL", _REDIS_KEYS, "0", LASTING_KEY, EXPIRING_KEY, LONG_LIVED_KEY, DATABASE])
     return KnownServer(
         address=f"redis://{LOOPBACK}:{{port}}/0",
         # In a folder of its own, it neither loads nor replaces a dump.rdb of the user's.
         command=f"{server} --bind {LOOPBACK} --port {{port}} --save '' --dir {{server_dir}}",
         ready=f"{client} ping",
         client=f"{client} --pipe",
-        dump=f"{client} -e --raw {shlex.join(['EVAL', _REDIS_KEYS, '0', LASTING_KEY, EXPIRING_KEY])}",
+        dump=f"{client} -e --raw {script}",
     )
 
 

@@ -77,6 +77,7 @@ class ScriptRecord:
     has_spare: it starts a further instance.
     halted_by: the instance that has exited with an error where that is a right outcome.
     dead_letter: the service that must set the unusual input aside, and the topic for that; or nothing.
+    keepers: all places that keep that input without the fault.
     """
 
     disturbed_us: int | None = None
@@ -85,6 +86,7 @@ class ScriptRecord:
     unusual: UnusualRecord | None = None
     halted_by: int | None = None
     dead_letter: Sequence[str] = ()
+    keepers: Sequence[str] = ()
 
 
 @dataclass(frozen=True, slots=True)

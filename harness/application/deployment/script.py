@@ -76,6 +76,7 @@ class Script(NamedTuple):
     service: the one that it tests.
     unusual, topic: the input that is to be among the first burst for that topic.
     dead_letters: the topic in which the service must set that input aside, or nothing.
+    keepers: all places that keep that input without the fault.
     """
 
     steps: Sequence[ScriptStep] = ()
@@ -84,6 +85,7 @@ class Script(NamedTuple):
     unusual: Unusual | None = None
     topic: str = ""
     dead_letters: str = ""
+    keepers: Sequence[str] = ()
 
     @property
     def has_spare(self) -> bool:
@@ -110,14 +112,17 @@ def script_to_json(script: Script) -> Sequence[Any]:
     """Return the script as nested sequences."""
     steps = [step._replace(faults=faults_to_json(step.faults)) for step in script.steps]
     data = [steps, script.service, script.restart, script.unusual and script.unusual.name, script.topic]
-    return [*data, script.dead_letters] if script.dead_letters else data
+    return [*data, script.dead_letters, *script.keepers] if script.dead_letters else data
 
 
 def script_from_json(data: Sequence[Any], kinds: Mapping[str, Unusual]) -> Script:
     """Return a script that JSON has turned into lists. Raises KeyError, TypeError or ValueError for other data."""
-    steps, service, restart, unusual, topic, *dead_letters = data
+    steps, service, restart, unusual, topic, *aside = data
     read = [
         ScriptStep(Action(action), int(amount_us), faults_from_json(faults), *map(int, rest))
         for action, amount_us, faults, *rest in steps
     ]
-    return Script(read, str(service), Restart(restart), unusual and kinds[unusual], str(topic), *map(str, dead_letters))
+    dead_letters, *keepers = map(str, aside or [""])
+    return Script(
+        read, str(service), Restart(restart), unusual and kinds[unusual], str(topic), dead_letters, tuple(keepers)
+    )

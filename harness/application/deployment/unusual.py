@@ -5,6 +5,7 @@ import hashlib
 from collections.abc import Callable
 from dataclasses import dataclass
 
+from fencepost.harness.application.effects.items import GARBAGE
 from fencepost.harness.wire.codec.batches import ClientRecord
 from fencepost.harness.wire.payloads import framing
 
@@ -37,6 +38,14 @@ def without_fields(record: ClientRecord) -> ClientRecord:
     body = framing.unframed(value)[1] if framing.is_framed(value) else value
     is_object = body.lstrip().startswith(b"{") and body.rstrip().endswith(b"}")
     return record._replace(value=value.removesuffix(body) + b"{}") if is_object else record
+
+
+def _unparsable(record: ClientRecord) -> ClientRecord:
+    return record._replace(value=GARBAGE)
+
+
+NO_FIELDS = Unusual("no-fields", without_fields)
+UNPARSABLE = Unusual("unparsable", _unparsable)
 
 
 def enlarged(record: ClientRecord, size_bytes: int) -> ClientRecord:

@@ -59,7 +59,11 @@ class Discovery:
         """Each consumer with each place that shows its work."""
         effects = self.effects or ExpectedEffects()
         pairs = ((consumer, place) for consumer in effects.consumers for place in effects.places_of(consumer))
-        return [(consumer, place) for consumer, place in pairs if Demands().is_work(place)]
+        return [
+            (consumer, place)
+            for consumer, place in pairs
+            if Demands().is_work(place) and consumer not in effects.rejected
+        ]
 
     @property
     def pipelines(self) -> list[Pipeline]:

@@ -44,7 +44,9 @@ def _effect_lines(deployment: Deployment, seen: Discovery) -> Iterator[str]:
     states = {state.place for state in seen.effects.states}
     for consumer in seen.effects.consumers:
         places = [place for own, place in seen.work if own == consumer]
-        if not places:
+        if consumer in seen.effects.rejected:
+            yield comment(f"It seems that {consumer} rejects its input. Give the feed a real sample.")
+        elif not places:
             yield comment(f"No lasting effect of {consumer} was found.")
         elif new := [place for place in places if place not in said and expected.effects.of(place) is None]:
             yield comment(f"The effects of {consumer}.")

@@ -4,74 +4,79 @@ Whether an input is lost or repeated is left to the checker, which gets each pla
 reach the history, so they are compared here.
 """
 
-import re
+from collections import Counter
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass
 from functools import cached_property
 
-from fencepost.checkers.kafka.application.effects import Difference, FoundPipeline, Severity, effects_line
-from fencepost.harness.application.effects.expected import EACH, Consumer, Effect, ExpectedEffects, State, values_in
-from fencepost.harness.application.effects.places import Demand, Demands, Kind, is_for_failures, kind_of, name_of
-from fencepost.harness.application.effects.traces import REQUESTS, Traces
+from fencepost.checkers.kafka.application.effects import (
+    Difference,
+    FoundPipeline,
+    PartialRequest,
+    Severity,
+    both_answers,
+    effects_line,
+)
+from fencepost.harness.application.effects.accounts import ConsumerAccounts, RunView
+from fencepost.harness.application.effects.expected import EACH, Consumer, Effect, State, values_in
+from fencepost.harness.application.effects.places import Demand, Kind, kind_of, name_of
+from fencepost.harness.application.effects.traces import Traces
 from fencepost.histories.plurals import count
 
-#: A row that is left in such a place is unfinished work, or only a report.
-_NO_DEAD_LETTERS = re.compile(
-    r"(?i)(?<![a-z])(?:outbox|inbox|progress|locks?|leases?|claims?|retry|retries|logs?)(?![a-z])"
-)
 
+class Comparison(RunView):
+    """Decides from the accounts of the inputs what each difference from the controls means."""
 
-@dataclass(frozen=True)
-class Comparison:
-    """One run beside what the controls have shown.
+    def pipelines(self, hashed: Callable[[int], str], before_stop: Traces | None = None) -> Iterator[FoundPipeline]:
+        """Yield one for each expected effect, and for each doubt.
 
-    read_topics: those that the application consumes.
-    spoilt: the inputs that Fencepost has damaged, which need no effect.
-    has_odd_input: Fencepost has changed, deleted or moved input on purpose, so values may rightly differ.
-    """
-
-    expected: ExpectedEffects
-    traces: Traces
-    demands: Demands
-    read_topics: frozenset[str] = frozenset()
-    spoilt: frozenset[int] = frozenset()
-    has_odd_input: bool = False
-
-    def pipelines(self, hashed: Callable[[int], str]) -> Iterator[FoundPipeline]:
-        """Yield one for each expected effect. `hashed` gives the id of an input."""
+        hashed: gives the id of an input.
+        before_stop: the places when Fencepost decided to stop the application.
+        """
         for effect in self.expected.effects:
-            reached = effect.reached(self.traces)
-            given = self.traces.given(effect.consumer.source)
-            is_counted = self._is_counted(effect)
-            yield FoundPipeline(
-                service=effect.consumer.service,
-                source=effect.consumer.source,
-                place=effect.place,
-                topic=name_of(effect.place) if kind_of(effect.place) is Kind.TOPIC else None,
-                outputs={
-                    hashed(number): [
-                        item.position if effect.has_order else None for item in (items if is_counted else items[:1])
-                    ]
-                    for number, items in sorted(reached.items())
-                },
-                most=effect.most,
-                optional=list(map(hashed, sorted(given.keys() - effect.due(self.traces)))),
-                spoilt=list(map(hashed, sorted(self.spoilt))),
-                aside={hashed(number): place for number, place in sorted(self._aside(effect.consumer).items())},
-                missing=self._if_missing(effect),
+            accounts = self._accounts[effect.consumer]
+            missing = {number for number in self.missing(effect) if not accounts.inputs[number].has_failed}
+            doubt = accounts.doubt_about(effect, missing)
+            late = effect.reached(self.traces).keys() - effect.reached(before_stop or self.traces).keys()
+            yield self._pipeline(effect, hashed)._replace(
+                missing=self._if_missing(effect, bool(doubt)),
                 extra=self._if_extra(effect),
+                doubt=doubt,
+                may_be_optional=bool(missing and accounts.holder_of(missing))
+                and not any(map(self.is_required, effect.places)),
+                after_stop=list(map(hashed, sorted(late))),
             )
+        for effect, question in self.expected.doubts:
+            yield self._pipeline(effect, hashed)._replace(missing=Severity.NOTE, extra=Severity.NOTE, question=question)
+
+    def partial_requests(self, hashed: Callable[[int], str]) -> Iterator[PartialRequest]:
+        """Yield the failed requests that have some of their effects."""
+        for accounts in self._accounts.values():
+            for number, missing in self._unmatched(accounts)[0].items():
+                reached = accounts.inputs[number].reached & accounts.inputs[number].due
+                doubtful = {
+                    place for place in reached | missing if not (self.is_required(place) or place in self.declared)
+                }
+                is_violation = bool(reached - doubtful and missing - doubtful)
+                yield PartialRequest(hashed(number), sorted(reached), sorted(missing), is_violation, sorted(doubtful))
 
     def missing(self, effect: Effect) -> set[int]:
         """Return the inputs that have yet to reach a place."""
-        return effect.due(self.traces).difference(
-            effect.reached(self.traces), self._aside(effect.consumer), self.spoilt
-        )
+        accounts = self._accounts[effect.consumer]
+        partial, _ = self._unmatched(accounts)
+        return {
+            number
+            for number in accounts.missing(effect.place)
+            if not accounts.inputs[number].has_failed or effect.place in partial.get(number, ())
+        }
+
+    def awaited(self) -> list[Effect]:
+        """Return the effects for whose missing inputs a run must wait."""
+        return [effect for effect in self.expected.effects if self.counts(effect) or effect.place in self.declared]
 
     def counts(self, expected: Effect | State) -> bool:
         """Return whether a difference there matters. Beside a declared pipeline, only the user can say so."""
         if expected.consumer.is_declared or self.demands.of(expected.consumer.setting) is Demand.OPTIONAL:
-            return self._is_required(expected.place)
+            return self.is_required(expected.place)
         return self.demands.counts(expected.place)
 
     def differences(self) -> Iterator[Difference]:
@@ -80,12 +85,39 @@ class Comparison:
             yield from self._doubtful_dead_letters(effect)
             yield from self._other_items(effect)
             yield from self._further_inputs(effect)
+        for accounts in self._accounts.values():
+            yield from self._stray_effects(accounts)
         for state in self.expected.states:
             if not self.has_odd_input and not state.holds_in(self.traces):
                 yield self._other_state(state)
 
-    def _is_required(self, place: str) -> bool:
-        return self.demands.of(place) is Demand.REQUIRED
+    @cached_property
+    def _accounts(self) -> dict[Consumer, ConsumerAccounts]:
+        return {consumer: ConsumerAccounts(self, consumer) for consumer in self.expected.consumers}
+
+    def _aside(self, consumer: Consumer) -> dict[int, str]:
+        return self._accounts[consumer].aside
+
+    def _pipeline(self, effect: Effect, hashed: Callable[[int], str]) -> FoundPipeline:
+        due = effect.due(self.traces).union(self.stale.get(effect.place, ()))
+        most_items = None if all(map(self._is_counted, (effect, *effect.alternatives))) else 1
+        routes = (effect, *effect.alternatives) if effect.alternatives else ()
+        return FoundPipeline(
+            service=effect.consumer.service,
+            source=effect.consumer.source,
+            place=effect.place,
+            topic=name_of(effect.place) if kind_of(effect.place) is Kind.TOPIC else None,
+            outputs={
+                hashed(number): [item.position if effect.has_order else None for item in items[:most_items]]
+                for number, items in sorted(effect.reached(self.traces).items())
+            },
+            most=effect.most,
+            optional=list(map(hashed, sorted(self.traces.given(effect.consumer.source).keys() - due))),
+            spoilt=list(map(hashed, sorted(self.spoilt))),
+            aside={hashed(number): place for number, place in self._aside(effect.consumer).items()},
+            routes={hashed(number): route.place for route in routes for number in route.reached(self.traces)},
+            keeps_last=effect.keeps_last,
+        )
 
     def _is_counted(self, effect: Effect) -> bool:
         """A repeated call may have an idempotency key, and a repeated log line does no harm."""
@@ -97,14 +129,19 @@ class Comparison:
             usual
         )
 
-    def _if_missing(self, effect: Effect) -> Severity:
+    def _if_missing(self, effect: Effect, is_doubtful: bool) -> Severity:
         if not self.counts(effect):
-            return Severity.NOTE
+            is_open = not (
+                effect.consumer.is_declared or self.demands.of(effect.place) or self.demands.of(effect.consumer.setting)
+            )
+            return Severity.QUESTION if effect.is_long_lived and is_open else Severity.NOTE
+        if is_doubtful and not self.is_required(effect.place):
+            return Severity.QUESTION
         # Which inputs get there may depend on the others, as with an alert at a threshold.
         if effect.only is not None and not self._has_same_input(effect.consumer):
             return Severity.QUESTION
-        if kind_of(effect.place) is Kind.CALLS and not self._is_required(effect.place):
-            others = set(self.expected.places_of(effect.consumer)) - {effect.place}
+        if kind_of(effect.place) is Kind.CALLS and not self.is_required(effect.place):
+            others = set(self.expected.places_of(effect.consumer)) - set(effect.places)
             if any(map(self.demands.is_work, others)):  # the call may be a notification that is meant to be lossy
                 return Severity.QUESTION
         return Severity.VIOLATION
@@ -112,7 +149,7 @@ class Comparison:
     def _if_extra(self, effect: Effect) -> Severity:
         if not self.counts(effect):
             return Severity.NOTE
-        if kind_of(effect.place) is Kind.TOPIC or self._is_required(effect.place):
+        if kind_of(effect.place) is Kind.TOPIC or self.is_required(effect.place):
             return Severity.VIOLATION
         # Beside a place that is right, a row for each attempt may be an audit trail.
         others = [other for other in self.expected.effects if other.consumer == effect.consumer and other is not effect]
@@ -127,61 +164,48 @@ class Comparison:
         has_extra = any(len(reached.get(number, ())) > effect.most * len(records) for number, records in given.items())
         return self.demands.is_work(effect.place) and self._is_counted(effect) and not has_extra
 
+    # --- failed requests ----------------------------------------------------------------------------------------------
+
+    def _unmatched(self, accounts: ConsumerAccounts) -> tuple[dict[int, set[str]], Counter[str]]:
+        """Return the places that each failed request lacks, and how many items in each belong to no request.
+
+        An item may have only an id that the service made. Without a response, nothing need link that to its request,
+        so each such item stands for one that seems to be missing.
+        """
+        failed = {number: account for number, account in accounts.inputs.items() if account.has_failed}
+        own_tokens = {token for fed in self.traces.inputs if failed for token in fed.item.tokens}
+        strays = Counter[str]()
+        for effect in accounts.places_of_requests if failed else ():
+            if all(item.tokens.isdisjoint(own_tokens) for item in self.traces.new.get(effect.place, ())):
+                number = sum(len(self.traces.strays(place)) for place in effect.places) // effect.least
+                strays[effect.place] = number if number <= len(failed) else 0
+        partial = {}
+        for number, account in failed.items():
+            if missing := {place for place in account.missing if not strays[place]}:
+                partial[number] = missing
+            strays -= Counter(account.missing)
+        return partial, strays
+
+    def _stray_effects(self, accounts: ConsumerAccounts) -> Iterator[Difference]:
+        _, strays = self._unmatched(accounts)
+        places = sorted(
+            (effect.place for effect in accounts.places_of_requests if effect.is_for_all), key=strays.__getitem__
+        )
+        if places and (surplus := strays[places[-1]] - strays[places[0]]):
+            what = f"after failed requests, {places[-1]} has {count(surplus, 'item')} for which {places[0]} has none"
+            advice = "put ${id} into a field of the request that reaches both, so that they can be compared"
+            yield Difference(Severity.QUESTION, what, advice)
+
     # --- input that is set aside --------------------------------------------------------------------------------------
-
-    @cached_property
-    def _dead_letter_places(self) -> list[str]:
-        return list(filter(self._takes_dead_letters, self.traces.places))
-
-    def _takes_dead_letters(self, place: str) -> bool:
-        if (demand := self.demands.of(place)) is not None:
-            return demand is Demand.DEAD_LETTERS
-        if kind_of(place) is Kind.FILE or not self.demands.counts(place) or kind_of(place) is Kind.CALLS:
-            return False
-        # An outbox or a place for all inputs is on the usual way. One for some inputs may take others after an error.
-        is_for_some = any(effect.place == place and not effect.is_for_all for effect in self.expected.effects)
-        if place in self.expected.usual_places and not (is_for_some or is_for_failures(place)):
-            return False
-        if self._is_read(place):  # the input must still get to its end from there, unless that only watches failures
-            return is_for_failures(place) and not _NO_DEAD_LETTERS.search(place)
-        return kind_of(place) is Kind.TOPIC or not _NO_DEAD_LETTERS.search(place)
-
-    def _is_read(self, place: str) -> bool:
-        return kind_of(place) is Kind.TOPIC and name_of(place) in self.read_topics
-
-    def _aside(self, consumer: Consumer) -> dict[int, str]:
-        """Return the inputs that this consumer may have set aside, each with the place."""
-        if consumer.source == REQUESTS and self.read_topics:
-            # A dead letter of a later stage says nothing about what the request itself must leave.
-            later = {number for topic in self.read_topics for number in self.traces.given(topic)}
-        else:
-            later = set()
-        found = {}
-        for place in self._dead_letter_places:
-            usual = {
-                number
-                for effect in self.expected.effects
-                if effect.place == place
-                for number in effect.due(self.traces)
-            }
-            for number, items in self.traces.at(place).items():
-                is_own = any(item.writer in (None, consumer.service) for item in items) or consumer.source == REQUESTS
-                if (
-                    is_own
-                    and number not in usual
-                    and number not in later
-                    and place != Kind.TOPIC.place(consumer.source)
-                ):
-                    found[number] = place
-        return found
 
     def _doubtful_dead_letters(self, effect: Effect) -> Iterator[Difference]:
         """A key in Redis may hold dead letters, or a lock that was left. A topic that is read may be for retries."""
         lacking = effect.due(self.traces).difference(effect.reached(self.traces), self.spoilt)
         for place in sorted({place for number, place in self._aside(effect.consumer).items() if number in lacking}):
-            is_doubtful = kind_of(place) not in (Kind.TOPIC, Kind.TABLE) or self._is_read(place)
+            is_doubtful = kind_of(place) not in (Kind.TOPIC, Kind.TABLE) or self.is_read(place)
             if is_doubtful and self.demands.of(place) is None:
                 advice = f"if it is set aside there, add {effects_line(place, Demand.DEAD_LETTERS)}"
+                advice += '; "ignored" makes it a loss'
                 yield Difference(Severity.QUESTION, f"input that is missing in {effect.place} is in {place}", advice)
 
     # --- values -------------------------------------------------------------------------------------------------------
@@ -218,8 +242,10 @@ class Comparison:
     def _further_inputs(self, effect: Effect) -> Iterator[Difference]:
         """A filter that has forgotten its state lets more pass. An input that lacks another effect is set aside."""
         usual = set(self.expected.inputs[effect.consumer.source])
-        if self.has_odd_input or not (
-            self.demands.is_work(effect.place) and usual <= self.traces.given(effect.consumer.source).keys()
+        if (
+            self.has_odd_input
+            or effect.keeps_last
+            or not (self.demands.is_work(effect.place) and usual <= self.traces.given(effect.consumer.source).keys())
         ):
             return
         further = usual.intersection(effect.reached(self.traces))
@@ -258,7 +284,6 @@ class Comparison:
         )
 
     def _difference(self, name: str, what: str, harmless: Demand) -> Difference:
-        advice = f"if that is harmless, add {effects_line(name, harmless)}"
-        if self._is_required(name) or (self.demands.same_values and kind_of(name) is Kind.TOPIC):
-            return Difference(Severity.VIOLATION, what, advice)
-        return Difference(Severity.QUESTION, what, f'{advice}; "required" makes it a violation')
+        if self.is_required(name) or (self.demands.same_values and kind_of(name) is Kind.TOPIC):
+            return Difference(Severity.VIOLATION, what)
+        return Difference(Severity.QUESTION, what, both_answers(name, harmless))

@@ -45,6 +45,9 @@ class Effect(NamedTuple):
     most: the most items for each of its records.
     values: by field, and by input or `EACH`, those on which the controls agree.
     has_order: each input is one record, so the order of the outputs can be checked.
+    alternatives: the places with which it forms one output. Each input reaches just one of them all.
+    keeps_last: only the last input of each key must be there.
+    is_long_lived: its keys expire, but not within a day.
     """
 
     consumer: Consumer
@@ -58,17 +61,29 @@ class Effect(NamedTuple):
     most: int = 1
     values: Mapping[str, Mapping[str, Sequence[str]]] = {}
     has_order: bool = False
+    alternatives: "Sequence[Effect]" = ()
+    keeps_last: bool = False
+    is_long_lived: bool = False
+
+    @property
+    def places(self) -> list[str]:
+        return [self.place, *(other.place for other in self.alternatives)]
 
     @property
     def is_for_all(self) -> bool:
         return self.only is None and self.condition is None
 
+    def applies_to(self, records: Iterable[Item]) -> bool:
+        """Return whether the records of an input meet its condition, if it has one."""
+        return self.condition is None or self.condition[1] in values_in(records).get(self.condition[0], ())
+
     def due(self, traces: Traces) -> set[int]:
         """Return the inputs of a run that must reach it."""
         given = traces.given(self.consumer.source)
+        if self.keeps_last:
+            return {numbers[-1] for numbers in traces.by_key(self.consumer.source)}
         if self.condition is not None:
-            field, value = self.condition
-            return {number for number, records in given.items() if value in values_in(records).get(field, ())}
+            return {number for number, records in given.items() if self.applies_to(records)}
         return set(given) if self.only is None else given.keys() & self.only
 
     def reached(self, traces: Traces) -> dict[int, list[Item]]:
@@ -78,6 +93,9 @@ class Effect(NamedTuple):
             own = [item for item in items if item.writer in self.writers and not self._is_untouched(item)]
             if len(own) > self.earlier:
                 found[number] = own
+        for other in self.alternatives:
+            for number, items in other.reached(traces).items():
+                found.setdefault(number, []).extend(items)
         return found
 
     def _is_untouched(self, item: Item) -> bool:
@@ -103,6 +121,13 @@ class State(NamedTuple):
         return len(items) >= self.least and digest_of(self.place, items, self.fields) == self.digest
 
 
+class Doubt(NamedTuple):
+    """A place that gets only some inputs without faults, with the question about it."""
+
+    effect: Effect
+    question: str
+
+
 class ExpectedEffects(NamedTuple):
     """All that the controls have shown.
 
@@ -111,6 +136,11 @@ class ExpectedEffects(NamedTuple):
     input_us: their amount, if each run must get the same.
     unchecked: the consumers that have nothing to check.
     questions: the reasons why no run can be VALID until the user has answered.
+    doubts: those of the questions that the story of a missing input can explain.
+    names: by location, the name of each place in a database.
+    changing: the places that get any item.
+    rejecting: those that a record reaches which cannot be processed.
+    rejected: the consumers whose input goes only there.
     """
 
     consumers: Sequence[Consumer] = ()
@@ -122,21 +152,37 @@ class ExpectedEffects(NamedTuple):
     input_us: int | None = None
     questions: Sequence[str] = ()
     notes: Sequence[str] = ()
+    doubts: Sequence[Doubt] = ()
+    names: Mapping[str, str] = {}
+    changing: Sequence[str] = ()
+    rejecting: Sequence[str] = ()
+    rejected: Sequence[Consumer] = ()
+
+    def effects_of(self, consumer: Consumer) -> list[Effect]:
+        return [effect for effect in self.effects if effect.consumer == consumer]
 
     def places_of(self, consumer: Consumer) -> list[str]:
-        traced = [effect.place for effect in self.effects if effect.consumer == consumer]
+        traced = [place for effect in self.effects_of(consumer) for place in effect.places]
         return traced + [state.place for state in self.states if state.consumer == consumer]
 
 
 def effects_from_json(data: Sequence[Any]) -> ExpectedEffects:
     """Return what JSON has turned into lists. Raises TypeError or ValueError for other data."""
-    consumers, effects, states, unchecked, *rest = data
-    return ExpectedEffects(
-        [Consumer(*fields) for fields in consumers],
-        [Effect(Consumer(*consumer), *fields) for consumer, *fields in effects],
-        [State(Consumer(*consumer), *fields) for consumer, *fields in states],
-        [Consumer(*fields) for fields in unchecked],
-        *rest,
+    plain = ExpectedEffects(*data)
+    return plain._replace(
+        consumers=[Consumer(*fields) for fields in plain.consumers],
+        effects=list(map(_effect_from_json, plain.effects)),
+        states=[State(*fields)._replace(consumer=Consumer(*fields[0])) for fields in plain.states],
+        unchecked=[Consumer(*fields) for fields in plain.unchecked],
+        doubts=[Doubt(_effect_from_json(effect), question) for effect, question in plain.doubts],
+        rejected=[Consumer(*fields) for fields in plain.rejected],
+    )
+
+
+def _effect_from_json(data: Sequence[Any]) -> Effect:
+    plain = Effect(*data)
+    return plain._replace(
+        consumer=Consumer(*plain.consumer), alternatives=list(map(_effect_from_json, plain.alternatives))
     )
 
 
@@ -159,8 +205,7 @@ def digest_of(place: str, items: Iterable[Item], fields: Sequence[str]) -> str:
     for index, item in enumerate(items):
         kept = {field: DATE.sub("*", text) for field, text in item.fields.items() if column_of(field) in fields}
         row = json.dumps(kept, sort_keys=True)
-        key = tuple(text for field, text in item.fields.items() if field.startswith("key"))
-        rows[(key or row) if kind_of(place) is Kind.TOPIC else index] = row
+        rows[(item.key or row) if kind_of(place) is Kind.TOPIC else index] = row
     return _hash("\n".join(sorted(rows.values())))
 
 

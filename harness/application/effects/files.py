@@ -9,6 +9,7 @@ from collections.abc import Iterator
 from contextlib import closing, suppress
 from pathlib import Path
 
+from fencepost.harness.application.effects.databases import location_of
 from fencepost.harness.application.effects.items import MOST_BYTES, Dump, Item, fields_of, text_of, unpacked
 from fencepost.harness.application.effects.places import Demand, Demands, Kind, pattern_of
 from fencepost.harness.application.effects.reading import documents_in
@@ -27,7 +28,7 @@ _STREAMS_MARK = "kafka-streams-process-metadata"
 class RunFiles:
     """The files of a directory at one moment.
 
-    places: their items.
+    places: their items. A table goes by its location.
     data_files: those that are made for data, even if they are empty.
     unread: by place, why it was not read.
     """
@@ -37,8 +38,6 @@ class RunFiles:
         self.data_files: list[str] = []
         self.unread: dict[str, str] = {}
         self._left_bytes = MOST_BYTES
-        #: table -> pattern of its database's name -> rows
-        self._tables: dict[str, Dump] = {}
         for path in _files_in(directory):
             name = str(path.relative_to(directory))
             is_log = bool(_LOG_NAME.search(name)) and not name.endswith(_DATABASE_SUFFIXES)
@@ -51,9 +50,6 @@ class RunFiles:
                 self._read(path, name, place)
             except (OSError, sqlite3.Error) as error:
                 self.unread[place] = getattr(error, "strerror", None) or str(error)
-        for table, by_database in self._tables.items():
-            for database, rows in by_database.items():
-                self.places[Kind.TABLE.place(f"{database}/{table}" if len(by_database) > 1 else table)] = rows
 
     def _read(self, path: Path, name: str, place: str) -> None:
         with path.open("rb") as file:
@@ -65,7 +61,7 @@ class RunFiles:
             self.data_files.append(pattern_of(name))
         if data.startswith(_SQLITE_HEADER):
             for table, rows in _tables_of(path).items():
-                self._tables.setdefault(table, {}).setdefault(pattern_of(name), []).extend(rows)
+                self.places.setdefault(location_of(Kind.TABLE.place(table), "", pattern_of(name)), []).extend(rows)
             return
         text = text_of(data)
         lines = text.splitlines()

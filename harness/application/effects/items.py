@@ -25,6 +25,9 @@ _TIMESTAMP = re.compile(r"(?:1[6-9]|2[01])\d{8}(?:\d{3}){0,3}")
 _ESCAPE = re.compile(r"%[0-9A-Fa-f]{2}|\\u[0-9A-Fa-f]{4}|\\[nrtx]")
 _ENCODED = re.compile(r"(?:\\x|0x|X')((?:[0-9A-Fa-f]{2}){8,})|([A-Za-z0-9+/_-]{12,})")
 _DEEPEST = 20
+_GARBAGE_TEXT = "fencepost: this value cannot be parsed"
+#: It is not UTF-8, JSON or Protobuf, and lacks the framing of a schema registry.
+GARBAGE = b"\xff\xff{" + _GARBAGE_TEXT.encode()
 _LONGEST_TOKEN = 128
 
 
@@ -35,12 +38,14 @@ class Item:
     context: further text that may name its input, such as headers or a file's name. It is never compared.
     writer: the service that has written it, if that is known.
     position: `BATCH#INDEX` of a record.
+    is_long_lived: it is a key that expires, but not within a day.
     """
 
     fields: Mapping[str, str]
     context: str = ""
     writer: str | None = None
     position: str | None = None
+    is_long_lived: bool = False
 
     @cached_property
     def tokens_by_field(self) -> dict[str, set[str]]:
@@ -53,6 +58,16 @@ class Item:
     @cached_property
     def context_tokens(self) -> set[str]:
         return tokens_in(self.context)
+
+    @cached_property
+    def key(self) -> tuple[str, ...]:
+        """The key of a record; empty if it has none."""
+        return tuple(text for field, text in self.fields.items() if field.startswith("key"))
+
+    @property
+    def batch(self) -> str:
+        """The name of a record's batch."""
+        return (self.position or "").partition("#")[0]
 
     @cached_property
     def content(self) -> tuple[object, ...]:
@@ -73,6 +88,13 @@ def tokens_in(text: str) -> set[str]:
                 tokens.add(word.replace("-", "").lower())
                 tokens.update(() if "-" in word else _NUMBER.findall(word))
     return {token for token in tokens if not _TIMESTAMP.fullmatch(token)}
+
+
+def has_garbage(item: Item) -> bool:
+    """Return whether an item has the value `GARBAGE`, which has no token."""
+    return any(
+        _GARBAGE_TEXT in plain for text in (item.context, *item.fields.values()) for plain in (text, *_decoded(text))
+    )
 
 
 def without_tokens(text: str) -> str:

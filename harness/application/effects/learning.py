@@ -6,13 +6,15 @@ is its effect. Otherwise the row that an API stores would hide that the consumer
 """
 
 import math
+import re
 from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 
-from fencepost.checkers.kafka.application.effects import effects_line
+from fencepost.checkers.kafka.application.effects import both_answers, effects_line
 from fencepost.harness.application.effects.expected import (
     EACH,
     Consumer,
+    Doubt,
     Effect,
     ExpectedEffects,
     State,
@@ -27,10 +29,19 @@ from fencepost.harness.application.effects.places import (
     Demands,
     Kind,
     is_for_failures,
+    is_for_unfinished_work,
     kind_of,
     matches,
 )
+from fencepost.harness.application.effects.routing import (
+    alternatives_of,
+    can_forget,
+    is_decided_by_reader,
+    keeps_last_of_each_key,
+)
 from fencepost.harness.application.effects.traces import REQUESTS, Traces
+
+_SHORT_NUMBER = re.compile(r"-?\d{1,7}(?:\.\d+)?")
 
 
 class Stage(NamedTuple):
@@ -60,6 +71,8 @@ class Control(NamedTuple):
 
     passed: the places in which an input was seen while it ran.
     stages: only the second has them.
+    names: as those of `ExpectedEffects`.
+    late_us: how long its last effect came after its work in Kafka.
     """
 
     traces: Traces
@@ -68,6 +81,8 @@ class Control(NamedTuple):
     input_us: int = 0
     passed: frozenset[str] = frozenset()
     stages: Sequence[Stage] = ()
+    names: Mapping[str, str] = {}
+    late_us: int = 0
 
 
 def learn(first: Control, second: Control, demands: Demands) -> ExpectedEffects:
@@ -85,6 +100,9 @@ class _Learner:
         self._states: list[State] = []
         #: The places that a consumer changes in a way that cannot be predicted, each with the reason.
         self._unsteady: dict[tuple[Consumer, str], str] = {}
+        #: The places with tokens for which no rule says which inputs they get.
+        self._partial: list[Effect] = []
+        self._doubts: list[Doubt] = []
         self._questions: list[str] = []
         self._notes: list[str] = []
 
@@ -103,6 +121,7 @@ class _Learner:
                         self._unsteady[stage.consumer, place] = "is optional"
                 elif self._demands.counts(place) and kind_of(place) not in (Kind.CALLS, Kind.QUERIES):
                     self._learn_state(stage, place)
+            self._learn_alternatives(stage.consumer)
         found = ExpectedEffects(self._first.consumers, self._effects, self._states)
         unchecked = [
             consumer for consumer in found.consumers if not (consumer.is_declared or self._is_checked(consumer, found))
@@ -114,6 +133,9 @@ class _Learner:
         )
         return found._replace(
             unchecked=unchecked,
+            doubts=self._doubts,
+            names={**self._second.names, **self._first.names},
+            changing=sorted({place for traces in self._both for place, items in traces.new.items() if items}),
             usual_places=sorted(traced | self._first.passed | self._second.passed),
             inputs={consumer.source: sorted(self._first.traces.given(consumer.source)) for consumer in found.consumers},
             input_us=self._first.input_us if needs_same_input else None,
@@ -138,15 +160,69 @@ class _Learner:
         is_required = self._demands.of(place) is Demand.REQUIRED
         if (rule is None or rule.only is not None) and self._is_aggregate(place):
             self._learn_state(stage, place)
+        elif keeps_last_of_each_key(effect, self._first.traces):
+            self._learn_last_inputs(stage, effect)
         elif self._keeps_only_the_last(effect):
             if is_required:
                 self._learn_state(stage, place)
             else:
                 self._unsteady[consumer, place] = "keeps only the last inputs, so it cannot show the loss of others"
-        elif rule is not None or is_required:
-            self._effects.append(self._with_details(rule or effect))
+        elif rule is not None and (rule.is_for_all or not is_decided_by_reader(effect, self._both)):
+            self._effects.append(self._with_details(rule))
         else:
-            self._unsteady[consumer, place] = "gets only some inputs, and not always the same"
+            self._partial.append(effect)
+
+    def _learn_last_inputs(self, stage: Stage, effect: Effect) -> None:
+        """A number beside the last input may be a sum over the earlier ones, so it is compared as a state."""
+        traces, place = self._first.traces, effect.place
+        detailed = self._with_details(effect)
+        self._effects.append(detailed._replace(keeps_last=True, values={}))
+        self._notes.append(
+            f"{place} keeps the last input of each key, so the loss of an earlier one does not show there"
+        )
+        given = traces.given(effect.consumer.source)
+        if any(
+            field in detailed.values and _SHORT_NUMBER.fullmatch(text) and text not in given[number][-1].fields.values()
+            for number, items in effect.reached(traces).items()
+            if number in given
+            for field, text in items[0].fields.items()
+        ):
+            self._learn_state(stage, place)
+            self._unsteady.pop((effect.consumer, place), None)
+
+    def _learn_alternatives(self, consumer: Consumer) -> None:
+        """Join the places that together get each input once. One that is left over must get all, or is a question."""
+        partial = [effect for effect in self._partial if effect.consumer == consumer]
+        by_reader = {effect.place for effect in partial if is_decided_by_reader(effect, self._both)}
+        ends = [
+            effect
+            for effect in (
+                *partial,
+                *(known for known in self._effects if known.consumer == consumer and not known.is_for_all),
+            )
+            if self._demands.counts(effect.place)
+            and not (effect.place in by_reader or is_for_unfinished_work(effect.place))
+        ]
+        joined: set[str] = set()
+        for effect in sorted(partial, key=lambda effect: not self._demands.is_work(effect.place)):
+            if effect.place in joined:
+                continue
+            if effect in ends and (others := alternatives_of(effect, ends, self._both)):
+                self._effects.append(self._with_details(effect._replace(alternatives=others)))
+                joined.update(other.place for other in others)
+            elif self._demands.of(effect.place) is Demand.REQUIRED:
+                self._effects.append(self._with_details(effect))
+            else:
+                shares = (
+                    f"{len(effect.due(traces).intersection(effect.reached(traces))):,} of {len(effect.due(traces)):,}"
+                    for traces in self._both
+                )
+                how = (
+                    "their partition or its reader decides which"
+                    if effect.place in by_reader
+                    else "not always the same"
+                )
+                self._unsteady[consumer, effect.place] = f"gets only some inputs ({', then '.join(shares)}), and {how}"
 
     def _is_late_work(self, effect: Effect, given: set[int]) -> bool:
         """Whether an earlier consumer owes these very items. It may have flushed the last of them only now."""
@@ -187,8 +263,12 @@ class _Learner:
         """Whether later inputs replace earlier ones, as in an upsert on a few keys."""
         given = sorted(self._first.traces.given(effect.consumer.source))
         reached = effect.reached(self._first.traces).keys() & given
-        can_replace = kind_of(effect.place) not in (Kind.TOPIC, Kind.CALLS)
-        return can_replace and len(given) > 1 and given[-1] in reached and min(reached) >= given[len(given) // 2]
+        return (
+            can_forget(effect.place)
+            and len(given) > 1
+            and given[-1] in reached
+            and min(reached) >= given[len(given) // 2]
+        )
 
     def _with_details(self, effect: Effect) -> Effect:
         sizes = []
@@ -201,7 +281,8 @@ class _Learner:
         return effect._replace(
             least=min((items for items, _ in sizes), default=1),
             most=max((math.ceil(items / records) for items, records in sizes), default=1),
-            values=_agreed_values(*values),
+            values={} if effect.alternatives else _agreed_values(*values),
+            is_long_lived=any(item.is_long_lived for item in self._first.traces.new.get(effect.place, ())),
             has_order=not effect.earlier and all(records == 1 for _, records in sizes),
         )
 
@@ -248,8 +329,13 @@ class _Learner:
             if has_work and not any(traces.at(place) for traces in self._both):
                 self._notes.append(f"{place} was not checked, because it {unsteady[place]}")
             else:
-                line = effects_line(place, Demand.OPTIONAL)
-                self._questions.append(f"without faults, {place} {unsteady[place]}; if that is right, add {line}")
+                question = f"without faults, {place} {unsteady[place]}"
+                partial = [effect for effect in self._partial if (effect.consumer, effect.place) == (consumer, place)]
+                otherwise = (
+                    f"if that is right, add {effects_line(place, Demand.OPTIONAL)}; otherwise check it with verify"
+                )
+                self._questions.append(f"{question}; {both_answers(place) if partial else otherwise}")
+                self._doubts += [Doubt(effect, self._questions[-1]) for effect in partial]
         around = self._first.services.get(consumer.service, Surroundings())
         if has_work:
             self._ask_about_hidden_calls(around)
@@ -275,6 +361,8 @@ class _Learner:
             parts.append(f"it logged: {around.error}")
         if places:
             parts.append(f"its input reaches only {', '.join(places)}")
+            if any(map(is_for_failures, places)):
+                parts.append("if it rejects that input, give the feed a real sample")
             parts.append(f"if that is its work, add {effects_line(places[0], Demand.REQUIRED)}")
         else:
             parts.append(f"if that is right, add {effects_line(consumer.setting, Demand.IGNORED)}")
@@ -309,7 +397,8 @@ class _Learner:
             if not any(matches(place, name) for place in checked):
                 line = effects_line(name, Demand.OPTIONAL)
                 self._questions.append(
-                    f"{name} is required, but shows no steady effect of the input; if that is right, write {line}"
+                    f"{name} is required, but shows no steady effect of the input; if the input should get there, "
+                    f"correct the service or the feed's sample; if not, write {line}"
                 )
         for place in filter(self._demands.is_work, self._first.traces.places):
             if not self._second.traces.at(place):

@@ -1,15 +1,15 @@
 """All that one run has shown of its input, and what the checker gets of that."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping, Sequence, Set
 from dataclasses import dataclass
 
 from fencepost.checkers.kafka.application.effects import Difference, FoundEffects, Severity
 from fencepost.harness.application.effects.comparing import Comparison
 from fencepost.harness.application.effects.expected import ExpectedEffects
-from fencepost.harness.application.effects.items import Item
+from fencepost.harness.application.effects.items import Item, has_garbage
 from fencepost.harness.application.effects.learning import Control
-from fencepost.harness.application.effects.places import Demands
-from fencepost.harness.application.effects.traces import REQUESTS
+from fencepost.harness.application.effects.places import Demand, Demands, Kind, is_for_unfinished_work, kind_of
+from fencepost.harness.application.effects.traces import REQUESTS, Traces
 from fencepost.harness.wire.contents import ContentSpec
 
 
@@ -20,7 +20,9 @@ class Observation:
     control: what can be learnt from it, if it had no faults.
     batches: the key and the item of each record that was sent, committed or not.
     accepted_us: by input, when its request was answered with success.
-    The other fields are those of a `Comparison`.
+    before_stop: the places when Fencepost decided to stop the application, if it had waited for them.
+    has_bad_record: the run had a record that needs no output.
+    The other fields are those of a `RunView`.
     """
 
     control: Control
@@ -30,11 +32,43 @@ class Observation:
     read_topics: frozenset[str]
     spoilt: frozenset[int]
     has_odd_input: bool
+    declared: frozenset[str]
+    stale: Mapping[str, Set[int]]
+    before_stop: Traces | None
+    has_bad_record: bool
 
     def compared(self, expected: ExpectedEffects) -> Comparison:
         return Comparison(
-            expected, self.control.traces, self.demands, self.read_topics, self.spoilt, self.has_odd_input
+            expected,
+            self.control.traces,
+            self.demands,
+            self.read_topics,
+            self.spoilt,
+            self.has_odd_input,
+            self.declared,
+            self.stale,
         )
+
+    def keepers(self, expected: ExpectedEffects) -> list[str]:
+        """Return the lasting places that have set the bad record aside.
+
+        Without its value it may have no token. Then its place is one that nothing changes in the controls.
+        """
+        traces = self.control.traces
+        keepers = []
+        for place, items in traces.new.items():
+            is_final = self.demands.of(place) is Demand.DEAD_LETTERS or not is_for_unfinished_work(place)
+            is_input = kind_of(place) is Kind.TOPIC and all(item.writer is None for item in items)
+            if not (self.has_bad_record and items and is_final and self.demands.counts(place)) or is_input:
+                continue
+            is_new = bool(expected.consumers) and place not in expected.changing
+            has_record = not self.spoilt.isdisjoint(traces.at(place)) or any(map(has_garbage, items))
+            is_for_all = 2 * len(traces.at(place)) > len(traces.inputs)
+            if not is_for_all and (
+                has_record or ((is_new or not self.demands.is_work(place)) and traces.strays(place))
+            ):
+                keepers.append(place)
+        return sorted(keepers)
 
     def found(self, expected: ExpectedEffects, spec: ContentSpec) -> FoundEffects:
         """Return the effects for the history's header, which has only hashes."""
@@ -47,7 +81,9 @@ class Observation:
             notes += [f"{state.place} is not compared after unusual input" for state in states]
             states.clear()
         return FoundEffects(
-            pipelines=list(comparison.pipelines(ids.__getitem__)),
+            pipelines=list(comparison.pipelines(ids.__getitem__, self.before_stop)),
+            partial=list(comparison.partial_requests(ids.__getitem__)),
+            keepers=self.keepers(expected),
             differences=[
                 *(Difference(Severity.QUESTION, question) for question in expected.questions),
                 *dict.fromkeys(comparison.differences()),

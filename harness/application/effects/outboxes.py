@@ -11,7 +11,7 @@ def held_inputs(observation: Observation, expected: ExpectedEffects) -> list[str
     A row in another table promises nothing: a service that stores an order and then sends it has no relay.
     """
     traces = observation.control.traces
-    transient = set(expected.usual_places).difference(effect.place for effect in expected.effects)
+    transient = set(expected.usual_places).difference(place for effect in expected.effects for place in effect.places)
     held = {
         number
         for place in traces.places
@@ -19,9 +19,7 @@ def held_inputs(observation: Observation, expected: ExpectedEffects) -> list[str
         for number in traces.at(place)
     }
     comparison = observation.compared(expected)
-    topics = [
-        effect for effect in expected.effects if kind_of(effect.place) is Kind.TOPIC and comparison.counts(effect)
-    ]
+    topics = [effect for effect in comparison.awaited() if kind_of(effect.place) is Kind.TOPIC]
     # What a later stage loses has left the outbox.
     written = {name_of(effect.place) for effect in topics}
     missing = {

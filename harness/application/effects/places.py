@@ -15,8 +15,12 @@ INTERNAL_TOPIC = re.compile(r"^__|changelog|repartition")
 _FOR_FAILURES = re.compile(
     r"(?i)(?<![a-z])(?:dlq|dlt|dead(?:letters?)?|retry|retries|errors?|failed|failures|invalid)(?![a-z])"
 )
+_FOR_UNFINISHED_WORK = re.compile(
+    r"(?i)(?<![a-z])(?:outbox|inbox|progress|locks?|leases?|claims?|retry|retries|logs?)(?![a-z])"
+)
 _VARIABLE = re.compile(rf"{UUID}|[\w.+-]+@[\w.-]+|[A-Za-z]*\d[A-Za-z\d]*|\b[a-f]{{8,}}\b")
 _LONGEST_NAME = 200
+_DATABASE = re.compile(r"(?<=^table:)[^#]*/|(?<=^redis:|^cache:)(?:[^/]+/)?\d+/")
 
 
 class Kind(StrEnum):
@@ -67,9 +71,20 @@ def is_for_failures(name: str) -> bool:
     return bool(_FOR_FAILURES.search(name))
 
 
+def is_for_unfinished_work(place: str) -> bool:
+    """Return whether a place is so named that an input which is left there is still in work, or only reported."""
+    return bool(_FOR_UNFINISHED_WORK.search(place))
+
+
+def without_database(place: str) -> str:
+    """Return `table:orders` for `table:shop/orders`."""
+    return _DATABASE.sub("", place)
+
+
 def matches(place: str, name: str) -> bool:
     """A single star is part of a place's name, so that `redis:order:*` says nothing about `redis:order:*:lock`."""
-    return fnmatchcase(place, "*".join(map(glob.escape, name.split("**"))))
+    pattern = "*".join(map(glob.escape, name.split("**")))
+    return fnmatchcase(place, pattern) or fnmatchcase(without_database(place), pattern)
 
 
 class Demands(NamedTuple):
@@ -85,7 +100,8 @@ class Demands(NamedTuple):
     def of(self, place: str) -> Demand | None:
         """Return what the user has said about a place or a field. Its exact name wins over wildcards."""
         matching = (demand for name, demand in self.given if ("#" in name) == ("#" in place) and matches(place, name))
-        return dict(self.given).get(place) or next(matching, None)
+        exact = dict(self.given)
+        return exact.get(place) or exact.get(without_database(place)) or next(matching, None)
 
     def counts(self, place: str) -> bool:
         """Return whether a difference in this place matters for the verdict."""

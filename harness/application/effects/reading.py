@@ -2,10 +2,10 @@
 
 import json
 import re
-from collections.abc import Iterator
 from contextlib import suppress
 
-from fencepost.harness.application.effects.items import Item, fields_of, text_of, without_tokens
+from fencepost.harness.application.effects.databases import location_of
+from fencepost.harness.application.effects.items import Dump, Item, fields_of, text_of, without_tokens
 from fencepost.harness.application.effects.places import Kind, pattern_of
 from fencepost.harness.wire.codec.batches import ClientRecord
 from fencepost.harness.wire.payloads.coding import decode
@@ -14,9 +14,15 @@ from fencepost.harness.wire.payloads.schemas import Format, KnownSchemas, Payloa
 #: They stand for the table in a dump of Redis.
 LASTING_KEY = "(key)"
 EXPIRING_KEY = "(expiring)"
+LONG_LIVED_KEY = "(long-lived)"
+#: With a tab and a name, they begin the rows of a database, and say that a table exists.
+DATABASE = "(database)"
+TABLE = "(table)"
+_DATABASE = re.compile(rf"(?:{re.escape(DATABASE)}\t|\\connect |USE `)(.{{1,200}}?)(?:`;)?")
 _ROW = re.compile(r"([^\t]{1,200})\t(\{.*)")
 _INSERT = re.compile(r"INSERT INTO ([^\s(]{1,200})(.*)")
 _COPY = re.compile(r"COPY (\S{1,200}) .*FROM stdin;")
+_BINARY_TEXT = re.compile(r'(?<!\\)"\\\\x((?:[0-9a-f]{2})++)"')
 _HTTP_REQUEST = re.compile(rb"([A-Z]{3,7}) ([^\s?]+)\S* HTTP/1")
 _HTTP_ERROR = re.compile(rb"HTTP/1\.\d [45]")
 
@@ -55,16 +61,19 @@ def _fields_of_line(line: str) -> dict[str, str]:
     return fields_of(line if line.startswith(("{", "[")) else re.split(r"[,;|\t]", line.strip()))
 
 
-def dumped_items(text: str, dependency: str, prefix: str) -> Iterator[tuple[str, Item]]:
-    """Yield the items in the output of a dependency's `dump`, each with its place.
+def read_dump(text: str, dependency: str) -> Dump:
+    """Return the items in the output of a dependency's `dump`. Tables and keys go by their locations."""
+    dump: Dump = {}
+    database = ""
 
-    prefix: goes before the names of its tables.
-    """
+    def items_of(place: str) -> list[Item]:
+        return dump.setdefault(location_of(place, dependency, database), [])
 
-    def table(name: str) -> str:
-        return Kind.TABLE.place(prefix + re.sub(r'["`]|^public\.', "", name))
+    def rows_of(table: str) -> list[Item]:
+        return items_of(Kind.TABLE.place(re.sub(r'["`]|^public\.', "", table)))
 
-    copied: str | None = None
+    copied: list[Item] | None = None
+    declared = set()
     is_sql = False
     others = []
     for line in text.split("\n"):
@@ -72,24 +81,40 @@ def dumped_items(text: str, dependency: str, prefix: str) -> Iterator[tuple[str,
             if line == "\\.":
                 copied = None
             else:
-                yield copied, Item(fields_of(line.split("\t")))
-        elif found := _COPY.fullmatch(line):
-            copied = table(found[1])
+                copied.append(Item(fields_of(line.split("\t"))))
+        elif match := _DATABASE.fullmatch(line):
+            database = match[1]
+        elif line.startswith(f"{TABLE}\t"):
+            declared.add(table := line.partition("\t")[2])
+            rows_of(table)
+        elif match := _COPY.fullmatch(line):
+            copied = rows_of(match[1])
             is_sql = True
-        elif found := _INSERT.fullmatch(line):
-            yield from ((table(found[1]), Item(_fields_of_line(row.strip("();")))) for row in _rows_in(found[2]))
+        elif match := _INSERT.fullmatch(line):
+            rows_of(match[1]).extend(Item(_fields_of_line(row.strip("();"))) for row in _rows_in(match[2]))
             is_sql = True
-        elif (found := _ROW.fullmatch(line)) and found[1] in (LASTING_KEY, EXPIRING_KEY):
-            item = Item(fields_of(found[2]))
-            kind = Kind.REDIS if found[1] == LASTING_KEY else Kind.CACHE
-            yield kind.place(pattern_of(item.fields.get("key", "*"))), item
-        elif found and without_tokens(found[1]) == found[1]:  # else it is the key of the row
-            yield table(found[1]), Item(fields_of(found[2]))
+        elif (match := _ROW.fullmatch(line)) and match[1] in (LASTING_KEY, EXPIRING_KEY, LONG_LIVED_KEY):
+            item = Item(_fields_of_key(match[2]), is_long_lived=match[1] == LONG_LIVED_KEY)
+            kind = Kind.REDIS if match[1] == LASTING_KEY else Kind.CACHE
+            items_of(kind.place(pattern_of(item.fields.get("key", "*")))).append(item)
+        elif match and (match[1] in declared or without_tokens(match[1]) == match[1]):  # else it is the row's key
+            rows_of(match[1]).append(Item(fields_of(match[2])))
         else:
             others.append(line)
     if is_sql:  # the rest is the schema and its sequences, unless a row has a line of its own
         others = [line.strip("(),;") for line in others if line.startswith("(")]
-    yield from ((Kind.DUMP.place(dependency), Item(fields)) for fields in documents_in("\n".join(others)))
+    if documents := documents_in("\n".join(others)):
+        dump[Kind.DUMP.place(dependency)] = list(map(Item, documents))
+    return dump
+
+
+def _fields_of_key(row: str) -> dict[str, str]:
+    """A dump of Redis has each binary text in hex, also where it names a field."""
+
+    def decoded(match: re.Match[str]) -> str:
+        return json.dumps(text_of(bytes.fromhex(match[1])))
+
+    return fields_of(_BINARY_TEXT.sub(decoded, row))
 
 
 def _rows_in(statement: str) -> list[str]:

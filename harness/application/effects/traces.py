@@ -28,13 +28,29 @@ class Input(NamedTuple):
     response: Item | None = None
 
 
+class Delivery(NamedTuple):
+    """The partition of a batch, and the consumer that fetched it."""
+
+    partition: str
+    service: str
+    connection: int
+
+
 class Traces:
     """Where each input is in one dump.
 
     before: the dump from before the first input. Its items are no traces.
+    deliveries: those of each batch, in their order.
     """
 
-    def __init__(self, inputs: Sequence[Input], dump: Dump, before: Dump) -> None:
+    def __init__(
+        self,
+        inputs: Sequence[Input],
+        dump: Dump,
+        before: Dump,
+        deliveries: Mapping[str, Sequence[Delivery]] | None = None,
+    ) -> None:
+        self.deliveries = deliveries or {}
         self.inputs = inputs
         self.dump = dump
         self.before = before
@@ -43,6 +59,8 @@ class Traces:
         self._owner = {token: number for number, tokens in own.items() for token in tokens if uses[token] == 1}
         self._owner_of_item = {fed.response: fed.number for fed in inputs if fed.response is not None}
         new = {place: _without(items, before.get(place, ())) for place, items in dump.items()}
+        #: The items that have come since the first input.
+        self.new = new
         old_tokens = {token for items in before.values() for item in items for token in item.tokens}
         stored = [item for place, items in new.items() if kind_of(place) is not Kind.LOG for item in items]
         self._learn_aliases([*self._owner_of_item, *stored], old_tokens.union(uses))
@@ -63,6 +81,27 @@ class Traces:
         if source != REQUESTS:
             return self.at(Kind.TOPIC.place(source))
         return {fed.number: [fed.item] for fed in self.inputs if fed.response is not None}
+
+    def partition_of(self, record: Item) -> str:
+        """Return the partition of a record; nothing for a request, or if nobody has fetched it."""
+        return next((delivery.partition for delivery in self.deliveries.get(record.batch, ())), "")
+
+    def by_key(self, source: str) -> list[list[int]]:
+        """Return the inputs of each key of a topic, in their order. A key in several partitions has none."""
+        records: dict[tuple[str, ...], list[Item]] = {}
+        for record in self.new.get(Kind.TOPIC.place(source), ()):
+            if record.key:
+                records.setdefault(record.key, []).append(record)
+        # The last record may be a tombstone, which has no token.
+        return [
+            [number for record in own for number in sorted(self.owners(record))]
+            for own in records.values()
+            if self.owners(own[-1]) and len(set(map(self.partition_of, own)) - {""}) < 2
+        ]
+
+    def strays(self, place: str) -> list[Item]:
+        """Return the new items of a place that belong to no input."""
+        return [item for item in self.new.get(place, ()) if not self.owners(item)]
 
     def owners(self, item: Item) -> set[int]:
         """Return the inputs that an item belongs to. A batch has several."""

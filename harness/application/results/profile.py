@@ -59,6 +59,7 @@ class Profile:
     committing: the groups that commit offsets before they are stopped.
     steps: like `points`, by point and instance, and also with the group of a commit and the calls to dependencies.
     dependencies: those that it calls.
+    rejectable: those of them that can reject a call in their own protocol.
     reading: the partitions from which it gets records.
     """
 
@@ -73,6 +74,7 @@ class Profile:
     groups: tuple[WorkingGroup, ...] = ()
     steps: Mapping[tuple[str, int], int] = field(default_factory=dict)
     dependencies: tuple[str, ...] = ()
+    rejectable: tuple[str, ...] = ()
     has_fetch_sessions: bool = False
     reading: tuple[str, ...] = ()
 
@@ -115,6 +117,11 @@ def profile_of(result: ApplicationResult) -> Profile:
         groups=tuple(_working_groups(requests)),
         steps=_steps(requests) + _calls(events),
         dependencies=tuple(sorted({one.key for one in events if isinstance(one, DependencyCall)} - {TOKEN_ENDPOINT})),
+        rejectable=tuple(
+            sorted(
+                {call.key for call in events if isinstance(call, DependencyCall) and call.protocol} - {TOKEN_ENDPOINT}
+            )
+        ),
         has_fetch_sessions=has_fetch_sessions(result.course.processes.requests),
     )
 

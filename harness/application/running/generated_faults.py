@@ -26,7 +26,7 @@ from fencepost.nemesis.generators.registry import Entry
 from fencepost.nemesis.generators.selection import ALL, GENERAL, selected_kinds
 from fencepost.nemesis.generators.steps import CRASH, DISCONNECT, LAG, REQUEST, SILENCE
 from fencepost.nemesis.generators.swarm import Swarm, by_effect
-from fencepost.nemesis.kinds.dependencies import SlowCalls
+from fencepost.nemesis.kinds.dependencies import RejectCalls, SlowCalls
 from fencepost.nemesis.kinds.protocol import EvictFetchSessions, Fail, RefuseLogin, StaleMetadata
 from fencepost.nemesis.schedule.reading import without_dangling
 from fencepost.nemesis.sequences.beyond import BEYOND
@@ -177,7 +177,8 @@ class _Episodes:
             impossible.add(EvictFetchSessions.name)
         of_protocol = [kind for kind in kinds if kind in PROTOCOL_KINDS and kind not in impossible]
         self._of_protocol = [(kind, _PROTOCOL_WEIGHTS.get(kind, 1)) for kind in of_protocol]
-        self._of_calls = [one for one in kinds if one in _CALL_KINDS and profile.dependencies]
+        self._called = dict.fromkeys(_CALL_KINDS, profile.dependencies) | {RejectCalls.name: profile.rejectable}
+        self._of_calls = [kind for kind in kinds if self._called.get(kind)]
         self._allowed = {*self._kinds, *self._of_calls, *of_protocol, *(kind for kind, _ in self._of_instances)}
         if StaleMetadata.name in of_protocol:
             self._allowed.add("shutdown")
@@ -321,7 +322,7 @@ class _Episodes:
         """Hit one of the next calls to a dependency, and perhaps all calls for a while."""
         rng, kind = self._rng, self._rng.choice(self._of_calls)
         fault = Fault(kind, log_uniform(rng, _SESSION_US // 2, self._longest_us), None, self.step(), _PEER)
-        fault = replace(fault, dependency=rng.choice(self._profile.dependencies), call=rng.between(1, 6))
+        fault = replace(fault, dependency=rng.choice(self._called[kind]), call=rng.between(1, 6))
         delay_us = log_uniform(rng, _SESSION_US // 20, self._longest_us) if kind == SlowCalls.name else None
         return [replace(fault, name=context.next_name, times=1 if rng.chance(1, 2) else None, delay_us=delay_us)]
 

@@ -28,6 +28,7 @@ from typing import Any, ClassVar, NamedTuple
 
 from fencepost.harness.application.cluster.feeder import least_us
 from fencepost.harness.application.cluster.live_cluster import DeployedCluster, LiveCluster
+from fencepost.harness.application.cluster.probed_services import Probe
 from fencepost.harness.application.deployment.course import Outputs
 from fencepost.harness.application.deployment.description import Deployment
 from fencepost.harness.application.deployment.scenarios import Occurrence, PlannedFault
@@ -66,6 +67,7 @@ class Run(NamedTuple):
     staged: the consumers to release one by one, with the script's input in reverse.
     reading: the partitions that are read in a run without faults, and so must be here.
     removes_dead_members: a group need not wait for the session of a process that has ended.
+    probes: bad records, which take the place of the feeds' input.
     """
 
     name: str
@@ -82,6 +84,7 @@ class Run(NamedTuple):
     staged: Sequence[Consumer] = ()
     reading: Sequence[str] = ()
     removes_dead_members: bool = False
+    probes: Sequence[Probe] = ()
 
     @property
     def service(self) -> str:
@@ -158,6 +161,7 @@ class Plan:
     reduced_rules: one failure is repeated and shrunk for each violated rule, up to so many rules; None for all.
     cut_off_s: the monotonic time at which its runs are ended, however far they are.
     on_unconfirmed: gets a failure before that is repeated in real time.
+    never: the kinds of unusual input that the user has ruled out, each with its topic.
     """
 
     deployment: Deployment
@@ -173,6 +177,7 @@ class Plan:
     time: Time = field(default_factory=Time)
     cut_off_s: float = math.inf
     on_unconfirmed: Callable[[ApplicationResult], None] | None = None
+    never: frozenset[tuple[str, str]] = frozenset()
 
     @property
     def needs_baseline(self) -> bool:

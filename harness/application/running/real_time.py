@@ -12,6 +12,7 @@ from contextlib import ExitStack, closing
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.harness.application.cluster.fed_input import prepared, reversed_feed
 from fencepost.harness.application.cluster.live_cluster import DeployedCluster, LiveCluster
+from fencepost.harness.application.cluster.probed_services import ProbedServices
 from fencepost.harness.application.cluster.scripted_services import ScriptedServices
 from fencepost.harness.application.cluster.services import RunningServices, create_fed_topics
 from fencepost.harness.application.cluster.staged_services import StagedServices
@@ -107,9 +108,12 @@ def _services_of(run: Run, cluster: LiveCluster, watch: ProgressListener) -> Run
     course = cluster.course
     course.effects = run.effects
     tracer = None
-    if course.expected.finds_effects and (run.effects is None or run.effects.consumers):
+    has_bad_record = bool(run.script and run.script.unusual and run.script.unusual.damage)
+    if course.expected.finds_effects and (run.effects is None or run.effects.consumers or has_bad_record):
         assert isinstance(cluster, DeployedCluster)
         tracer = cluster.trace(run.directory)
+    if tracer is not None and run.probes:
+        return ProbedServices(cluster.server, course, watch, tracer, run.probes)
     if run.script is None:
         return RunningServices(cluster.server, course, watch, tracer)
     if tracer is None or not run.staged:

@@ -1,17 +1,22 @@
 """Makes the second run without faults, which with the first shows the effects of consumers without a pipeline.
 
 If a place without tokens is among them, a third run with less input shows whether its state depends on the input.
+A further short run with bad records shows whether the input was rejected.
 """
 
 from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
 
+from fencepost.harness.application.cluster.probed_services import probes_for
 from fencepost.harness.application.deployment.course import Course
 from fencepost.harness.application.deployment.script import Action, Script, ScriptStep
 from fencepost.harness.application.effects.expected import Consumer, ExpectedEffects
+from fencepost.harness.application.effects.items import text_of, tokens_in
 from fencepost.harness.application.effects.learning import Control, learn
+from fencepost.harness.application.effects.rejections import Probed, unproven, with_rejections
 from fencepost.harness.application.effects.sensitivity import relied_on, with_sensitivity
+from fencepost.harness.application.processes.probe.call_sites import PARSE
 from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.application.running.plan import Plan, Run, Time, run_directory
 from fencepost.harness.runtime.progress_listener import ProgressListener
@@ -39,6 +44,7 @@ def expected_effects(plan: Plan, run: Run, result: ApplicationResult, watch: Pro
         return ExpectedEffects(consumers, unchecked=consumers, questions=[question])
     demands = plan.deployment.expected.effects
     expected = learn(first, course.observed.control, demands)
+    expected = _with_probes(plan, run, result.course, expected, watch)
     if not relied_on(expected, demands):
         return expected
     course = _perform(plan, run, first._replace(input_us=_half_us(result.course)), (), watch).course
@@ -46,6 +52,44 @@ def expected_effects(plan: Plan, run: Run, result: ApplicationResult, watch: Pro
         question = _unfinished(course, "a third run without faults, with half of the input")
         return expected._replace(questions=[*expected.questions, question])
     return with_sensitivity(expected, course.observed.control.traces, demands)
+
+
+def _with_probes(
+    plan: Plan, run: Run, first: Course, expected: ExpectedEffects, watch: ProgressListener
+) -> ExpectedEffects:
+    """A crash or a stall in this run is no finding. It only shows that the service parses its input."""
+    assert first.observed is not None
+    demands, control = plan.deployment.expected.effects, first.observed.control
+    consumers = unproven(expected, demands, plan.deployment.fed)
+    feeds = [
+        feed
+        for feed in first.feeds
+        if feed.endpoint is None and any(consumer.source == feed.topic for consumer in consumers)
+    ]
+    if not (probes := probes_for(feeds, plan.never, 2 * control.late_us)):
+        return expected
+    # The user's checks would only fail at this input.
+    checks = replace(plan.deployment.expected, verify=None)
+    plan = replace(plan, deployment=replace(plan.deployment, expected=checks))
+    with run_directory() as directory:
+        probing = run._replace(script=None, probes=probes, is_quiet=True, directory=Path(directory))
+        course = plan.perform(plan, probing, watch).course
+    if course.observed is None:
+        return expected._replace(
+            questions=[*expected.questions, _unfinished(course, "a further run, with bad records")]
+        )
+    parsing = {
+        record.service
+        for record in course.processes.supervisors
+        if record.exits or record.logged or any(site.act == PARSE for site in record.call_sites)
+    }
+    parts = [
+        part for probe in probes for _, record in probe.records for part in (record.key, *dict(record.headers).values())
+    ]
+    tokens = frozenset(token for part in parts for token in tokens_in(text_of(part or b"")))
+    topics = [topic.name for topic in plan.deployment.cluster.topics if topic.name not in first.observed.read_topics]
+    probed = Probed(course.observed.control.stages, tokens, parsing, topics)
+    return with_rejections(expected, consumers, control, probed, demands)
 
 
 def _half_us(course: Course) -> int:

@@ -1,4 +1,4 @@
-"""The cases of the calls to a dependency. The proxy cannot read them, so they go by their place in a piece of work.
+"""The cases of the calls to a dependency. They go by their place in a piece of work.
 
 The `target` is one service, with its run without faults (`watched`). That run shows how many calls to a dependency,
 such as a database, one record takes. Each of these calls gets a row of cases. A `Blow` is one way to fail it: the call
@@ -9,7 +9,15 @@ import math
 from collections.abc import Iterator
 from dataclasses import replace
 
-from fencepost.harness.application.sweep.cases import RETRIABLE_LONG, Area, Likelihood, Row, SweepCase, in_manual
+from fencepost.harness.application.sweep.cases import (
+    REJECTED_ONCE,
+    RETRIABLE_LONG,
+    Area,
+    Likelihood,
+    Row,
+    SweepCase,
+    in_manual,
+)
 from fencepost.harness.application.sweep.reach import work_in
 from fencepost.harness.application.sweep.refusal_cases import ends_during
 from fencepost.harness.application.sweep.target import Blow, Target
@@ -19,18 +27,29 @@ from fencepost.histories.event import INVOKE, OK
 from fencepost.histories.vocabulary import AppFetch, AppProduce, DependencyCall
 from fencepost.nemesis.core.events import CALLED, CALLING
 from fencepost.nemesis.core.faults import Fault
-from fencepost.nemesis.kinds.dependencies import MOST_PLACES, LoseAnswers, RefuseCalls, SlowCalls
+from fencepost.nemesis.kinds.dependencies import (
+    HTTP_ERRORS,
+    MOST_PLACES,
+    CallProtocol,
+    LoseAnswers,
+    RefuseCalls,
+    RejectCalls,
+    SlowCalls,
+    rejection_of,
+)
 
 
 @in_manual(
     "NAME:call-N",
     "A call to a [dependency](fencepost-toml.md#dependencies) is refused once or for long, or its answer is "
     "lost or late; and the signals. There is a row for each call of a record, up to 8, and for the last call "
-    "before a write or commit. A service that does not use Kafka itself gets no signals.",
+    "before a write or commit. A service that does not use Kafka itself gets no signals. In `rejected-once`, "
+    "HTTP answers with 503 and with 429, and PostgreSQL or MySQL with a deadlock at each of the next two writes.",
 )
 def of_calls(target: Target) -> Iterator[SweepCase]:
     """Yield the cases of each dependency that the service calls at work."""
     for name in target.profile.dependencies:
+        yield from _rejections(target, name)
         for position, (place, occurrence) in enumerate(_occurrences(target, name).items()):
             for blow in _blows(target, name, f"call {place} to {name}"):
                 yield SweepCase(
@@ -46,6 +65,51 @@ def of_calls(target: Target) -> Iterator[SweepCase]:
                 if position == 0 and blow.refuses is not None:
                     # Also kill or stop the service while its calls are being refused.
                     yield from ends_during(target, name, blow, occurrence)
+
+
+def _rejections(target: Target, dependency: str) -> Iterator[SweepCase]:
+    """Yield a case for each call. Its fault hits the next that can be rejected. `--quick` takes one of them."""
+    if (protocol := _protocol_of(target, dependency)) is None:
+        return
+    occurrences = {place: number for place, number in _occurrences(target, dependency).items() if place.isdecimal()}
+    once = Fault(RejectCalls.name, target.long_us, target="peer", dependency=dependency, times=1)
+    for position, (place, occurrence) in enumerate(occurrences.items(), 1):
+        call = f"call {place} to {dependency}"
+        if protocol == CallProtocol.HTTP:
+            faults = {
+                f"{call} gets status {status}": replace(once, error=error) for error, status in HTTP_ERRORS.items()
+            }
+        else:  # a deadlock at the second write of a transaction undoes the first too
+            deadlock = f"write from {call} on gets a deadlock ({rejection_of(protocol, None)})"
+            faults = {f"the first {deadlock}": once, f"the second {deadlock}": replace(once, call=2)}
+        blows = (
+            Blow(REJECTED_ONCE, what, Area.CALL, fault, f"{CALLING}:{dependency}") for what, fault in faults.items()
+        )
+        first, *others = (
+            SweepCase(
+                row=Row(target.name, f"{dependency}:call-{place}", has_columns=True, is_call=True),
+                column=blow.column,
+                what=blow.what,
+                area=blow.area,
+                run=target.run_at_work([blow.aimed(target.hosts(), occurrence)]),
+            )
+            for blow in blows
+        )
+        # Over HTTP, the earlier calls for a record often only look something up.
+        is_chosen = position == (len(occurrences) if protocol == CallProtocol.HTTP else 1)
+        likelihood = Likelihood.HIGH if is_chosen else Likelihood.MEDIUM
+        yield replace(
+            first, other_errors=tuple(others), needs_each_error=True, likelihood=likelihood, is_always_quick=is_chosen
+        )
+
+
+def _protocol_of(target: Target, dependency: str) -> str | None:
+    """Return the protocol in which the service's calls at work can be rejected, if there is one."""
+    own, since_us = target.deployment.numbers_of(target.name), target.watched.course.script.disturbed_us or 0
+    calls = (event for event in target.watched.events if isinstance(event, DependencyCall) and event.key == dependency)
+    return next(
+        (call.protocol for call in calls if call.protocol and call.instance in own and call.time_us >= since_us), None
+    )
 
 
 def without_kafka(target: Target) -> list[SweepCase]:
@@ -71,8 +135,10 @@ def without_kafka(target: Target) -> list[SweepCase]:
 
 
 def calls_left_out(target: Target) -> Iterator[str]:
-    """Yield a phrase for each dependency of which a record takes more calls than have a row."""
+    """Yield a phrase for each dependency that cannot reject a call, or has more calls for a record than rows."""
     for name in target.profile.dependencies:
+        if _occurrences(target, name) and _protocol_of(target, name) is None:
+            yield f"error responses of {name} (they need HTTP/1, or a write to PostgreSQL or MySQL, without TLS)"
         if (number := _per_record(target, name)) > MOST_PLACES + 1:
             yield f"calls {MOST_PLACES + 1} to {number - 1} of a record to {name}"
 

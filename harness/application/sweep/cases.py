@@ -53,6 +53,8 @@ def in_manual(row: str, text: str) -> Callable[[_Declared], _Declared]:
 
 #: The case in which a step fails for long with an error that a client retries.
 RETRIABLE_LONG = "retriable-long"
+#: The case in which a dependency answers with an error of its own protocol.
+REJECTED_ONCE = "rejected-once"
 #: What can become of a request or a call: each heading with its two cases.
 #: The first four are classes of errors, sent once or for a long time. An "applied" error comes although the request has
 #: taken effect. The last three hit the service's process just before or after the step.
@@ -124,6 +126,7 @@ class SweepCase:
     is_also_at_work: a case of the start whose cell has another one, at work.
     other_errors: the same case with each further error of its class.
     needs_each_error: clients tell those errors apart. Otherwise the next is tried only after an exit.
+    is_always_quick: `--quick` takes it on top of its budget.
     """
 
     row: Row
@@ -143,11 +146,17 @@ class SweepCase:
     is_also_at_work: bool = False
     other_errors: "tuple[SweepCase, ...]" = ()
     needs_each_error: bool = False
+    is_always_quick: bool = False
 
     @property
     def cell(self) -> str:
         """Its place in the grid, such as `billing/Produce:invoices/final-once`."""
         return "/".join(filter(None, (self.row.service, self.row.title, self.column)))
+
+    @property
+    def shown_column(self) -> str:
+        """The one of `COLUMNS` that has its mark. A rejection is an error that goes away."""
+        return COLUMNS["retriable"][0] if self.column == REJECTED_ONCE else self.column
 
     @property
     def name(self) -> str:

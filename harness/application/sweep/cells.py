@@ -97,6 +97,11 @@ class Cell:
             yield from ((case, request_from_json(request)) for request in requests)
 
     @property
+    def keepers(self) -> tuple[str, ...]:
+        """The places in which its bad record was set aside."""
+        return tuple(self._extra.get("keepers", ()))
+
+    @property
     def steps(self) -> list[ServiceStep]:
         """The writes, commits and calls of its runs."""
         return list(map(ServiceStep._make, self._extra.get("steps", ())))
@@ -152,6 +157,7 @@ def _outcome_of(case: SweepCase, run: Run, result: ApplicationResult) -> SeedOut
     # The first violation gives the cause, and the story.
     result.data["violations"].sort(key=lambda violation: (bool(violation["client_bug"]), harm_rank(violation["rule"])))
     outcome = outcome_of(run, result)
+    course = result.course
     outcome.extra |= {
         # The sweep's second round fails the requests that this fault has provoked.
         "requests": [one for one in requests_in(result) if one.times and one.is_before_work],
@@ -159,6 +165,7 @@ def _outcome_of(case: SweepCase, run: Run, result: ApplicationResult) -> SeedOut
         "fault": case.what,
         "exited": case.area is not Area.RESTART and any(record.exits for record in result.course.processes.supervisors),
         "steps": steps_in(result),
+        "keepers": course.observed.keepers(course.effects) if course.observed and course.effects else [],
     }
     return outcome
 

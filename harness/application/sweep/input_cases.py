@@ -10,7 +10,7 @@ from fencepost.harness.application.cluster.fed_input import ID_STEP, fed_record
 from fencepost.harness.application.cluster.scripted_services import fixed_amount_us, stretch_of
 from fencepost.harness.application.deployment.course import Course
 from fencepost.harness.application.deployment.feeds import Feed
-from fencepost.harness.application.deployment.unusual import Unusual, without_fields
+from fencepost.harness.application.deployment.unusual import NO_FIELDS, UNPARSABLE, Unusual
 from fencepost.harness.application.running.plan import Run
 from fencepost.harness.application.sweep import scripts
 from fencepost.harness.application.sweep.cases import Area, Likelihood, Proof, Row, SweepCase, in_manual
@@ -22,8 +22,6 @@ from fencepost.nemesis.core.faults import Fault
 
 #: The names of the inputs that the user has ruled out, each with its topic.
 Never = Collection[tuple[str, str]]
-#: It is not UTF-8, JSON or Protobuf, and lacks the framing of a schema registry.
-_GARBAGE = b"\xff\xff{fencepost: this value cannot be parsed"
 _ANY_OUTPUT = "Any output for it, or none"
 #: The longest default of the time after which a client renews its metadata, which is sarama's.
 _METADATA_AGE_US = 600_000_000
@@ -74,9 +72,17 @@ def can_flood(course: Course, feed: Feed) -> bool:
 
 
 def _flood(declared: "InputCase", target: Target, feed: Feed) -> Iterator[SweepCase]:
-    if can_flood(target.watched.course, feed):
-        amount_s = _FLOOD_RECORDS / feed.per_second / stretch_of(target.watched.course.feeds)
-        yield declared.case(target, feed, target.run(scripts.flooded(round(amount_s * 1_000_000))))
+    course = target.watched.course
+    # Records of one key that come together show whether it keeps the right one.
+    overwrites = feed.topic in target.overwritten_sources
+    is_whole = can_flood(course, feed)
+    if is_whole or overwrites:
+        per_second = feed.per_second if is_whole else max(other.per_second for other in course.feeds)
+        amount_s = _FLOOD_RECORDS / per_second / stretch_of(course.feeds)
+        case = declared.case(target, feed, target.run(scripts.flooded(round(amount_s * 1_000_000))))
+        yield replace(
+            case, what=case.what if is_whole else f"{feed.topic} gets its input at once", is_always_quick=overwrites
+        )
 
 
 def _new_partition(declared: "InputCase", target: Target, feed: Feed) -> Iterator[SweepCase]:
@@ -134,7 +140,7 @@ class InputCase:
 
 INPUTS = (
     InputCase(
-        Unusual("unparsable", partial(_changed, value=_GARBAGE)),
+        UNPARSABLE,
         what="has a value that cannot be parsed",
         written="A poison pill: its value is not even UTF-8",
         right=_ANY_OUTPUT,
@@ -155,7 +161,7 @@ INPUTS = (
         area=Area.BAD_RECORD,
     ),
     InputCase(
-        Unusual("no-fields", without_fields),
+        NO_FIELDS,
         what="has the value {}",
         written="The value `{}`, if the feed writes JSON objects",
         right=_ANY_OUTPUT,

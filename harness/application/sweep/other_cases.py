@@ -13,10 +13,11 @@ from fencepost.harness.application.deployment.scenarios import SCENARIOS, Schedu
 from fencepost.harness.application.running.campaign import applicable
 from fencepost.harness.application.sweep import scripts
 from fencepost.harness.application.sweep.cases import Area, Likelihood, Proof, Row, SweepCase, in_manual
-from fencepost.harness.application.sweep.target import Target
+from fencepost.harness.application.sweep.target import KILL, Blow, Target
 from fencepost.harness.wire.broker.census import has_fetch_sessions
-from fencepost.nemesis.core.events import APPLICATION
+from fencepost.nemesis.core.events import APPLICATION, CALLING
 from fencepost.nemesis.core.faults import Fault, Trigger
+from fencepost.nemesis.kinds.dependencies import RefuseCalls
 from fencepost.nemesis.kinds.protocol import EvictFetchSessions
 
 
@@ -29,6 +30,34 @@ def restart(target: Target) -> Iterator[SweepCase]:
     yield SweepCase(
         row=Row(target.name, "instance"), column="restart", what="it is restarted", area=Area.RESTART, run=run
     )
+
+
+@in_manual(
+    "last-input",
+    "If the service keeps only the last input of each key: a kill after a commit, or a refused call, at records that "
+    "no later one overwrites.",
+)
+def at_last_input(target: Target) -> Iterator[SweepCase]:
+    """Yield the cases whose loss the input of the other cases would hide."""
+    if not target.overwritten_sources:
+        return
+    own = target.deployment.numbers_of(target.name)
+    kill = replace(KILL, target="peer")
+    blows = [Blow("killed", "it is killed after a commit", Area.RESTART, kill, f"{APPLICATION}committed")]
+    for name in target.profile.dependencies:
+        refusal = Fault(RefuseCalls.name, target.long_us, target="peer", dependency=name, times=1)
+        blows.append(Blow(f"refused-{name}", f"a call to {name} is refused", Area.CALL, refusal, f"{CALLING}:{name}"))
+    for blow in blows:
+        if target.profile.times_of(blow.point, own):
+            yield SweepCase(
+                row=Row(target.name, "last-input"),
+                column=blow.column,
+                what=f"{blow.what}, at the last input of a key",
+                area=blow.area,
+                run=target.run(scripts.at_few_records([blow.aimed(target.hosts())])),
+                can_provoke=False,
+                is_always_quick=True,
+            )
 
 
 @in_manual(

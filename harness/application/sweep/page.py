@@ -31,7 +31,7 @@ def write_page(grid: Grid, path: Path) -> None:
         link = report and quote(os.path.relpath(report, path.parent))
         return {
             "name": case.name,
-            "column": case.column,
+            "column": case.shown_column,
             "what": cell.what,
             "mark": words.mark_of([cell]),
             "state": cell.state,

@@ -43,6 +43,7 @@ from fencepost.harness.wire.broker.census import Sender
 _ROWS = (
     call_cases.of_calls,
     other_cases.restart,
+    other_cases.at_last_input,
     other_cases.evictions,
     login_cases.of_logins,
     other_cases.moves,
@@ -110,6 +111,7 @@ class SweepPlanner:
                 yield from request_cases.at_start(self._targets[request.service], request)
             elif self._is_at_work(request) and self._is_at_start(request):
                 yield from request_cases.at_start(self._targets[request.service], request, is_also_at_work=True)
+        yield from self.loading_cases()
         causes.sort(key=lambda cause: (cause.case.row.has_columns, cause.case.likelihood))
         # A bad record and a fault can lead to one topic through different code.
         of_bad_records = set(known)
@@ -117,6 +119,12 @@ class SweepPlanner:
         writes = {request.key for cause in causes for _, request in cause.provoked if request.title == "Produce"}
         known |= of_bad_records - writes
         yield from self._provoked([cause for cause in causes if cause.case.area is not Area.BAD_RECORD], known)
+
+    def loading_cases(self) -> Iterator[SweepCase]:
+        """Yield a late and a failed read of each topic that a service reads only at its start, to load its state."""
+        for request in self.requests:
+            if self._plan.deployment.feeds and request.title == "Fetch":
+                yield from request_cases.of_loading(self._targets[request.service], request)
 
     def untried(self, cells: Sequence[Cell]) -> list[ServiceStep]:
         """Return the writes, commits and calls that any run has shown, and that no case has failed."""
@@ -146,7 +154,11 @@ class SweepPlanner:
             limits.append(f"unusual input in {', '.join(unfed)} (no feed writes there)")
         if not all(target.keeps_position for target in self._targets.values()):
             limits.append("kills and stops of a program that commits no offsets (they need a --pipeline)")
-        limits += [phrase for target in self._targets.values() for phrase in call_cases.calls_left_out(target)]
+        limits += [
+            phrase
+            for target in (*self._targets.values(), *self._others)
+            for phrase in call_cases.calls_left_out(target)
+        ]
         if self._never:
             limits.append(f"{', '.join(f'{kind}:{topic}' for kind, topic in sorted(self._never))} (--never)")
         return limits + [f"signals to service {one.name} (it sent no request to Kafka)" for one in self._others]
@@ -162,7 +174,9 @@ class SweepPlanner:
                 ):
                     known.add(request.key)
                     is_dead_letter = request.title == "Produce" and self._takes_dead_letters(request.subject)
-                    yield from request_cases.under(self._targets[request.service], request, case, is_dead_letter)
+                    yield from request_cases.under(
+                        self._targets[request.service], request, case, is_dead_letter, cause.keepers
+                    )
 
     def _takes_dead_letters(self, topic: str) -> bool:
         """Return whether input is set aside in a topic that only a fault or a bad record makes the service write."""

@@ -19,12 +19,12 @@ _MET_BY_ANY_INPUT = (Area.WRITE, Area.CALL, Area.BAD_RECORD, Area.INPUT)
 
 def within_budget(cases: Sequence[SweepCase], hints: Sequence[Hint], budget: int | None = None) -> list[SweepCase]:
     """Return the likely and cheap cases that fit, in their given order. Services, areas and rows take turns."""
-    likely = list(filter(is_quick, cases))
+    likely = [case for case in cases if is_quick(case) and not case.is_always_quick]
     budget = budget or max(_BUDGET, _SERVICE_BUDGET * len({case.row.service for case in likely}))
     distinct = [case for case in likely if not _has_neighbour(case)]
     ranked = hinted_first([*in_turns(distinct), *in_turns(filter(_has_neighbour, likely))], hints)
     taken = {case.name for case in ranked[:budget]}
-    return [case for case in likely if case.name in taken]
+    return [case for case in cases if case.name in taken or case.is_always_quick]
 
 
 def _has_neighbour(case: SweepCase) -> bool:

@@ -19,6 +19,8 @@ from fencepost.harness.application.sweep.requests import Request
 from fencepost.harness.application.sweep.target import BEYOND_US, Blow, Target
 from fencepost.harness.wire.error_cases import ErrorCase, ErrorClass
 from fencepost.histories.durations import rough_duration
+from fencepost.histories.partition_names import topic_of
+from fencepost.histories.vocabulary import AppProduce
 from fencepost.nemesis.core.events import ANSWERED, APPLICATION, SENDING
 from fencepost.nemesis.core.faults import Fault
 
@@ -149,10 +151,24 @@ def at_start(target: Target, request: Request, is_also_at_work: bool = False) ->
     return (_with_other_errors(case_of, blow) for blow in _blows(target, request, target.hosts()))
 
 
-def under(target: Target, request: Request, cause: SweepCase, is_dead_letter: bool = False) -> Iterator[SweepCase]:
+def of_loading(target: Target, request: Request) -> Iterator[SweepCase]:
+    """Yield a late and a failed Fetch at the start, if its topic has only records from before that."""
+    events = target.watched.events[target.watched.course.first_event :]
+    is_written = any(isinstance(event, AppProduce) and topic_of(event.key) == request.subject for event in events)
+    if is_written or not _brings_records(target, request):
+        return
+    for case in at_start(target, request, is_also_at_work=True):
+        if case.column in ("late", "final-once"):
+            yield replace(case, likelihood=Likelihood.HIGH, is_always_quick=True)
+
+
+def under(
+    target: Target, request: Request, cause: SweepCase, is_dead_letter: bool = False, keepers: Sequence[str] = ()
+) -> Iterator[SweepCase]:
     """Yield the cases of a request that the service has sent because of another case.
 
     is_dead_letter: it sets input aside, which is as important as the usual output.
+    keepers: the places in which that case has set its bad record aside.
     """
     hosts = target.hosts(cause.run.instances)
     run = cause.run
@@ -161,7 +177,7 @@ def under(target: Target, request: Request, cause: SweepCase, is_dead_letter: bo
     is_early = run.script.unusual is not None and request.title == "Produce"
     is_owed = is_dead_letter and cause.area is Area.BAD_RECORD
     if is_owed:
-        run = run._replace(script=run.script._replace(dead_letters=request.subject))
+        run = run._replace(script=run.script._replace(dead_letters=request.subject, keepers=keepers))
 
     def case_of(blow: Blow) -> SweepCase:
         fault = blow.aimed(hosts)

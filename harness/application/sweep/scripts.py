@@ -53,6 +53,19 @@ def at_the_end(faults: Sequence[PlannedFault]) -> list[ScriptStep]:
     return [*_WARM_UP, ScriptStep(Action.INJECT, faults=faults), _BATCH, _AWAIT_FAULTS]
 
 
+def at_few_records(faults: Sequence[PlannedFault]) -> list[ScriptStep]:
+    """Return the steps for faults that hit so few records that each is likely to be the last of its key."""
+    few = ScriptStep(Action.BURST, _SECOND_US // 5)
+    return [
+        ScriptStep(Action.BURST, 10 * _SECOND_US),
+        _DRAIN,
+        ScriptStep(Action.INJECT, faults=faults),
+        few,
+        _AWAIT_FAULTS,
+        _TAIL,
+    ]
+
+
 def after_two_batches(faults: Sequence[PlannedFault]) -> list[ScriptStep]:
     """Like `around`, for a service that has read past the marker between two transactions."""
     return [*_WARM_UP, *around(faults)]

@@ -62,9 +62,9 @@ class Sweep(ApplicationSubject):
         yield self._round("sweep of the rarer requests", self._chosen(second))
 
     def _quick_rounds(self, campaign: Campaign, first: Sequence[SweepCase]) -> Iterator[Round]:
-        cases = quick.within_budget(first, self.planner.hints)
+        cases = quick.within_budget([*first, *self.planner.loading_cases()], self.planner.hints)
         yield self._round("quick", quick.with_short_waits(cases, self.plan))
-        second = list(self.planner.second_round(self.grid(campaign).cells))
+        second = [case for case in self.planner.second_round(self.grid(campaign).cells) if not case.is_always_quick]
         if letters := quick.within_budget(second, (), quick.DEAD_LETTER_BUDGET):
             yield self._round("dead letters", [quick.shortened(case, self.plan) for case in letters])
 

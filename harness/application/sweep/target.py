@@ -109,6 +109,14 @@ class Target:
         return bool(self.deployment.expected.pipelines or self.reference.has_effects or self.times_of("committed"))
 
     @property
+    def overwritten_sources(self) -> set[str]:
+        """The topics of which it keeps the last input of each key."""
+        effects = self.reference.effects.effects if self.reference.effects else ()
+        return {
+            effect.consumer.source for effect in effects if effect.keeps_last and effect.consumer.service == self.name
+        }
+
+    @property
     def long_us(self) -> int:
         """A time after which its clients have given up on a request."""
         return max([_API_TIMEOUT_US, *(one for one in self.profile.timeouts_us if one <= _MOST_TIMEOUT_US)]) + BEYOND_US

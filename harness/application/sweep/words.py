@@ -89,7 +89,7 @@ def explanations(cells: Sequence[Cell], is_short: bool = False) -> list[str]:
 
     is_short: with the headings of the terminal.
     """
-    columns, names = {cell.case.column for cell in cells}, _SHORT if is_short else {}
+    columns, names = {cell.case.shown_column for cell in cells}, _SHORT if is_short else {}
     found = [
         f"{names.get(one, one)}: {meaning}" for one, meaning in MEANINGS.items() if columns.intersection(COLUMNS[one])
     ]
@@ -113,7 +113,7 @@ def _in_groups(texts: Iterable[str]) -> str:
 
 def _in_columns(cells: Sequence[Cell]) -> str:
     def mark(column: str) -> str:
-        own = [cell for cell in cells if cell.case.column == column]
+        own = [cell for cell in cells if cell.case.shown_column == column]
         return mark_of(own) if own else " "
 
     def pair(heading: str) -> str:

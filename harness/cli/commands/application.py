@@ -329,6 +329,7 @@ def plan_of(options: ExecOptions, file: "ConfigFile | None") -> "tuple[Plan, lis
     from fencepost.harness.application.processes.output_tail import STDERR, STDOUT
     from fencepost.harness.application.running import real_time
     from fencepost.harness.application.running.plan import Plan
+    from fencepost.harness.application.sweep.input_cases import read_never
 
     if 0 in (options.duration, options.timeout):
         raise InputError("--duration and --timeout must be longer than 0")
@@ -337,7 +338,10 @@ def plan_of(options: ExecOptions, file: "ConfigFile | None") -> "tuple[Plan, lis
         _require_programs(deployment)
     # The program's own output goes to stdout only in a single run with a verdict in text.
     output = STDERR if options.as_json or schedules[1:] or is_campaign(options) else STDOUT
-    return Plan(deployment, real_time.perform, output, draw_from=options.faults), schedules
+    # Before --init has found the topics, the empty name stands for all.
+    named = (text.strip().partition(":")[2] for listed in options.never for text in listed.split(","))
+    never = frozenset(read_never(options.never, named if options.init else deployment.fed))
+    return Plan(deployment, real_time.perform, output, draw_from=options.faults, never=never), schedules
 
 
 def _require_programs(deployment: "Deployment") -> None:
@@ -379,7 +383,8 @@ def run_plan(plan: "Plan", options: ApplicationOptions, extras: "Extras | None" 
             from fencepost.harness.cli.commands import application_sweep
 
             return application_sweep.run_and_print(plan, options)
-        refuse(["never"], "use it with --sweep or --quick")
+        if not plan.deployment.has_undeclared_input:
+            refuse(["never"], "use it with --sweep or --quick")
         if is_campaign(options):
             return application_campaign.run_and_print(plan, schedules, options, extras or application_campaign.Extras())
         # A failure in virtual time is shrunk without a campaign too.

@@ -27,7 +27,6 @@ from fencepost.harness.application.running.series import run_without_faults
 from fencepost.harness.application.sweep import words
 from fencepost.harness.application.sweep.cells import Cell, State
 from fencepost.harness.application.sweep.grid import CommonCause, Grid
-from fencepost.harness.application.sweep.input_cases import read_never
 from fencepost.harness.application.sweep.page import write_page
 from fencepost.harness.application.sweep.planner import SweepPlanner, watching_script
 from fencepost.harness.application.sweep.search import Sweep
@@ -67,7 +66,6 @@ _OF_WHOLE_SWEEP = (
 def run_and_print(plan: Plan, options: ApplicationOptions) -> int:
     """Run the sweep, print its verdict, write its page and --junit, and return the exit code. Raises InputError."""
     refuse(["schedule", "runs", "first", "faults", "dask", "budget"], "a sweep chooses its own runs; leave it out")
-    never = read_never(options.never, plan.deployment.fed)  # the kinds of unusual input to leave out
     seed = options.seed
     measures_jobs = not (options.jobs or plan.is_exact)
     options = replace(options, jobs=application_campaign.wanted_jobs(plan, options))
@@ -79,7 +77,7 @@ def run_and_print(plan: Plan, options: ApplicationOptions) -> int:
     if not application_campaign.can_go_on(plan, watched, []):
         # The run without faults has not passed, or did nothing that a fault could hit.
         return application_output.conclude(plan, [application_campaign.never_valid(plan, watched)], options)
-    planner = SweepPlanner(plan, watched.reference, watched.result, seed, never)
+    planner = SweepPlanner(plan, watched.reference, watched.result, seed, plan.never)
     sweep = Sweep(plan, watched.reference, planner=planner, seed=seed, patterns=options.cases, is_quick=options.quick)
     if not sweep.patterns:
         remark(*(hint.words for hint in planner.hints))

@@ -45,6 +45,7 @@ _SENTENCES = {
     "app-login refused": "{who} refused the token of instance {instance}",
     "app-dependency-answer": "{key} answered {who}",
     "app-dependency-connect cut": "{who} could not connect to {key}",
+    "app-dependency-call rejected": "{key} rejected a call of {who} with {rejection}",
     "app-dependency-call cut": "a call of {who} did not reach {key}",
     "app-dependency-answer cut": "{key} answered {who}, but the answer was lost",
     "app-log": "{who} ended with {key} up to offset {end_offset}",
@@ -234,6 +235,8 @@ def _observation(event: Event, who: str, past: Past) -> str:
         match event:
             case ev.DependencyStep() if event.cut:
                 kind += " cut"
+            case ev.DependencyCall() if event.rejection:
+                kind += " rejected"
             case ev.MetadataWrite():
                 value.update(records=records_words(event.records))
             case ev.CheckedRequest() if "current_member_of_instance" in value:

@@ -73,6 +73,29 @@ def test_only_a_commit_that_reaches_the_database_takes_effect() -> None:
         assert sorted(direct.execute("TABLE faults")) == [("lose-answers call=3",), ("slow-calls delay=10ms",)]
 
 
+def test_a_deadlock_rolls_the_transaction_back() -> None:
+    with (
+        LiveCluster(brokers=1, controllers=1, dependencies={"db": "postgresql"}) as cluster,
+        psycopg.connect(cluster.address_of("db")) as database,
+    ):
+        database.execute("CREATE TABLE t (n int)")
+        for write in (
+            lambda: database.execute("INSERT INTO t VALUES (1)"),
+            lambda: database.execute("INSERT INTO t VALUES (%s)", [2]),
+            lambda: database.execute("/* prepared */ insert INTO t VALUES (%s)", [3], prepare=True),
+            lambda: database.cursor().executemany("INSERT INTO t VALUES (%s)", [[4], [5]]),
+        ):
+            database.commit()
+            cluster.inject("reject-calls call=2 times=1")
+            database.execute("INSERT INTO t VALUES (0)")
+            database.execute("SELECT 1")
+            with pytest.raises(psycopg.errors.DeadlockDetected):
+                write()
+            database.commit()
+            write()
+        assert [number for (number,) in database.execute("TABLE t")] == [1, 2, 3, 4, 5]
+
+
 @pytest.mark.soak
 @pytest.mark.parametrize("clock", ["--skip-waits", "--no-skip-waits"])
 def test_a_commit_after_a_failed_write_is_invalid(executed: Exec, clock: str) -> None:

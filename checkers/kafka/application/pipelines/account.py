@@ -115,7 +115,7 @@ class Account:
         records = Counter((entry.outcome, entry.topic) for entry in self.entries)
         unexplained = Counter((one.outcome, one.topic) for one in self.having(Outcome.REPEATED) if one.is_unexplained)
         if self.is_traced:
-            for topic in [*(pipeline.sinks or [self.sides.sink]), *pipeline.dead_letters]:
+            for topic in [*(self.sides.alternatives or pipeline.sinks or [self.sides.sink]), *pipeline.dead_letters]:
                 records[Outcome.DIVERTED if topic in pipeline.dead_letters else Outcome.PROCESSED, topic] += 0
         return [
             OutcomeCount(pipeline.service, pipeline.name, *key, number, unexplained[key])
@@ -172,7 +172,10 @@ class Account:
         if name in sides.doubtful:
             return Entry(name, record, Outcome.PENDING)
         if not (outputs := sides.outputs.get(name)):
-            return Entry(name, record, self._without_output(name, record))
+            outcome = self._without_output(name, record)
+            if outcome is Outcome.DROPPED and sides.keeps_last and name not in sides.exempt:  # it was overwritten
+                return Entry(name, record, Outcome.PROCESSED, topic=sides.sink)
+            return Entry(name, record, outcome)
         topic = sides.place_of(name)
         due = sides.most if self._is_each else (self._due or Counter())[name] or len(outputs)
         if len(outputs) > copies * due and name not in sides.exempt:

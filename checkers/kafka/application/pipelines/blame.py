@@ -273,6 +273,8 @@ def _after_delivery(
     if calls and (crash is None or calls[0].index < crash[0].index):
         why = f"{_call_words(reader, calls[0])}, and it went on without the output"
         remedy = "Repeat a call that has failed, or exit; commit only after it has succeeded"
+        if isinstance(calls[0], ev.DependencyCall) and calls[0].rejection and calls[0].protocol != "HTTP":
+            remedy = "A deadlock rolls the whole transaction back, so repeat all of that, or exit"
         return Party.APPLICATION.blamed(why, remedy), (calls[0].index, *commits)
     if crash is None and (unread := _unread_state(reader, first)):
         why = f"that process began its work before it had read {unread} to the end, and went on without an output"
@@ -368,6 +370,8 @@ def _call_words(reader: ApplicationReader, call: ev.DependencyStep) -> str:
     who, when = reader.facts.name_of(call.instance), seconds(call.time_us)
     if isinstance(call, ev.DependencyAnswer):
         return f"an answer of {call.key} to {who} was {'lost' if call.cut else 'delayed'} at {when}"
+    if isinstance(call, ev.DependencyCall) and call.rejection:
+        return f"a call of {who} to {call.key} got the {call.protocol} error {call.rejection} at {when}"
     return f"a call of {who} to {call.key} failed at {when}"
 
 

@@ -1,7 +1,8 @@
 """Checks that a fault does not turn a dead letter into a loss.
 
 *NoSkippedInput.* If a service sets an unusual input aside in a topic for dead letters, a sweep fails that write. The
-input must then still reach that topic, or another output of its pipeline.
+input must then still reach that topic, or another output of its pipeline. If another place keeps it with and without
+that fault, only a copy is missing, and the run is UNKNOWN.
 
 *NoDuplicateWrite.* If a sweep ends the process at that write, the next process may write the dead letter again. Without
 a transaction nothing can prevent that, so it gives a note. In a transaction, or with `--strict`, it is a violation.
@@ -10,6 +11,7 @@ a transaction nothing can prevent that, so it gives a note. In a transaction, or
 from collections.abc import Sequence
 
 from fencepost.checkers.core.outcomes import Outcome
+from fencepost.checkers.kafka.application.effects import effects_line
 from fencepost.checkers.kafka.application.pipelines.account import Account
 from fencepost.checkers.kafka.application.pipelines.findings import Finding, damage_to
 from fencepost.checkers.kafka.application.requests import ApplicationReader
@@ -31,7 +33,19 @@ def missing_dead_letter(reader: ApplicationReader, accounts: Sequence[Account]) 
     ]
     topics = [topic, *(other for account in own for other in account.sides.pipeline.dead_letters)]
     written = (batch.send for partition in reader.of_topics(topics) if partition.log for batch in partition.log.batches)
-    if any(send and send.owner is not None for send in written) or any(entry.outputs for _, entry in unusual):
+    if any(send and send.owner is not None for send in written):
+        return None
+    if copies := [place for place in reader.effects.keepers if place in reader.facts.keepers]:
+        return (
+            None
+            if reader.facts.allows(SKIPPED, topic)
+            else (
+                f"1 unusual record is set aside in {copies[0]}, but {topic} lacks the copy that it gets without the "
+                f"fault; if that is harmless, add {effects_line(f'topic:{topic}', 'optional')}; otherwise commit "
+                "only after that copy is acknowledged"
+            )
+        )
+    if any(entry.outputs for _, entry in unusual):
         return None
     for account, entry in unusual:
         record = entry.record

@@ -54,6 +54,8 @@ def findings_in(account: Account, mixed_groups: Sequence[MixedGroup] = ()) -> It
             or _lost_with_group(account, skipped[0].record)
             or blame.skipped(sides.reader, inputs, topics, account.worked_to)
         )
+        if sides.keeps_last:
+            words = _why_stale(account, skipped[0], words)
         words = next((group.blame for group in mixed_groups if group.explains(account)), words)
         yield Finding(SKIPPED, damage_to(account, skipped, "skipped", words, events), pipeline.sources + pipeline.sinks)
     if overdue := account.overdue:
@@ -90,6 +92,22 @@ def _lost_with_group(account: Account, record: Stored | None) -> tuple[Blame, tu
     if is_fetched_again or any(commit.offset > record.offset for commit in commits):
         return None
     return change.blame, (change.new.index,)
+
+
+def _why_stale(account: Account, entry: Entry, general: Blame) -> Blame:
+    """Explain why a place lacks the last input of a key. `general` is the explanation for any missing output."""
+    sides, record = account.sides, entry.record
+    lead = "That place keeps the last input of each key, and did not have this one"
+    if record is None or sides.reader.ends or sides.reader.faults:
+        return general._replace(lead=lead)
+    earlier = (other.record for other in account.entries if other.record and other.record.offset < record.offset)
+    stamps = {other.send.stamps[other.place] for other in earlier if sides.key_of(other) == sides.key_of(record)}
+    if record.send.stamps[record.place] not in stamps:
+        return Party.APPLICATION.blamed("it fetched the record, and kept no trace of it")._replace(lead=lead)
+    return Party.APPLICATION.blamed(
+        "it did not keep the later of two records with the same key and the same timestamp",
+        "Apply the records of a key in the order of their offsets",
+    )._replace(lead=lead)
 
 
 def damage_to(

@@ -21,7 +21,7 @@ class FoundSides(Sides):
         self._aside = {name: place for name, place in aside.items() if name not in found.outputs}
         pipeline = Pipeline(
             sources=[found.source] if found.source else [],
-            sinks=[found.topic] if found.topic else [],
+            sinks=found.topics,
             dead_letters=sorted(set(self._aside.values())),
             service=found.service,
             instances=[number for number, service in enumerate(reader.facts.services) if service == found.service],
@@ -32,6 +32,11 @@ class FoundSides(Sides):
     def _read(self) -> None:
         reader = self.reader
         self.most = self.found.most
+        self.keeps_last = self.found.keeps_last
+        self.after_stop = set(self.found.after_stop)
+        if self.found.routes:
+            self.alternatives = [place.removeprefix("topic:") for place in self.found.places]
+            self.sink = " or ".join(self.alternatives)
         self.optional = set(self.found.optional)
         # A service that cannot write one output of an input may give up its others too.
         self.refused = {
@@ -54,7 +59,7 @@ class FoundSides(Sides):
         return self.reader.effects.owners.get(batch or "", ())
 
     def place_of(self, name: str) -> str:
-        return self._aside.get(name, self.sink)
+        return self._aside.get(name) or self.found.routes.get(name, self.sink).removeprefix("topic:")
 
     def mismatch(self, missing: list[str]) -> str | None:
         return None  # the runs without faults have shown that this is the right place

@@ -49,12 +49,14 @@ class Flow(NamedTuple):
     name: is the same in the control.
     source: how a message names them.
     main_route: stands for the input before the faults, if there was none.
+    alternatives: the routes among which chance decides.
     """
 
     name: str
     source: str
     main_route: str
     inputs: Sequence[Routed]
+    alternatives: Sequence[str] = ()
 
     @property
     def routes(self) -> list[str]:
@@ -79,7 +81,13 @@ def flows_of(accounts: Sequence[Account], progress: Progress) -> Iterator[Flow]:
                 inputs.append(Routed(time_us, _written_to(entry.topic) if entry.outputs else entry.outcome))
         source = sides.source + facts.of_services(sides.pipeline.instances)
         main = _written_to(next(iter(sides.pipeline.sinks), sides.sink))
-        yield Flow(sides.pipeline.name, source, main, sorted(inputs, key=lambda one: one.time_us))
+        yield Flow(
+            sides.pipeline.name,
+            source,
+            main,
+            sorted(inputs, key=lambda one: one.time_us),
+            list(map(_written_to, sides.alternatives)),
+        )
 
 
 def _written_to(topic: str) -> str:
@@ -96,7 +104,7 @@ def change_in(flow: Flow, progress: Progress, end: Event) -> Damage | Gap | None
     has_had_time = overdue >= _FEWEST
     number = overdue if has_had_time else max(_FEWEST, sum(one.time_us > healed_us for one in flow.inputs) // 2)
     last = flow.routes[-min(_MOST, number) :]
-    if not last or not _still_differs(last, before):
+    if not last or not _still_differs(last, before) or _is_by_chance(last, flow):
         return None
     what = f"of the last {count(len(last), 'input')} of {flow.source}, {_words(last)}"
     if not (control := (facts.control or {}).get(flow.name)):
@@ -120,6 +128,11 @@ def change_in(flow: Flow, progress: Progress, end: Event) -> Damage | Gap | None
         ),
         end,
     )
+
+
+def _is_by_chance(last: Sequence[str], flow: Flow) -> bool:
+    """Whether the last inputs take all routes among which chance decides, and no other."""
+    return len(flow.alternatives) > 1 and set(last) == set(flow.alternatives)
 
 
 def _still_differs(last: Sequence[str], usual: Sequence[str]) -> bool:

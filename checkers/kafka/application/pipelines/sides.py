@@ -71,6 +71,8 @@ class Sides:
     exempt: the ids for which any output is right, or none.
     optional: the ids that need no output.
     after_stop: the ids whose outputs the harness found only after it had stopped the application.
+    keeps_last: the output has only the last input of each key.
+    alternatives: the outputs among which chance decides.
     most: how many outputs an input may have.
     doubtful: the ids of the inputs whose outputs cannot be told.
     unmatched: the number of outputs that belong to no input. Each may be that of an input which seems to be skipped.
@@ -96,6 +98,8 @@ class Sides:
         self.optional: set[str] = set()
         self.after_stop: set[str] = set()
         self.most = 1
+        self.keeps_last = False
+        self.alternatives: list[str] = []
         self.unmatched = 0
         self.refused_requests = 0
         self._read()

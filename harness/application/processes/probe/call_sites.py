@@ -1,8 +1,8 @@
 """Reports from which lines of the user's code a Python program polls, sends, commits and calls its dependencies.
 
 It wraps the libraries' methods in place, so that their classes stay the same. It is loaded by its path, into any
-Python 3.8 or newer. It also reports each seek, the end of a thread that has polled, and a
-producer that is never polled.
+Python 3.8 or newer. It also reports each seek, the end of a thread that has polled, a producer that is never
+polled, and that the program decodes the JSON of Fencepost's bad records.
 """
 
 import contextlib
@@ -37,6 +37,7 @@ _OF_DEPENDENCIES = {
     "pymysql.cursors": {"Cursor": _CURSOR},
     "asyncio": {"StreamWriter": {"call": "write"}},
 }
+_OF_PARSERS = {"json.decoder": {"JSONDecoder": {"parse": "decode"}}}
 _NOT_OWN = (os.path.dirname(os.__file__), os.path.realpath(__file__).rpartition("/harness/")[0] + "/harness/", "<")
 _COROUTINE, _FRAMES = 0x80, 2
 #: What it reports beside the places of calls.
@@ -44,6 +45,7 @@ SEEK = "seek"
 THREAD_END = "thread-end"
 QUEUE_GROWS = "queue-grows"
 QUEUE_SERVED = "queue-served"
+PARSE = "parse"
 _MOST_SEEKS = 10_000
 #: A producer is reported if it has not been polled for so many records, and for so long.
 _UNPOLLED_RECORDS = 20
@@ -100,8 +102,9 @@ class CallSites:
         self._of_thread = threading.local() if sees_threads else None
         self._queues = Queues(report)
         self._seeks = 0
+        self._has_polled = False
         self._last: dict[tuple[str, str], str] = {}
-        self._waiting = {**_OF_KAFKA, **(_OF_DEPENDENCIES if has_dependencies else {})}
+        self._waiting = {**_OF_KAFKA, **_OF_PARSERS, **(_OF_DEPENDENCIES if has_dependencies else {})}
         self._is_finding = False
         for name in [one for one in self._waiting if one in sys.modules]:
             self._wrap_module(sys.modules[name])
@@ -145,6 +148,12 @@ class CallSites:
         return functools.wraps(method)(chosen)
 
     def _note(self, act: str, arguments: Any, keywords: Any) -> None:
+        if act == PARSE:
+            if arguments[1:2] == ("{}",) and self._has_polled and (act, "") not in self._last:
+                self._last[act, ""] = ""
+                self._report(act, "", "")
+            return
+        self._has_polled |= act == "fetch"
         if act in ("serve", "commit"):  # the commit of a transaction flushes
             self._queues.on_poll(arguments[0])
         if act == "serve":

@@ -4,6 +4,7 @@ import pytest
 from application_history import HOST, Run, consumer, pipeline
 
 from fencepost.checkers.core.findings import Result
+from fencepost.checkers.kafka.application.effects import FoundEffects, PartialRequest
 
 TWO = {"hosts": [HOST, HOST + 1]}
 
@@ -90,3 +91,27 @@ def test_state_that_was_not_loaded_explains_a_loss(has_loaded: bool) -> None:
         run.fetch(of="prices-0")
     result = run.join().fetch().produce("b").commit(2).check(reading=["in-0", "prices-0"])
     assert ("before it had read prices-0" in messages(result)) != has_loaded
+
+
+@pytest.mark.parametrize(
+    ("doubtful", "held", "verdict", "words"),
+    [
+        ([], [], "invalid", "not atomic"),
+        (["table:a"], [], "unknown", "records attempts"),
+        ([], ["b"], "unknown", "still holds"),
+    ],
+)
+def test_a_partial_request(doubtful: list[str], held: list[str], verdict: str, words: str) -> None:
+    effects = FoundEffects(
+        unsure=["b"], partial=[PartialRequest("b", ["table:a"], ["topic:out"], not doubtful, doubtful)]
+    )
+    result = Run().produce("a").check(effects=effects.to_data(), held_ids=held, was_stopped=True)
+    assert (result.verdict, words in messages(result)) == (verdict, True)
+
+
+@pytest.mark.parametrize(
+    ("usual", "now", "verdict"), [("a", "a", "unknown"), ("a", "", "invalid"), ("", "a", "invalid")]
+)
+def test_a_dead_letter_is_not_lost_while_a_usual_place_keeps_it(usual: str, now: str, verdict: str) -> None:
+    facts = {"dead_letter": ["", "dlq"], "keepers": list(usual), "effects": FoundEffects(keepers=list(now)).to_data()}
+    assert consumer("abc").produce("ac").commit(3).check(droppable=["b"], **facts).verdict == verdict

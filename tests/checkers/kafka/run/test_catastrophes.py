@@ -179,6 +179,7 @@ REPORTED = {
     "ConsumerProgress",
     "ProducerProgress",
     "OutputEnds",
+    "NoPartialRequest",
     "NoSharedTransactionalId",
     "NoCommitBeyondEnd",
     "SameOutcome",

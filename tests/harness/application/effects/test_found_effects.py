@@ -78,13 +78,12 @@ def soak(*values: object) -> object:
         soak("if id % 3 != 2: send('out', id)", "topic:out"),
     ],
 )
-def test_a_lost_effect_is_found_with_the_line_that_accepts_it(fencepost: Command, work: str, place: str) -> None:
+def test_a_lost_effect_is_found_without_a_line_that_hides_it(fencepost: Command, work: str, place: str) -> None:
     careful = result_of(fencepost, FEED + command("late", work))
     assert careful["verdict"] == "valid", reasons(careful)
     careless = result_of(fencepost, FEED + command("early", work))
     assert [violation["rule"] for violation in careless["violations"]] == ["NoSkippedInput"]
-    line = f'effects."{place}" = "optional"'
-    assert line in reasons(careless)
+    assert (place.removeprefix("topic:") in reasons(careless), "optional" in reasons(careless)) == (True, False)
     assert fencepost("check", careless["run_directory"])[0] == 1
     assert fencepost("replay", careless["run_directory"])[0] == 0
     assert not [path for path in Path("store").rglob("*.json*") if "parcel for order1" in path.read_text()]
@@ -116,7 +115,9 @@ def test_a_lost_effect_is_found_with_the_line_that_accepts_it(fencepost: Command
         soak("late", "open('own.db', 'w')", "", "unknown", "outside FENCEPOST_RUN_DIR"),
         soak("late", "send('orders.dlq', id)", "", "unknown", "reaches only topic:orders.dlq"),
         soak("late", ROW, 'effects."topic:out" = "required"', "unknown", "topic:out is required"),
-        soak("late", f"seen.add(id); len(seen) < 9 and {ROW}", "", "unknown", "not always the same"),
+        soak(
+            "late", f"seen.add(id); len(seen) < 9 and {ROW}", "", "unknown", "The first such input: instance 0 fetched"
+        ),
         soak("early", "sql('INSERT INTO once VALUES (?, ?)', id % 2, id)", "", "unknown", "only the last inputs"),
         soak("early", "send('out', f'for {id}')", 'pipeline = "orders:out"', "invalid", "skipped"),
         soak("late", "send('out', f'for {id}')", 'pipeline = "orders:out"', "valid", ""),
@@ -261,3 +262,52 @@ def test_a_wrong_line_about_effects_is_refused(fencepost: Command, line: str) ->
     Path("fencepost.toml").write_text(f"{line}\n{FEED}{command()}")
     code, _, err = fencepost("exec")
     assert (code, "effects" in err, len(err.splitlines())) == (254, True, 1)
+
+
+REJECT = "sql('INSERT INTO once VALUES (?, ?)', record.offset, record.value)"
+
+
+@pytest.mark.parametrize(
+    ("work", "keys", "verdict"),
+    [
+        (REJECT, "", "unknown"),
+        soak(REJECT, 'effects."table:once" = "required"', "valid"),
+        soak(REJECT, 'never = ["no-fields", "unparsable"]', "valid"),
+        soak(AUDIT, "", "valid"),
+    ],
+)
+def test_rejected_input_proves_nothing(fencepost: Command, work: str, keys: str, verdict: str) -> None:
+    result = result_of(fencepost, f"{keys}\n{FEED}{command('late', work, 'orders', REJECT)}")
+    assert (result["verdict"], "real sample" in reasons(result)) == (verdict, verdict == "unknown"), reasons(result)
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize(
+    ("when", "version", "case", "code"),
+    [
+        ("late", "offset", "flood", 0),
+        ("late", "timestamp", "flood", 1),
+        ("late", "offset", "last-input", 0),
+        ("early", "offset", "last-input", 1),
+    ],
+)
+def test_the_last_input_of_a_key_is_checked_before_it_is_overwritten(
+    fencepost: Command, when: str, version: str, case: str, code: int
+) -> None:
+    upsert = "INSERT INTO once VALUES (?, ?) ON CONFLICT DO UPDATE SET value = excluded.value"
+    newer = "substr(excluded.value, 1, 14) > substr(value, 1, 14)"
+    work = f"sql('{upsert} WHERE {newer}', record.key.decode(), f'{{record.{version}:14}} {{id}}')"
+    feed = 'feed.orders.key = "customer-${id % 8}"\n'
+    Path("fencepost.toml").write_text(SMALL.replace('duration = "2s"', "") + feed + command(when, work))
+    exit_code, out, _ = fencepost("exec", "--virtual-time", "--jobs=1", "--case", case)
+    assert (exit_code, "did not have this one" in out) == (code, bool(code)), out
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize(("retried", "code"), [((429, 503), 0), ((503,), 1)])
+def test_a_sweep_tries_each_status_of_a_dependency(fencepost: Command, retried: tuple[int, ...], code: int) -> None:
+    work = f"try: {CALL}\nexcept OSError as error:\n  if error.code in {retried}: {CALL}"
+    dependency = '[dependency.mail]\ncommand = "python server.py {port} 204 pass"\nvariable = "MAIL"\n'
+    Path("fencepost.toml").write_text(SMALL + FEED + command("late", work) + dependency)
+    exit_code, out, _ = fencepost("exec", "--skip-waits", "--jobs=1", "--case", "rejected-once")
+    assert (exit_code, "HTTP error 429" in out) == (code, bool(code)), out

@@ -16,11 +16,12 @@ from fencepost.harness.application.deployment.samples import Sample, Samples
 from fencepost.harness.application.discovery.sample import read_input
 from fencepost.harness.application.effects import files
 from fencepost.harness.application.effects.comparing import Comparison
+from fencepost.harness.application.effects.databases import names_of
 from fencepost.harness.application.effects.expected import Consumer, effects_from_json
 from fencepost.harness.application.effects.items import Item, fields_of
 from fencepost.harness.application.effects.learning import Control, Stage, learn
 from fencepost.harness.application.effects.places import Demand, Demands
-from fencepost.harness.application.effects.reading import dumped_items
+from fencepost.harness.application.effects.reading import read_dump
 from fencepost.harness.application.effects.sensitivity import with_sensitivity
 from fencepost.harness.application.effects.traces import REQUESTS, Input, Traces
 
@@ -144,7 +145,9 @@ def test_a_batch_counts_each_of_its_inputs() -> None:
     ],
 )
 def test_the_forms_of_a_dump(text: str, place: str) -> None:
-    assert [(own, *item.fields.values()) for own, item in dumped_items(text, "db", "")] == [(place, "1"), (place, "2")]
+    [(location, items)] = read_dump(text, "db").items()
+    assert names_of([location], {}, Demands()).get(location, location) == place
+    assert [list(item.fields.values()) for item in items] == [["1"], ["2"]]
 
 
 def test_a_file_that_cannot_be_read_is_named(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

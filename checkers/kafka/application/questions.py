@@ -1,0 +1,93 @@
+"""Words the findings in places that nobody has declared: as violations, or as questions with both answers.
+
+*NoPartialRequest.* Example: a service sends an event, and is killed before it commits the row. Its caller has seen no
+success, so both may exist or neither. One alone is a violation if both places are required, and otherwise a question.
+Optional places and dead letters do not count, and an outbox has its usual time.
+"""
+
+from collections.abc import Iterator
+
+from fencepost.checkers.kafka.application.effects import FoundPipeline, PartialRequest, both_answers, effects_line
+from fencepost.checkers.kafka.application.pipelines.account import Account
+from fencepost.checkers.kafka.application.pipelines.findings import Finding
+from fencepost.checkers.kafka.application.progress import Progress
+from fencepost.checkers.kafka.application.requests import ApplicationReader
+from fencepost.checkers.kafka.application.rules import PARTIAL, SKIPPED
+from fencepost.checkers.kafka.application.story import story_of
+from fencepost.checkers.kafka.guarantees.damage import NAMED_RECORDS, Damage, Party
+from fencepost.histories import flags
+from fencepost.histories.event import Event
+from fencepost.histories.plurals import count
+
+
+def as_violation(finding: Finding, found: FoundPipeline) -> Damage:
+    """Return a finding's damage. It offers to accept a loss only where no required or only output has it."""
+    blame = finding.damage.blame
+    if finding.rule is SKIPPED and found.may_be_optional:
+        offer = (
+            f"Another place has that input; if this one does not matter, add {effects_line(found.place, 'optional')}"
+        )
+        blame = blame._replace(advice=". ".join(filter(None, (blame.advice, offer))))
+    if finding.rule is SKIPPED and found.doubt:
+        blame = blame._replace(lead=f"That place is required, although {found.doubt}")
+    return finding.damage._replace(blame=blame)
+
+
+def as_question(finding: Finding, found: FoundPipeline, account: Account) -> str:
+    """Return the question about a finding, with the counts and the story of its first input."""
+    damage, sides = finding.damage, account.sides
+    parts = [damage.what]
+    if finding.rule is SKIPPED:
+        has = len(sides.inputs.keys() & found.outputs)
+        parts += [f"it has {has:,} of {count(len(sides.inputs), 'input')}", found.doubt]
+    question = found.question or "; ".join(filter(None, (*parts, both_answers(found.place))))
+    cause = f"The cause may be that {damage.blame.evidence}" if damage.blame.party is Party.SETTING else ""
+    return ". ".join(filter(None, (question, cause, _story(sides.reader, damage))))
+
+
+def _story(reader: ApplicationReader, damage: Damage) -> str:
+    steps = "; ".join(step.words for step in story_of(reader, damage))
+    return steps and f"The first such input: {steps}"
+
+
+def partial_requests(progress: Progress, end: Event) -> Iterator[Finding | str]:
+    """Yield a finding or a question for the failed requests that have reached the same places."""
+    reader = progress.reader
+    # A service that cannot write one output of an input may keep or give up its others.
+    refused = {
+        name
+        for send in reader.refused_for_good()
+        for names in reader.effects.owners.get(send.name or "", ())
+        for name in names
+    }
+    alike: dict[tuple[str, str], list[PartialRequest]] = {}
+    for request in reader.effects.partial:
+        if request.name not in refused:
+            alike.setdefault((", ".join(request.reached), ", ".join(request.missing)), []).append(request)
+    for (reached, missing), requests in alike.items():
+        first, names = requests[0], [request.name for request in requests]
+        failed = count(len(reader.effects.unsure), "failed request")
+        what = f"{len(names):,} of {failed} reached {reached}, but not {missing}"
+        blame = Party.APPLICATION.blamed(
+            "its writes for one request are not atomic",
+            "Make them in one transaction, with an outbox for a topic. "
+            "Only a table that just records attempts need not agree",
+        )
+        damage = Damage(what, blame, end, records=names[:NAMED_RECORDS])
+        topics = [*first.missing, *(place.removeprefix("topic:") for place in first.missing)]
+        if progress.may_hold_input and set(names) <= set(reader.facts.held_ids):
+            yield (
+                f"{what}, and the outbox still holds them; give {flags.RECOVER_WITHIN} the time after which the relay "
+                "takes a row again"
+            )
+        elif reader.facts.has_failed or reader.facts.halted_by is not None:
+            continue  # its next process might have finished them
+        elif first.is_violation or reader.facts.allows(PARTIAL, *topics):
+            yield Finding(PARTIAL, damage, topics)
+        else:
+            line = effects_line(min(first.doubtful, key=lambda place: place not in first.reached), "optional")
+            question = (
+                f'{what}; if they must agree, make both "required", and use an outbox; if not, add {line}, as for a '
+                "table that only records attempts"
+            )
+            yield ". ".join(filter(None, (question, _story(reader.by_tokens, damage))))

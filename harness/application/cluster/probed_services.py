@@ -1,0 +1,84 @@
+"""The short run that ends with records which no service can process, to see where rejected input goes."""
+
+from collections.abc import Collection, Sequence
+from typing import NamedTuple
+
+from fencepost.harness.application.cluster.fed_input import ID_STEP, fed_record
+from fencepost.harness.application.cluster.feeder import Feeder
+from fencepost.harness.application.cluster.services import RunningServices
+from fencepost.harness.application.cluster.topic_access import Writer
+from fencepost.harness.application.cluster.tracer import Tracer
+from fencepost.harness.application.cluster.waiting import State
+from fencepost.harness.application.cluster.watch import Status
+from fencepost.harness.application.deployment.course import Course
+from fencepost.harness.application.deployment.feeds import Feed
+from fencepost.harness.application.deployment.unusual import NO_FIELDS, UNPARSABLE
+from fencepost.harness.application.effects.expected import Consumer
+from fencepost.harness.application.processes.cluster_server import ClusterServer
+from fencepost.harness.runtime.progress_listener import ProgressListener
+from fencepost.harness.wire.codec.batches import ClientRecord
+
+#: A service need not commit a record that it drops, so that is awaited no longer than an automatic commit takes.
+_COMMIT_US = 6_000_000
+_QUIET_US = 2_000_000
+
+
+class Probe(NamedTuple):
+    """One bad record for each of some topics.
+
+    late_us: how long an effect may follow the commit.
+    """
+
+    records: Sequence[tuple[str, ClientRecord]]
+    late_us: int
+
+
+def probes_for(feeds: Sequence[Feed], never: Collection[tuple[str, str]], late_us: int) -> list[Probe]:
+    """Return `{}` and then an unparsable value, at which more services stop, unless `--never` rules them out."""
+    probes = []
+    for number, unusual in enumerate((NO_FIELDS, UNPARSABLE)):
+        assert unusual.damage is not None
+        records = []
+        for position, feed in enumerate(feeds, 1):
+            usual = fed_record(feed, position * ID_STEP + number, 0)
+            is_ruled_out = (unusual.name, feed.topic) in never or (unusual.name, "") in never
+            if not is_ruled_out and (bad := unusual.damage(usual)) != usual:
+                records.append((feed.topic, bad))
+        probes += [Probe(records, late_us)] if records else []
+    return probes
+
+
+class ProbedServices(RunningServices):
+    """Its feeds write nothing, so whatever changes after a probe is that probe's effect."""
+
+    def __init__(
+        self, server: ClusterServer, course: Course, watch: ProgressListener, tracer: Tracer, probes: Sequence[Probe]
+    ) -> None:
+        super().__init__(server, course, watch, tracer)
+        self._stages, self._probes = tracer, probes
+
+    def wait_for_end(self) -> None:
+        all(map(self._send, self._probes))
+        for _, supervisor in self._started:
+            supervisor.shorten_grace(_COMMIT_US)
+
+    def _new_feeder(self) -> Feeder:
+        return Feeder(self._server, (), 0, sender=self._sender)
+
+    def _send(self, probe: Probe) -> bool:
+        """Return whether the services are still running after it."""
+        self._stages.begin_stage(Consumer("", probe.records[0][0]), self._stages.dump())
+        for topic, record in probe.records:
+            Writer(self._server).write(topic, [record], None)
+        sent_us = busy_us = self._server.execution.cluster.now_us
+
+        def is_over(status: Status) -> bool:
+            nonlocal busy_us
+            if State.BEHIND in status.reasons:
+                busy_us = min(status.time_us, sent_us + _COMMIT_US)
+            return status.time_us > busy_us + _QUIET_US + probe.late_us
+
+        return self._wait(is_over, self._deployment.timeout_us, words="waiting for the effects of a bad record")
+
+    def _has_stalled(self, status: Status) -> bool:
+        return False

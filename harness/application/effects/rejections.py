@@ -1,0 +1,103 @@
+"""Finds the consumers that seem to reject all their input, so that no run has tested their work.
+
+A *probe* is a record that no service can process: the value `{}`, or one that cannot be parsed. A service whose input
+goes only where the probes go either rejects that input too, or copies values without looking at them, as an archive
+does. Any sign that it parses them speaks for the first.
+"""
+
+from collections.abc import Collection, Sequence
+from typing import NamedTuple
+
+from fencepost.checkers.kafka.application.effects import effects_line
+from fencepost.harness.application.effects.expected import Consumer, ExpectedEffects, digest_of
+from fencepost.harness.application.effects.items import Item, has_garbage, without_tokens
+from fencepost.harness.application.effects.learning import Control, Stage, Surroundings
+from fencepost.harness.application.effects.places import Demand, Demands, Kind, is_for_failures, kind_of
+from fencepost.harness.application.effects.traces import Traces
+
+
+class Probed(NamedTuple):
+    """What a run with probes has shown.
+
+    stages: the places before and after each probe.
+    tokens: those in the probes' keys and headers.
+    parsing: the services that have decoded a probe, logged an error or exited.
+    topics: those that the user has named.
+    """
+
+    stages: Sequence[Stage]
+    tokens: frozenset[str]
+    parsing: Collection[str]
+    topics: Sequence[str]
+
+
+def unproven(expected: ExpectedEffects, demands: Demands, fed: Collection[str]) -> list[Consumer]:
+    """Return the consumers of fed topics of which the user has not said what their work is."""
+    return [
+        consumer
+        for consumer in expected.consumers
+        if consumer.source in fed
+        and not (consumer.is_declared or consumer in expected.unchecked)
+        and all(demands.of(place) is not Demand.REQUIRED for place in expected.places_of(consumer))
+    ]
+
+
+def with_rejections(
+    expected: ExpectedEffects, consumers: Sequence[Consumer], first: Control, probed: Probed, demands: Demands
+) -> ExpectedEffects:
+    """Add a question for each of these consumers whose input in the `first` control fared as the probes did."""
+    for consumer in consumers:
+        places = expected.places_of(consumer)
+        fates = [
+            {
+                place: items
+                for place in places
+                if (items := _left_by_probe(place, stage, expected, first.traces, probed))
+            }
+            for stage in probed.stages
+        ]
+        reached = {place for fate in fates for place in fate}
+        expected = expected._replace(rejecting=sorted(reached.union(expected.rejecting)))
+        work = list(filter(demands.is_work, places))
+        if work and reached.issuperset(work) and (sign := _sign_of_parsing(consumer, first, probed, fates)):
+            question = (
+                f"{consumer} may reject all its input: that reaches only {', '.join(work)}, as an empty or unparsable "
+                f"record does, and {sign}; give the feed a real sample (--init --sample JSON), or if that is its "
+                f"work, add {effects_line(work[0], Demand.REQUIRED)}"
+            )
+            expected = expected._replace(
+                questions=[*expected.questions, question], rejected=[*expected.rejected, consumer]
+            )
+    return expected
+
+
+def _left_by_probe(place: str, stage: Stage, expected: ExpectedEffects, usual: Traces, probed: Probed) -> list[Item]:
+    before, after = (traces.dump.get(place, []) for traces in (stage.before, stage.after))
+    new = Traces((), {place: after}, {place: before}).new[place]
+    if not usual.at(place):
+        fields = next((state.fields for state in expected.states if state.place == place), ())
+        return new if digest_of(place, before, fields) != digest_of(place, after, fields) else []
+    if usual.strays(place)[1:]:  # beside a heading, it gets items without any input, such as heartbeats
+        return [item for item in new if has_garbage(item) or probed.tokens & (item.tokens | item.context_tokens)]
+    return new
+
+
+def _sign_of_parsing(consumer: Consumer, first: Control, probed: Probed, fates: Sequence[dict[str, list[Item]]]) -> str:
+    around = first.services.get(consumer.service, Surroundings())
+    if around.errors:
+        return f"it logged: {around.error}" if around.error else "it logs errors"
+    # Two probes differ only in their values, so only a parser can give them different places or reasons.
+    if consumer.service in probed.parsing or len({tuple(fate) for fate in fates}) > 1 or _have_different_reasons(fates):
+        return "it parses its input"
+    dump = first.traces.dump
+    outputs = [*(place for place in dump if kind_of(place) is Kind.TABLE), *map(Kind.TOPIC.place, probed.topics)]
+    return next((f"{place} stays empty" for place in outputs if not (dump.get(place) or is_for_failures(place))), "")
+
+
+def _have_different_reasons(fates: Sequence[dict[str, list[Item]]]) -> bool:
+    reasons = set()
+    for fate in fates:
+        texts = (text for items in fate.values() for text in (items[0].context, *items[0].fields.values()))
+        own = " ".join(without_tokens(text) for text in texts if not has_garbage(Item({}, text)))
+        reasons.add(frozenset(word for word in own.replace("_", " ").split() if word.isalpha()))
+    return len(reasons) > 1

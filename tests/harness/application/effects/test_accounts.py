@@ -1,0 +1,197 @@
+"""The account of each input over all its places, on written dumps."""
+
+import gzip
+import json
+from collections.abc import Iterable
+
+import pytest
+
+from fencepost.checkers.kafka.application.effects import FoundEffects
+from fencepost.harness.application.effects.comparing import Comparison
+from fencepost.harness.application.effects.databases import location_of, names_of
+from fencepost.harness.application.effects.expected import Consumer, ExpectedEffects, effects_from_json
+from fencepost.harness.application.effects.items import GARBAGE, Item, fields_of
+from fencepost.harness.application.effects.learning import Control, Stage, Surroundings, learn
+from fencepost.harness.application.effects.places import Demand, Demands, read_demands
+from fencepost.harness.application.effects.reading import read_dump
+from fencepost.harness.application.effects.rejections import Probed, with_rejections
+from fencepost.harness.application.effects.traces import REQUESTS, Delivery, Input, Traces
+
+IDS = list(range(100_000_000, 100_000_024))
+FAILED = 100_000_099
+Places = dict[str, Iterable[object]]
+
+
+def traces_of(places: Places, source: str = "in") -> Traces:
+    """The inputs have 8 keys in 2 partitions. Of the requests, one more has failed."""
+    dump = {
+        place: [Item(fields_of(row), writer="", is_long_lived="year" in place) for row in rows]
+        for place, rows in places.items()
+    }
+    records = {number: Item({"id": str(number), "key": str(number % 8)}, position=f"{number}#0") for number in IDS}
+    if source == REQUESTS:
+        accepted = [Input(number, source, record, Item({})) for number, record in records.items()]
+        return Traces([*accepted, Input(FAILED, source, Item({"id": str(FAILED)}))], dump, {})
+    deliveries = {str(number): [Delivery(f"in-{number % 2}", "", 1)] for number in IDS}
+    inputs = [Input(number, source, record) for number, record in records.items()]
+    return Traces(inputs, {"topic:in": list(records.values()), **dump}, {}, deliveries)
+
+
+def demands_of(*texts: str) -> Demands:
+    return Demands(tuple(read_demands(texts).items()))
+
+
+def learnt(first: Places, second: Places, *demands: str, source: str = "in") -> ExpectedEffects:
+    consumer = Consumer("", source)
+    stage = Stage(consumer, traces_of({}, source), traces_of(second, source))
+    controls = Control(traces_of(first, source), [consumer]), Control(stage.after, [consumer], stages=[stage])
+    return effects_from_json(json.loads(json.dumps(learn(*controls, demands_of(*demands)))))
+
+
+def compared(usual: Places, changed: Places, *demands: str, source: str = "in") -> Comparison:
+    expected = learnt(usual, usual, *demands, source=source)
+    return Comparison(expected, traces_of(usual | changed, source), demands_of(*demands))
+
+
+@pytest.mark.parametrize(
+    ("reached", "demands", "are_violations"),
+    [
+        ([], [], []),
+        (["table:a", "topic:b"], [], []),
+        (["table:a"], [], [False]),
+        (["topic:b"], ["topic:b=required"], [False]),
+        (["topic:b"], ["topic:b=required", "table:a=required"], [True]),
+        (["table:a"], ["table:a=optional"], []),
+        (["table:a", "topic:dlq"], [], []),
+    ],
+)
+def test_a_failed_request_has_all_effects_or_none(
+    reached: list[str], demands: list[str], are_violations: list[bool]
+) -> None:
+    usual: Places = {"table:a": IDS, "topic:b": IDS}
+    comparison = compared(
+        usual, {place: [*usual.get(place, ()), FAILED] for place in reached}, *demands, source=REQUESTS
+    )
+    assert [request.is_violation for request in comparison.partial_requests(str)] == are_violations
+    assert any(map(comparison.missing, comparison.awaited())) == bool(are_violations)
+
+
+def test_an_event_that_only_its_missing_row_could_identify_is_a_question() -> None:
+    events = [f"event{number % 100:04}" for number in IDS]
+    usual: Places = {"table:a": [list(row) for row in zip(IDS, events, strict=True)], "topic:b": events}
+    assert not any(compared(usual, {}, source=REQUESTS).differences())
+    assert any(compared(usual, {"topic:b": [*events, "event0099"]}, source=REQUESTS).differences())
+
+
+@pytest.mark.parametrize(
+    ("usual", "changed", "severity"),
+    [
+        ({"table:a": IDS, "table:b": IDS}, {"table:a": IDS[5:]}, "question"),
+        ({"table:a": IDS, "table:b": IDS}, {"table:a": [IDS[1], *IDS[3:]]}, "question"),
+        ({"table:a": IDS, "table:b": IDS}, {"table:a": [IDS[0], *IDS[3:]]}, "violation"),
+        ({"table:a": IDS, "table:b": IDS}, {"table:a": IDS[5:], "table:b": IDS[1:]}, "violation"),
+        ({"topic:a": IDS, "topic:b": IDS}, {"topic:a": IDS[5:]}, "violation"),
+        ({"cache:year": IDS, "table:b": IDS}, {"cache:year": IDS[:-1]}, "question"),
+        ({"cache:hour": IDS, "table:b": IDS}, {"cache:hour": IDS[:-1]}, "note"),
+        ({"topic:dlq": IDS[::8], "topic:kept": IDS[::8]}, {"topic:dlq": []}, "question"),
+        ({"topic:dlq": IDS[::8], "topic:kept": IDS[::8]}, {"topic:dlq": [], "topic:kept": []}, "violation"),
+        ({"topic:dlq": IDS[::8], "topic:marks": IDS}, {"topic:dlq": []}, "violation"),
+        ({"topic:alerts": IDS[::8], "topic:kept": IDS[::8]}, {"topic:alerts": []}, "violation"),
+    ],
+)
+def test_the_other_places_decide_what_a_missing_input_means(usual: Places, changed: Places, severity: str) -> None:
+    assert next(compared(usual, changed).pipelines(str)).missing == severity
+
+
+@pytest.mark.parametrize(
+    ("other", "demands", "is_offered"), [(IDS, [], True), (IDS[:-1], [], False), (IDS, ["table:a=required"], False)]
+)
+def test_optional_is_offered_only_if_it_hides_no_loss(other: list[int], demands: list[str], is_offered: bool) -> None:
+    comparison = compared({"table:a": IDS, "table:b": IDS}, {"table:a": IDS[:-1], "table:b": other}, *demands)
+    assert next(comparison.pipelines(str)).may_be_optional == is_offered
+
+
+def test_places_that_together_get_each_input_once_are_one_output() -> None:
+    first: Places = {"topic:a": IDS[:9], "topic:b": IDS[9:]}
+    expected = learnt(first, {"topic:a": IDS[14:], "topic:b": IDS[:14]})
+    [effect] = expected.effects
+    lossy = Comparison(expected, traces_of({"topic:a": IDS[:3], "topic:b": IDS[4:]}), Demands())
+    assert (expected.questions, lossy.missing(effect)) == ([], {IDS[3]})
+    for second in (IDS[:13], IDS[:15]):
+        assert "9 of 24, then 10 of 24" in learnt(first, {"topic:a": IDS[14:], "topic:b": second}).questions[0]
+
+
+@pytest.mark.parametrize("second", ["ab", "ba"])
+def test_a_place_that_the_partition_decides_is_a_question(second: str) -> None:
+    runs = ({f"topic:{even}": IDS[::2], f"topic:{odd}": IDS[1::2]} for even, odd in ("ab", second))
+    assert "their partition or its reader decides" in learnt(*runs).questions[0]
+
+
+def test_a_place_with_the_last_input_of_each_key_must_have_that() -> None:
+    stale: Places = {"table:a": [*IDS[-8:-1], IDS[-9]]}
+    expected = learnt({"table:a": IDS[-8:]}, stale)
+    assert Comparison(expected, traces_of(stale), Demands()).missing(expected.effects[0]) == {IDS[-1]}
+    assert expected.questions == expected.states == []
+    assert not any(effect.keeps_last for effect in learnt({"table:a": IDS[:8]}, {"table:a": IDS[:8]}).effects)
+
+
+def test_a_sum_beside_the_last_input_is_still_compared() -> None:
+    usual, short = ({"table:a": [{"last": number, "sum": total} for number in IDS[-8:]]} for total in (30, 20))
+    assert [any(compared(usual, run).differences()) for run in (usual, short)] == [False, True]
+
+
+@pytest.mark.parametrize(
+    ("place", "homes", "names"),
+    [
+        ("table:t", [("db", "shop")], ["table:t"]),
+        ("table:t", [("db", "shop"), ("db", "staging")], ["table:shop/t", "table:staging/t"]),
+        ("table:t", [("", "a.db"), ("db", "shop")], ["table:a.db/t", "table:db/t"]),
+        ("redis:a/*", [("r", "0"), ("r", "1")], ["redis:0/a/*", "redis:1/a/*"]),
+        ("redis:a/*", [("r", "0"), ("s", "0")], ["redis:r/0/a/*", "redis:s/0/a/*"]),
+    ],
+)
+def test_only_an_ambiguous_name_gets_its_database(place: str, homes: list[tuple[str, str]], names: list[str]) -> None:
+    assert list(names_of([location_of(place, *home) for home in homes], {}, Demands()).values()) == names
+    assert {demands_of("redis:*=optional", f"{place}=required").of(name) for name in names} == {Demand.REQUIRED}
+
+
+def test_a_place_keeps_the_name_of_the_controls_or_of_the_file() -> None:
+    usual, later = (location_of("table:t", "db", database) for database in "ab")
+    assert names_of([later], {usual: "table:t"}, Demands()) == {usual: "table:t", later: "table:b/t"}
+    assert names_of([usual], {}, demands_of("table:db/t=required")) == {usual: "table:db/t"}
+    comparison = compared({"table:t": IDS}, {"table:t": IDS[1:], "table:b/t": IDS[:1]})
+    assert comparison.missing(comparison.expected.effects[0]) == {IDS[0]}
+
+
+def test_a_binary_value_of_redis_is_searched() -> None:
+    row = json.dumps({"key": "k", "value": "\\x" + gzip.compress(b'{"id": 100000003}').hex()})
+    [[item]] = read_dump(f"(database)\t0\n(key)\t{row}", "cache").values()
+    assert item.fields["value.id"] == "100000003"
+
+
+@pytest.mark.parametrize(
+    ("probes", "more", "errors", "is_rejected"),
+    [
+        ([[b"{}"], [GARBAGE]], {}, 0, False),
+        ([[b"{}"], [GARBAGE]], {}, 1, True),
+        ([[b"{}"], [GARBAGE]], {"table:b": []}, 0, True),
+        ([[b"{}"], [GARBAGE]], {"table:b": IDS}, 1, False),
+        ([[b"{}"], []], {}, 0, True),
+        ([["no customer"], ["not JSON"]], {}, 0, True),
+        ([[], []], {}, 1, False),
+    ],
+)
+def test_input_is_rejected_if_it_goes_only_where_a_parser_puts_bad_records(
+    probes: list[list[object]], more: Places, errors: int, is_rejected: bool
+) -> None:
+    usual = {"table:a": IDS} | more
+    expected = learnt(usual, usual)
+    first = Control(traces_of(usual), expected.consumers, {"": Surroundings(errors=errors)})
+    stages = [Stage(expected.consumers[0], traces_of({}), traces_of({"table:a": rows})) for rows in probes]
+    expected = with_rejections(expected, expected.consumers, first, Probed(stages, frozenset(), (), ()), Demands())
+    assert bool(expected.questions) == is_rejected
+
+
+def test_the_effects_of_an_earlier_version_are_read() -> None:
+    stored = {"pipelines": [["", "in", "table:a", None, {}, 1, [], [], {}, "violation", "note"]]}
+    assert FoundEffects.from_data(stored).pipelines[0].places == ["table:a"]
