@@ -1,13 +1,10 @@
 """Generates `bugs.md`: the known bugs, grouped by mode."""
 
-import re
-from pathlib import Path
-
-from docs.generate.markdown import page
-from fencepost.model.bugs.catalogue import all_bugs
+from docs.generate.markdown import page, table
+from fencepost.model.bugs.catalogue import all_entries
 from fencepost.model.bugs.registry import KnownBug
-
-_FLAWS = Path("findings", "flaws-found-in-kafka.md")
+from fencepost.model.bugs.released import flaws_of
+from fencepost.model.configuration.releases import TABLE
 
 _INTRODUCTION = """\
 `--bug ID` switches a bug on in the simulation. Some entries are bugs that Kafka had, and some remove a check that Kafka
@@ -20,23 +17,39 @@ A dagger (†) marks a bug that needs a setting, a workload or a kind of fault t
 _HEADINGS = {"any": "Any mode", "kraft": "KRaft mode", "zk": "ZooKeeper mode", "migration": "Migration"}
 
 
+_FLAWS = """\
+These are all known ways in which the repaired model is safer than Kafka 3.9 to 4.4 and its ZooKeeper, and the few flaws
+that it keeps. [`--as-released`](releases.md#as-released-or-repaired) switches on those of one release, except for the
+ones marked "not simulated". Without a known fix, a flaw is assumed for the releases that its evidence does not name.
+The readings of source code are model-labelled. [Flaws found in Kafka](../findings/flaws-found-in-kafka.md) has the
+steps on real servers."""
+_COLUMNS = ("Flaw", "Harm", "Releases", "Evidence", "Workaround")
+
+
 def render() -> str:
-    """Return the page. It only names the bugs that the page of flaws describes."""
-    text = (Path(__file__).parents[1] / _FLAWS).read_text(encoding="utf-8")
-    described = set(re.findall(r"[A-Z][A-Z0-9-]+", " ".join(re.findall(r"^(?:#+ .*|- \*\*\S+)", text, re.MULTILINE))))
-    parts = []
+    """Return the page: a table of the flaws of the model's releases, and a list of the other bugs."""
+    current = {
+        flaw.bug for release in TABLE.values() for mode in release.modes for flaw in flaws_of(release.name, mode)
+    }
+    flaws, others = [], []
     for mode, heading in _HEADINGS.items():
-        bugs = [bug for bug in all_bugs().values() if bug.mode == mode]
-        parts += [f"## {heading}", "\n".join(_line(bug) for bug in bugs if bug.bug_id not in described)]
-        if flaws := [_name(bug) for bug in bugs if bug.bug_id in described]:
-            parts.append(f"[Flaws found in Kafka](../{_FLAWS.as_posix()}) describes {', '.join(flaws)}.")
-    return page("Known bugs", _INTRODUCTION, *parts)
+        bugs = [bug for bug in all_entries().values() if bug.mode == mode]
+        flaws += [f"### {heading}: flaws", table(_COLUMNS, [_row(bug) for bug in bugs if bug in current])]
+        lines = [f"- {_name(bug)}: {bug.summary} ({bug.releases.range_words()})." for bug in bugs if bug not in current]
+        others += [f"### {heading}", "\n".join(lines)]
+    return page("Known bugs", _INTRODUCTION, "## Flaws of current releases", _FLAWS, *flaws, "## Other bugs", *others)
 
 
 def _name(bug: KnownBug) -> str:
     return f"`{bug.bug_id}`{'†' if bug.needs else ''}"
 
 
-def _line(bug: KnownBug) -> str:
-    first_sentence = bug.what_went_wrong.partition(". ")[0].removesuffix(".")
-    return f"- {_name(bug)}: {first_sentence}."
+def _row(bug: KnownBug) -> tuple[str, ...]:
+    releases, evidence = bug.releases.range_words(), bug.releases.evidence_words()
+    if bug.on_zookeeper is not None:
+        releases += f"; on ZooKeeper {bug.on_zookeeper.range_words()}"
+        evidence += f"; on ZooKeeper {bug.on_zookeeper.evidence_words()}"
+    remark = "" if bug.patches else " (not simulated)"
+    if bug.releases.is_always_on:
+        remark = " (in both models)"
+    return _name(bug) + remark, bug.harm_words, releases, evidence, bug.workaround

@@ -9,7 +9,8 @@ from fencepost.model.configuration.releases import TABLE, Release
 _CHOICE = """\
 `--kafka-version` chooses the release that the simulated cluster behaves as, and the result names it. It is an option of
 `run`, `campaign`, `soak`, `bugs hunt`, `compare`, `advise`, `exec`, `cluster` and `client`, a key of `fencepost.toml`,
-and the argument `kafka_version` of the markers and of `LiveCluster`. A patch number is ignored: 4.4.0 is 4.4.
+and the argument `kafka_version` of the markers and of `LiveCluster`. 4.3 means 4.3.0; a patch number decides only which
+flaws the release has.
 
 ```sh
 fencepost exec --kafka-version 4.4 -- python app.py
@@ -23,16 +24,44 @@ Another release is refused. Only `advise` takes any, and simulates the nearest. 
 from 2.4 on. Without a patch number, they take the first, or 3.9.1."""
 _LIMITS = """\
 A release decides the defaults and features above, the [versions of requests](requests.md), and which settings of topics
-and groups are valid. It does not bring back that release's bugs; `--bug` does. Share groups work from 4.1 on,
+and groups are valid. Share groups work from 4.1 on,
 where a real cluster has them only as a preview. Streams groups are not modelled.
 `make conformance` compares the table with the jars of each release."""
+_MODELS = """\
+## As released or repaired
+
+| Option | The model | A failure means |
+| --- | --- | --- |
+| `--repaired`, the default | has fixes for the [known flaws](bugs.md#flaws-of-current-releases) | a risky setting, \
+or something new |
+| `--as-released` | has those of the release's servers, and of the ZooKeeper that it ships | mostly a known flaw, \
+which is named |
+
+They are options of `run`, `campaign` and `soak`; the marker `fencepost` takes `as_released=True`. The line `model` of a
+result says which was tested. `exec`, `client`, `advise` and `compare` use the repaired model.
+
+- No setting changes, so a flaw that your settings rule out stays idle. Bugs of clients stay off.
+- Without a named release, the flaws are those of 4.0.0, or on ZooKeeper 3.9.0.
+- `spec.json` lists the `flaws`. A stored run keeps them, unless you give one of these options or another release.
+- `run` tests as released by itself if it has a hand-written or example schedule, no `--bug`, and one of the releases
+  above from an option or a cluster file. A failure that needs a flaw which only the model shows is then UNKNOWN.
+
+### How a flaw is named
+
+Only flaws whose code acted in the run are considered. If one is known to break the rule and does so alone, and the
+repaired model does not, it is named. Otherwise the run is shrunk for up to 100 runs, and then flaws are left out for as
+long as the rule still breaks. If none or more than three remain, no flaw explains the failure. Up to three rules of a
+run are traced, so a campaign can count one run in several rows.
+
+Many rules watch the servers' own state, so a failure shows that a flaw was triggered, and not always that clients were
+harmed. Its count in a campaign is no rate in production."""
 
 
 def render() -> str:
     """Return the page of the table of releases."""
     columns = [_column(release) for release in TABLE.values()]
     rows = [(what, *(column[what] for column in columns)) for what in columns[0]]
-    return page("Releases of Kafka", _CHOICE, table(("", *TABLE), rows), _LIMITS)
+    return page("Releases of Kafka", _CHOICE, table(("", *TABLE), rows), _LIMITS, _MODELS)
 
 
 def _column(release: Release) -> dict[str, str]:

@@ -27,6 +27,7 @@ from fencepost.harness.simulation.spec_checks import check_shape
 from fencepost.harness.simulation.step_reading import is_procedure
 from fencepost.histories.errors import InputError
 from fencepost.histories.suggestions import nearest
+from fencepost.model.bugs.affected import numbers_of
 from fencepost.model.configuration.checked import (
     GivenProperties,
     read_old_consumer_properties,
@@ -170,7 +171,7 @@ def simulated_release(chosen: str | None, configuration: Configuration, mode: st
     Raises InputError if the model does not have the chosen one.
     """
     if chosen is not None:
-        return named_release(chosen, mode).name, []
+        return _with_patch(named_release(chosen, mode).name, chosen), []
     in_files = configuration.description.release
     if (version := version_of(in_files)) is None:
         return None, []
@@ -178,7 +179,13 @@ def simulated_release(chosen: str | None, configuration: Configuration, mode: st
     if mode not in release.modes:
         return None, []
     remark = f"your files have Kafka {in_files}; the simulated cluster behaves as the nearest release, {release.name}"
-    return release.name, [] if listed_release(in_files) else [remark]
+    return _with_patch(release.name, in_files or ""), [] if listed_release(in_files) else [remark]
+
+
+def _with_patch(name: str, given: str) -> str:
+    """Return the name of a release with the patch number of `given`, if that is a later patch of it."""
+    numbers = numbers_of(given)
+    return f"{name}.{numbers[2]}" if numbers[:2] == numbers_of(name) and any(numbers[2:3]) else name
 
 
 def shape_of(options: ClusterOptions, mode: str, configuration: Configuration, clients: int) -> Shape:

@@ -97,7 +97,14 @@ class WorkloadOptions(VerdictOptions):
     workload_kind: str = ""
 
 
-class SimulationOptions(WorkloadOptions, ClusterOptions):
+class ModelOptions(Options):
+    """Whether the simulated cluster has the flaws of its release."""
+
+    as_released: bool = False
+    repaired: bool = False
+
+
+class SimulationOptions(WorkloadOptions, ClusterOptions, ModelOptions):
     """What `build_spec` reads."""
 
     profile: str | None = None

@@ -12,7 +12,7 @@ from fencepost.harness.cli.given import SimulationOptions
 from fencepost.harness.simulation.spec import PLAIN, RunSpec, uses_transactions
 from fencepost.histories.errors import InputError
 from fencepost.histories.workload import Op
-from fencepost.model.bugs.catalogue import all_bugs
+from fencepost.model.bugs.catalogue import all_entries
 from fencepost.nemesis.generators.selection import ALL, selected_kinds
 
 _TRANSACTIONAL_ID = "transactional.id"
@@ -24,7 +24,7 @@ _JOINS = ("poll", "subscribe", "commit-offsets")
 
 def missing_faults(spec: RunSpec) -> list[str]:
     """Return the opt-in kinds of fault that the spec's bugs need, and that its `--faults` does not name."""
-    needed = dict.fromkeys(kind for bug in spec.bugs for kind in all_bugs()[bug].faults)
+    needed = dict.fromkeys(kind for bug in spec.bugs for kind in all_entries()[bug].faults)
     if spec.faults is not None or not needed:
         return []
     selected = (*selected_kinds(spec.draw_from, spec.mode), *map(str.strip, spec.draw_from.split(",")))

@@ -114,6 +114,15 @@ BUG = Option(
     "Switch on a known bug of the cluster (see `fencepost bugs`).",
     multiple=True,
 )
+MODEL = (
+    Option("--as-released", FLAG, "Switch on all known flaws of the release's servers. No setting changes."),
+    Option(
+        "--repaired",
+        FLAG,
+        "Use the model's fixes for those flaws. This is the default, except for `run` with a written schedule and a "
+        "named release.",
+    ),
+)
 
 
 def _users(context: click.Context, parameter: click.Parameter, texts: tuple[str, ...]) -> "Users | tuple[()]":
@@ -396,6 +405,7 @@ SIMULATED_RUN = (
     ),
     SCHEDULE.here("A stored run is repeated."),
     BUG,
+    *MODEL,
     WORKLOAD,
     Option(
         "--transaction-version",

@@ -22,17 +22,20 @@ from fencepost.harness.cli.configuration_files import (
     shape_of,
     simulated_release,
 )
-from fencepost.harness.cli.given import SimulationOptions
+from fencepost.harness.cli.given import ModelOptions, SimulationOptions
 from fencepost.harness.cli.option_effects import bug_notes, check_effects
 from fencepost.harness.cli.options import DEFAULT_CLIENTS, remark
 from fencepost.harness.cli.procedure_spec import with_cluster_of, with_procedure
 from fencepost.harness.results.runs.cluster_under_test import ClusterUnderTest
+from fencepost.harness.simulation.as_released import as_released, exact_release, repaired
 from fencepost.harness.simulation.procedures.faults import kinds_around_steps
 from fencepost.harness.simulation.schedules.schedule_file import (
     GivenSchedule,
+    Simulation,
     given_schedule,
     is_spec,
     own_fields,
+    own_simulation,
     with_own_workload,
 )
 from fencepost.harness.simulation.schedules.stored_schedule import (
@@ -41,6 +44,7 @@ from fencepost.harness.simulation.schedules.stored_schedule import (
     with_stored_run,
 )
 from fencepost.harness.simulation.spec import RunSpec, config_of
+from fencepost.harness.simulation.spec_reading import spec_from_data
 from fencepost.harness.simulation.spec_validation import check_duration, check_spec
 from fencepost.harness.simulation.step_reading import is_procedure
 from fencepost.histories.errors import InputError
@@ -48,12 +52,14 @@ from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.group_partitions import INTERNAL_TOPICS
 from fencepost.histories.tiered_storage import TIERED_BROKERS, TIERED_TOPIC
 from fencepost.histories.user_rule import require_code
+from fencepost.histories.workload import Op
 from fencepost.model.bugs.catalogue import composer_with
 from fencepost.model.configuration.effective import AS_CONFIGURED, SHORTENED
 from fencepost.model.configuration.key_settings import unmodelled_risks
 from fencepost.model.configuration.known import DYNAMIC_QUORUM, TRANSACTION_VERSION, version_of
 from fencepost.model.configuration.migration import Precondition
 from fencepost.model.configuration.properties_file import PropertyError
+from fencepost.model.configuration.releases import listed_release
 from fencepost.model.configuration.shape import Shape
 from fencepost.nemesis.core.fields import FaultError
 from fencepost.nemesis.generators.selection import ALL, selected_kinds
@@ -121,6 +127,7 @@ def build_spec(
     prints_notes: bool = True,
     any_release: bool = False,
     is_campaign: bool = False,
+    is_single_run: bool = False,
 ) -> RunOptions:
     """Build the spec from the options.
 
@@ -130,6 +137,7 @@ def build_spec(
     prints_notes: False if the caller shows `RunOptions.notes` itself.
     any_release: the caller takes releases that the model does not have, and applies the release itself.
     is_campaign: each seed adds a fault to a procedure.
+    is_single_run: a written schedule tests a named release as released, unless an option says otherwise.
     Raises InputError for invalid or contradictory options.
     """
     schedule = None if options.schedule is None else given_schedule(options.schedule, takes_steps=True)
@@ -161,18 +169,56 @@ def build_spec(
         release, remarks = simulated_release(options.kafka_version, configuration, spec.mode)
         spec, differences = spec.with_release(release), [*differences, *remarks]
         spec = with_release_timeouts(spec, version_of(description.release))
+        is_named = options.kafka_version is not None or listed_release(configuration.description.release) is not None
+        is_implied = is_single_run and is_named and release is not None and _is_written(schedule) and not spec.bugs
+        spec, changes = _with_model(spec, options, schedule, is_implied)
+        differences += changes
     answer = _run_options(spec, configuration, options)
     if spec.mode == "migration":
         answer = _with_preconditions(answer, configuration.cluster.preconditions, lists_preconditions)
     with_weakest = _with_weakest_topic(answer)
+    with_weakest = with_weakest._replace(spec=_with_users_topics(with_weakest.spec, schedule))
     source = "options" if schedule is None else schedule.source
     is_stored_run = schedule is not None and is_spec(schedule.data)
     check_spec(with_weakest.spec, "--topic-config", source, hand_written=not is_stored_run)
-    composer_with(spec.bugs, spec.mode)  # only to raise InputError for a bug that cannot be switched on
+    composer_with(spec.bugs, spec.mode, spec.flaws or ())  # only to refuse a bug that cannot be switched on
     answer = answer if each_topic else with_weakest
     notes = (*answer.notes, *differences, *check_effects(spec, options, source), *bug_notes(spec))
     remark(*notes if prints_notes else ())
     return answer._replace(notes=notes)
+
+
+def with_chosen_model(spec: RunSpec, options: ModelOptions) -> RunSpec:
+    """Return the spec as --as-released or --repaired asks. Raises InputError if both are given."""
+    if options.as_released and options.repaired:
+        raise InputError("--as-released: cannot be used with --repaired; give one of them")
+    if options.as_released:
+        return as_released(spec)
+    return repaired(spec) if options.repaired else spec
+
+
+def _is_written(schedule: GivenSchedule | None) -> bool:
+    """Return whether it is an example or hand-written, and not taken from a run."""
+    if schedule is None or is_spec(schedule.data):
+        return False
+    return not any(fault.is_generated for fault in schedule.faults)
+
+
+def _with_model(
+    spec: RunSpec, options: ModelOptions, schedule: GivenSchedule | None, is_implied: bool
+) -> tuple[RunSpec, list[str]]:
+    """Return the spec with its flaws, and a note if they are not those of its stored run."""
+    if schedule is None or not is_spec(schedule.data) or "target" in schedule.data:
+        return with_chosen_model(as_released(spec, doubts_model=True) if is_implied else spec, options), []
+    if spec.flaws is not None:
+        stored = spec_from_data(schedule.data, schedule.source)
+        if spec.release is None and stored.release is not None and spec.mode in stored.release.modes:
+            spec = spec.with_release(exact_release(stored))
+        if (exact_release(spec), spec.mode) != (exact_release(stored), stored.mode):
+            spec = as_released(spec, doubts_model=bool(stored.doubted_flaws))
+    chosen = with_chosen_model(spec, options)
+    option = "--repaired" if options.repaired else "--as-released"
+    return chosen, [] if chosen.flaws == spec.flaws else [another_run(schedule.source, option)]
 
 
 def _spec(
@@ -308,9 +354,55 @@ def _with_schedule(
         return with_generated_faults(generating, schedule.faults, source)
     if spec.workload_kind:
         schedule.refuse_own(("workload",), "--workload generates the operations, and the file has its own")
+    if (simulation := own_simulation(data, source)) is not None:
+        return _with_simulation(spec, simulation, options, schedule)
     if schedule.is_example and (has_seed or has_cluster or has_duration or spec.workload_kind):
         return spec, []
     return with_own_workload(spec, data, source, options.duration), []
+
+
+def _with_simulation(
+    spec: RunSpec, simulation: Simulation, options: SimulationOptions, schedule: GivenSchedule
+) -> tuple[RunSpec, list[str]]:
+    """Return the spec on the cluster that its schedule was written for, with a note where the options ask for another.
+
+    A generated workload moves partitions and leaders itself, so it would undo what the first faults prepare.
+    """
+    has_clients = bool(spec.producer_properties or spec.consumer_properties or spec.consumer_config)
+    is_generated = bool(spec.workload_kind) or (has_clients and not _has_users_workload(schedule))
+    others = ["workload"] if is_generated else []
+    if (simulation.properties or simulation.zookeeper_properties) and (_has_own_cluster(options) or options.profile):
+        others.append("set of timeouts")
+    else:
+        sources = dict.fromkeys(simulation.properties, "the schedule") | spec.sources
+        spec = replace(spec, properties=simulation.properties | spec.properties, sources=sources)
+        spec = replace(spec, zookeeper_properties=simulation.zookeeper_properties | spec.zookeeper_properties)
+    if simulation.brokers and not options.brokers and not _has_own_cluster(options):
+        spec = replace(spec, shape=replace(spec.shape, brokers=simulation.brokers))
+    run = simulation.run | ({"workload": None} if is_generated else {})
+    notes = [f"the schedule was written for another {other}, so its faults may miss their moment" for other in others]
+    return with_own_workload(spec, run, schedule.source, options.duration), notes
+
+
+def _has_users_workload(schedule: GivenSchedule) -> bool:
+    return not schedule.is_example and "workload" in own_fields(schedule.data)
+
+
+def _with_users_topics(spec: RunSpec, schedule: GivenSchedule | None) -> RunSpec:
+    """Give the topics of a `simulation` the user's replicas and settings, as a generated workload would."""
+    if schedule is None or spec.workload is None or _has_users_workload(schedule):
+        return spec
+    if own_simulation(schedule.data, schedule.source) is None:
+        return spec
+    replicas = config_of(spec).kafka.default_replication_factor
+    return spec.with_operations(
+        [
+            operation | Op(replication_factor=replicas, configs={**operation.configs, **spec.topic_config})
+            if operation.f == "create-topic"
+            else operation
+            for operation in spec.operations
+        ]
+    )
 
 
 def _describes_cluster(options: SimulationOptions) -> bool:

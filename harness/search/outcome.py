@@ -100,6 +100,15 @@ class SeedOutcome:
         return lowest_first(self.violations)[0]["rule"] if self.violations else None
 
     @property
+    def causes(self) -> dict[tuple[str, ...], dict[str, Any]]:
+        """As released: the ids of the flaws behind a violation, perhaps none -> the first such violation."""
+        causes: dict[tuple[str, ...], dict[str, Any]] = {}
+        for violation in lowest_first(self.violations):
+            if "flaws" in violation:
+                causes.setdefault(tuple(flaw["id"] for flaw in violation["flaws"]), violation)
+        return causes
+
+    @property
     def reason(self) -> str | None:
         """The first of its gaps as a sentence, if it has any."""
         return self.gaps[0].message if self.gaps else None

@@ -181,6 +181,7 @@ class Campaign:
     deaths: how many workers died.
     failing: rule -> the number of seeds that broke it first.
     reasons: the same for the kind of their first gap.
+    runs_by_cause, first_by_cause: for each key of `SeedOutcome.causes`, the number of its seeds, and the first.
     series: the claims and verdicts of all seeds.
     expected_losses: reason -> their number.
     coverage, away, branches, refusals: sums over all seeds. `away` is downtime; `refusals` are those of fencing checks.
@@ -212,6 +213,8 @@ class Campaign:
         self.common_notes: list[str] = []
         self.coverage, self.away = Coverage(), OutageStats()
         self.failing = Counter[str]()
+        self.runs_by_cause = Counter[tuple[str, ...]]()
+        self.first_by_cause: dict[tuple[str, ...], SeedOutcome] = {}
         self.reasons = Counter[ReasonKind]()
         self.expected_losses = Counter[str]()
         self.branches = BranchCounts()
@@ -244,11 +247,14 @@ class Campaign:
         self.expected_losses.update(excuse["reason"] for excuse in outcome.excused)
         if rule is not None:
             self.failing[rule] += 1
+        for cause in outcome.causes:
+            self.runs_by_cause[cause] += 1
+            self.first_by_cause.setdefault(cause, outcome)
         if reason is not None:
             self.reasons[reason] += 1
         if outcome.unstored is not None:
             self._unstored[outcome.unstored] += 1
-        kind = outcome.verdict, rule, reason, self.is_found(outcome)
+        kind = outcome.verdict, rule, reason, self.is_found(outcome), () in outcome.causes
         self._kinds[kind] += 1
         if self._kinds[kind] <= KEPT:
             self.outcomes[outcome.seed] = outcome
@@ -343,6 +349,15 @@ class Campaign:
             if (rule := outcome.first_rule) is not None:
                 groups.setdefault(rule, []).append(outcome)
         return groups
+
+    def failures_to_tell(self) -> dict[str, SeedOutcome]:
+        """As released, return by rule the first failure that no flaw explains; if there is none, the first of all."""
+        unexplained: dict[str, SeedOutcome] = {}
+        for outcome in self.outcomes.values():
+            if violation := outcome.causes.get(()):
+                unexplained.setdefault(violation["rule"], outcome)
+        cause, first = next(iter(self.first_by_cause.items()))
+        return unexplained or {first.causes[cause]["rule"]: first}
 
     def sought_rules(self, outcome: SeedOutcome) -> list[str]:
         """Return the sought rules that a seed broke."""

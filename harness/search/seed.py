@@ -23,6 +23,7 @@ from fencepost.harness.search.branching.rarity import Guidance
 from fencepost.harness.search.branching.trace import Tracer
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import CampaignConfig
+from fencepost.harness.search.shrinking.attribution import name_flaws
 from fencepost.histories.errors import StoreError
 
 
@@ -34,6 +35,7 @@ def simulate_seed(config: CampaignConfig, seed: int, guidance: Guidance) -> Seed
         execution = begin_search_run(replace(config.spec, seed=seed))
         tracer = Tracer(execution) if config.branches else None
         result = end_search_run(execution, sought)
+        name_flaws(result)
         outcome = _outcome_of(config, result)
         outcome.refusals = execution.refusals.copy()  # how often each fencing check refused a request
         # A result is true if it is valid. A run is set aside if it tested nothing by chance.
@@ -80,6 +82,7 @@ def _add_branches(config: CampaignConfig, outcome: SeedOutcome, explored: Explor
     outcome.refusals.update(explored.refusals)
     if (failure := explored.failure) is not None:
         outcome.verdict, outcome.gaps, outcome.claims = failure.verdict, list(failure.gaps), list(failure.claims)
+        name_flaws(failure)
         outcome.violations = report(failure, config.not_modelled)["violations"]
         outcome.branch = failure
     elif explored.gap is not None:

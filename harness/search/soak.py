@@ -22,6 +22,7 @@ from fencepost.harness.search import journal
 from fencepost.harness.search.campaign import Progress, run_campaign
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign, CampaignConfig
+from fencepost.harness.simulation.as_released import exact_release
 from fencepost.harness.simulation.json_fields import Check, FieldReader, is_a, one_of, whole, whole_numbers
 from fencepost.harness.simulation.spec import DEFAULT_DURATION_US, MODES, WORKLOADS
 from fencepost.histories.durations import duration
@@ -56,6 +57,8 @@ class SeedRange:
     duration_us: int = DEFAULT_DURATION_US
     #: As in `--workload`; empty if each seed chose.
     workload: str = ""
+    #: The release whose flaws were switched on; empty for the repaired model.
+    as_released: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -71,7 +74,7 @@ class Ledger:
 
 @dataclass(slots=True)
 class Total:
-    """The totals for one mode, commit and duration: seeds by verdict, and expected losses by reason.
+    """The totals for one mode, commit, duration and model: seeds by verdict, and expected losses by reason.
 
     unnoted: the number of seeds whose expected losses the log does not record.
     """
@@ -82,10 +85,12 @@ class Total:
     verdicts: Counter[str] = field(default_factory=lambda: Counter(dict.fromkeys(_VERDICTS, 0)))
     excused: Counter[str] = field(default_factory=Counter)
     unnoted: int = 0
+    as_released: str = ""
 
     def to_data(self) -> dict[str, Any]:
         """Return the object that `--json` prints."""
         key = {"mode": self.mode, "commit": self.commit, "duration_us": self.duration_us}
+        key |= {"as_released": self.as_released} if self.as_released else {}
         return {**key, **self.verdicts, "excused": dict(self.excused), "unnoted": self.unnoted}
 
     def words(self) -> str:
@@ -96,6 +101,7 @@ class Total:
         unrecorded = f"not recorded for {count(self.unnoted, 'seed')}" if self.unnoted else ""
         notes = "; ".join(filter(None, (reasons, unrecorded)))
         key = f"{self.mode:<6} {self.commit:<14} {duration(self.duration_us):<6}"
+        key += f" Kafka {self.as_released} as released:" if self.as_released else ""
         return f"{key} {count(self.verdicts.total(), 'seed')}   {shown}" + (f" ({notes})" if notes else "")
 
 
@@ -151,7 +157,7 @@ def _counts(value: Any) -> str | None:
 
 
 _CHECKS: dict[str, Check] = {
-    **dict.fromkeys(("commit", "digest"), is_a(str, "a text")),
+    **dict.fromkeys(("commit", "digest", "as_released"), is_a(str, "a text")),
     **dict.fromkeys(("first", "seeds", "duration_us"), whole(0)),
     "mode": one_of(MODES),
     "verdicts": _counts,
@@ -210,6 +216,7 @@ def _batch_of(campaign: Campaign, commit: str) -> SeedRange:
         excused=dict(campaign.expected_losses),
         duration_us=config.spec.duration_us,
         workload=config.spec.workload_kind,
+        as_released="" if config.spec.flaws is None else exact_release(config.spec),
     )
 
 
@@ -249,11 +256,11 @@ def _git(folder: Path, *arguments: str) -> str | None:
 
 
 def totals(batches: list[SeedRange]) -> list[Total]:
-    """Return the totals of each mode, commit and duration, in the order of the log."""
-    sums: dict[tuple[str, str, int], Total] = {}
+    """Return the totals of each mode, commit, duration and model, in the order of the log."""
+    sums: dict[tuple[str, str, int, str], Total] = {}
     for batch in batches:
         key = batch.mode, batch.commit, batch.duration_us
-        total = sums.setdefault(key, Total(*key))
+        total = sums.setdefault((*key, batch.as_released), Total(*key, as_released=batch.as_released))
         total.verdicts.update(batch.verdicts)
         total.excused.update(batch.excused or {})
         total.unnoted += batch.seeds if batch.excused is None else 0

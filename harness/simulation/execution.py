@@ -55,15 +55,19 @@ _RECOVERY_CHECK_US = 500_000
 
 
 def make_cluster(
-    spec: RunSpec, config: EffectiveConfig, recorder: Recorder, refusals: Counter[str] | None = None
+    spec: RunSpec,
+    config: EffectiveConfig,
+    recorder: Recorder,
+    refusals: Counter[str] | None = None,
+    acts: Counter[type] | None = None,
 ) -> SimulatedCluster:
-    """Build the cluster of the spec's mode, with the spec's bugs enabled.
+    """Build the cluster of the spec's mode, with the spec's bugs and flaws enabled.
 
     refusals: if set, it counts the refusals of the fencing checks.
+    acts: if set, it counts how often each patch of a bug acts.
     """
-    composer, world = composer_with(spec.bugs, spec.mode), physics(spec.profile, spec.steady)
-    if refusals is not None:
-        composer = composer.counting(refusals)
+    composer = composer_with(spec.bugs, spec.mode, spec.flaws or ()).counting(refusals, acts)
+    world = physics(spec.profile, spec.steady)
     setup = ClusterSetup(spec.seed, spec.shape, config.kafka, config.client, world, composer, recorder)
     if spec.mode == "zk":
         return ZkCluster(setup, config.zookeeper, config.consumer)

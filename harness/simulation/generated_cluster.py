@@ -125,6 +125,8 @@ def release_of(spec: RunSpec) -> str:
         return spec.release.name
     if _ELR_SETTING in kafka_config_with(spec.bugs, spec.mode, {}):
         return "4.1"
+    if spec.flaws is not None:  # all seeds have the same flaws
+        return RELEASE_OF_MODE[spec.mode]
     if spec.draws_cluster and spec.mode == "kraft":
         return "4.0 or 4.1"
     return "4.1" if spec.sources.get(_ELR_SETTING) == GENERATED else RELEASE_OF_MODE[spec.mode]

@@ -24,6 +24,7 @@ from fencepost.histories.header import Header
 from fencepost.histories.tiered_storage import STORE_ID, TIERED_BROKERS, TIERED_TOPIC, is_on
 from fencepost.histories.user_rule import UserRule, with_code
 from fencepost.histories.workload import Op
+from fencepost.model.bugs.affected import numbers_of
 from fencepost.model.bugs.catalogue import consumer_config_with, consumer_properties_with, kafka_config_with
 from fencepost.model.configuration.effective import (
     AS_CONFIGURED,
@@ -91,6 +92,9 @@ class RunSpec:
     user_rules: results of `user_rule`, which are checked beside Fencepost's rules. Their code is not stored.
     procedure: an operator's steps. The duration then only limits them, by default to an hour.
     draws_step_fault: the seed adds a fault around one of the steps. Not stored, because the fault is.
+    flaws: the ids of the release's flaws that are switched on (`--as-released`), or None for the repaired model.
+    doubted_flaws: those of them that only the model shows, if a failure that needs one is to be UNKNOWN.
+    kafka_patch: the third number of the release. It decides only which flaws that has.
     """
 
     seed: int
@@ -117,6 +121,9 @@ class RunSpec:
     user_rules: tuple[UserRule, ...] = ()
     procedure: Procedure | None = None
     draws_step_fault: bool = False
+    flaws: tuple[str, ...] | None = None
+    doubted_flaws: tuple[str, ...] = ()
+    kafka_patch: int = 0
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "duration_us", as_us(self.duration_us))
@@ -152,10 +159,12 @@ class RunSpec:
     def to_data(self) -> dict[str, Any]:
         """Return the spec as `spec.json` stores it."""
         ensemble = {"zookeeper_properties": self.zookeeper_properties} if self.mode in ON_ZOOKEEPER else {}
-        optional = ("sources", "producer_properties", "consumer_properties", "assignments")
+        optional = ("sources", "producer_properties", "consumer_properties", "assignments", "kafka_patch")
         own = {name: getattr(self, name) for name in optional if getattr(self, name)}
         if self.procedure is not None:
             own["procedure"] = self.procedure.to_data()
+        if self.flaws is not None:
+            own |= {"flaws": list(self.flaws), "doubted_flaws": list(self.doubted_flaws)}
         if self.user_rules:
             own["user_rules"] = [rule.to_data() for rule in self.user_rules]
         return {
@@ -206,7 +215,8 @@ class RunSpec:
         if version is None:
             return self
         name = named_release(str(version), self.mode, option).name
-        return replace(self, properties={**self.properties, KAFKA_VERSION: name})
+        patch = (*numbers_of(str(version)), 0)[2]
+        return replace(self, properties={**self.properties, KAFKA_VERSION: name}, kafka_patch=patch)
 
     @property
     def replay_command(self) -> str:

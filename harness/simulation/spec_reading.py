@@ -61,6 +61,9 @@ def spec_from_data(data: Any, where: str) -> RunSpec:
         consumer_config=reader.take("consumer_config", texts, {}),
         zookeeper_properties=reader.take("zookeeper_properties", texts, {}) if mode in ON_ZOOKEEPER else {},
         bugs=tuple(reader.take("bugs", list_of_texts, [])),
+        flaws=tuple(reader.take("flaws", list_of_texts)) if "flaws" in data else None,
+        doubted_flaws=tuple(reader.take("doubted_flaws", list_of_texts, [])),
+        kafka_patch=reader.take("kafka_patch", whole(0), 0),
         # Whether the losses that Kafka's design allows are tolerated.
         excuses=reader.take("excuses", is_a(bool, "true or false"), True),
         # If one of these two is null, it is generated from the seed.

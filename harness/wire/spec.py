@@ -178,7 +178,7 @@ def wire_spec(
     )
     spec = WireSpec(run.with_release(kafka_version, "kafka_version"), tuple(topics), own)
     check_wire_spec(spec, "the cluster")
-    return replace(spec, run=spec.run.with_release(spec.release.name))
+    return replace(spec, run=spec.run.with_release(f"{spec.release.name}.{spec.run.kafka_patch}"))
 
 
 def check_wire_spec(spec: WireSpec, where: str) -> None:

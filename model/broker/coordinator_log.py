@@ -2,7 +2,8 @@
 
 Each append is one batch, and uses acks=all. It checks the role and the leader epoch first, so a coordinator of an older
 epoch writes nothing. Kafka does not check the epoch here, because it handles a partition's elections, resignations and
-commits in order from one queue. Reads do not verify checksums and never wait.
+commits in order from one queue
+(GROUP-UNFENCED-APPEND). Reads do not verify checksums and never wait.
 """
 
 from typing import Any, NamedTuple

@@ -16,6 +16,8 @@ from fencepost.model.metadata.snapshot_schedule import SnapshotSchedule
 from fencepost.model.protocol.raft import RaftBatch, SnapshotId
 from fencepost.model.raft.replica import RaftReplica
 
+_LOG_DIRECTORY = "log-directory"
+
 
 class MetadataPublisher(Protocol):
     """Receives the changes after they have been applied to the image."""
@@ -40,7 +42,7 @@ class MetadataLoader:
         self._role_work_us = config.replica_role_work_us
         self._raft = raft
         self._publisher = publisher
-        self._publishing = self._busy = False
+        self._publishing = self._busy = self._is_syncing = False
         self._snapshots = SnapshotSchedule(node, config, raft)
         self._queue: list[tuple[Callable[..., None], tuple[Any, ...]]] = []
         self._stream = node.simulation.streams(f"queue {node.node_id}")
@@ -76,6 +78,8 @@ class MetadataLoader:
 
     def _run(self) -> None:
         """Run the queued work after its simulated processing time."""
+        if self._is_syncing or self._busy:
+            return
         queue, self._queue = self._queue, []
         work_us = sum(self._work_us(args) for _, args in queue) if self._metadata_work_us or self._role_work_us else 0
         if work_us:
@@ -153,5 +157,16 @@ class MetadataLoader:
 
     def _publish(self) -> None:
         changes = self.image.drain_changes()
-        if changes:
-            self._publisher.publish(changes)
+        if not changes:
+            return
+        disk = self._node.disk
+        files = list(disk.files) if disk.is_stalled else []
+        self._publisher.publish(changes)
+        if any(name not in disk.files for name in files):
+            # Deleting a log syncs its directory on this thread (LogManager.asyncDelete). Only a stall makes that slow.
+            self._is_syncing = True
+            disk.fsync(disk.cell(_LOG_DIRECTORY, None), self._node.schedule, self._on_directory_synced)
+
+    def _on_directory_synced(self) -> None:
+        self._is_syncing = False
+        self._run()

@@ -56,7 +56,7 @@ class Partition(PartitionLog):
     def follower_at_epoch_start(self, replica: int, caught_up_us: int, was_leader: bool) -> FollowerState:
         """Return a follower's state at the start of an epoch: its log end offset is unknown until it fetches.
 
-        A re-elected Kafka leader keeps the old state, even if it missed epochs in between. Resetting it is safer.
+        A re-elected Kafka leader keeps the old state, even if it missed epochs in between (KEPT-FOLLOWER-STATE).
         """
         return FollowerState(caught_up_us)
 

@@ -15,6 +15,7 @@ AREAS = (
     "controller",
     "kraft_broker",
     "zk_controller",
+    "zk_controller_flaws",
     "replication",
     "log_cleanup",
     "groups",
@@ -35,19 +36,29 @@ AREAS = (
 
 
 @cache
-def all_bugs() -> dict[str, KnownBug]:
-    """Every known bug by its id, sorted by id."""
+def all_entries() -> dict[str, KnownBug]:
+    """Every entry of the catalogue by its id, sorted by id."""
     bugs = [bug for area in AREAS for bug in import_module(f"fencepost.model.bugs.{area}").BUGS]
     return {bug.bug_id: bug for bug in sorted(bugs, key=lambda bug: str(bug.bug_id))}
 
 
+@cache
+def all_bugs() -> dict[str, KnownBug]:
+    """The entries that a rule is known to catch. Each has a reproduction."""
+    return {bug_id: bug for bug_id, bug in all_entries().items() if bug.rules}
+
+
 def find_bug(bug_id: str, mode: str) -> KnownBug:
     """Return the bug with that id. Raises InputError if it is unknown or belongs to another mode."""
-    bugs = all_bugs()
+    bugs = all_entries()
     bug = bugs.get(bug_id)
     if bug is None:
         hint = did_you_mean(bug_id, bugs, listed_by="fencepost bugs")
         raise InputError(f"--bug {bug_id}: there is no such bug; {hint}")
+    if not bug.rules and not bug.patches:
+        raise InputError(
+            f"--bug {bug_id}: the model cannot have this flaw; `fencepost bugs show {bug_id}` describes it"
+        )
     if bug.mode not in (mode, "any"):
         raise InputError(f"--bug {bug_id}: this bug needs --mode {bug.mode}, not {mode}")
     return bug
@@ -83,16 +94,22 @@ def _config_with(needed: Mapping[str, tuple[tuple[str, str], ...]], given: Mappi
     return config
 
 
-def composer_with(bug_ids: Sequence[str], mode: str) -> Composer:
+def composer_with(bug_ids: Sequence[str], mode: str, flaws: Sequence[str] = ()) -> Composer:
     """Return the composer that switches these bugs on.
 
-    Raises InputError if a bug is unknown, or two bugs override the same method.
+    flaws: the ids of a release's flaws. They need no mode and no setting.
+    Raises InputError if a bug is unknown, or two bugs contradict each other.
     """
     patches = [patch for bug_id in dict.fromkeys(bug_ids) for patch in find_bug(bug_id, mode).patches]
+    for flaw in flaws:
+        if flaw not in all_entries():
+            raise InputError(f"flaws: this version of Fencepost does not know {flaw!r:.60}; upgrade, or take it out")
+        patches += all_entries()[flaw].patches
     try:
         composer = Composer(patches)
         for base in {base: None for patch in patches for base in patch.__mro__[1:] if base is not object}:
             composer(base)
     except ValueError as error:
-        raise InputError(f"--bug {' --bug '.join(bug_ids)}: cannot be switched on together: {error}") from None
+        options = [f"--bug {bug_id}" for bug_id in bug_ids] + (["--as-released"] if flaws else [])
+        raise InputError(f"{' '.join(options)}: cannot be switched on together: {error}") from None
     return composer

@@ -14,6 +14,7 @@ from fencepost.model.broker.groups.consumer_records import (
 )
 from fencepost.model.broker.groups.consumer_state import ConsumerGroup
 from fencepost.model.broker.groups.partition import GroupPartition, ReplayError
+from fencepost.model.bugs.affected import Affected, Condition, Product
 from fencepost.model.bugs.registry import KnownBug
 from fencepost.model.client.consumer import Consumer, PollFetches
 from fencepost.model.client.groups.heartbeat_member import HeartbeatMember
@@ -185,6 +186,8 @@ BUGS: tuple[KnownBug, ...] = (
         ("ValidPartitionEpoch", _DOUBLE),
         (HeldUpdatedPerSet,),
         consumer_properties=_NEW,
+        releases=Affected(first="3.7", fixed=("3.8.0",)),
+        condition=Condition.CONSUMER_PROTOCOL,
     ),
     KnownBug(
         "KAFKA-16198",
@@ -195,6 +198,7 @@ BUGS: tuple[KnownBug, ...] = (
         (_CONVERGES,),
         (LateTopicsReplaceAssignment,),
         consumer_properties=_NEW,
+        releases=Affected(fixed=("4.0.0",), product=Product.CLIENT),
     ),
     KnownBug(
         "KAFKA-16215",
@@ -204,6 +208,7 @@ BUGS: tuple[KnownBug, ...] = (
         (_CONVERGES,),
         (HeartbeatStuckAfterError,),
         consumer_properties=_NEW,
+        releases=Affected(fixed=("4.0.0",), product=Product.CLIENT),
     ),
     KnownBug(
         "KAFKA-17306",
@@ -213,8 +218,12 @@ BUGS: tuple[KnownBug, ...] = (
         "commit 31f79055ceb",
         ("ReplayEqualsMemory",),
         (StrictReplay,),
+        also=("CoordinatorBoundedTime", "NamedStateExists"),
         consumer_properties=_NEW,
         kafka_config=(("log.roll.ms", "50"), ("log.cleaner.backoff.ms", "200")),
+        releases=Affected(first="3.7", fixed=("4.0.0",)),
+        condition=Condition.CONSUMER_PROTOCOL,
+        harm="a coordinator cannot load a compacted consumer group",
     ),
     KnownBug(
         "KAFKA-19233",
@@ -224,6 +233,9 @@ BUGS: tuple[KnownBug, ...] = (
         (_FENCING,),
         (EpochZeroIsChecked,),
         consumer_properties=_NEW,
+        releases=Affected(first="4.0", fixed=("4.2.0",)),
+        condition=Condition.CONSUMER_PROTOCOL,
+        harm="a member that joins again is fenced until its session ends",
     ),
     KnownBug(
         "KAFKA-19335",
@@ -234,6 +246,7 @@ BUGS: tuple[KnownBug, ...] = (
         (_FENCING, _CONVERGES),
         (TakesNegativeEpoch,),
         consumer_properties=_NEW,
+        releases=Affected(fixed=("4.1.0",), product=Product.CLIENT),
     ),
     KnownBug(
         "KAFKA-19546",
@@ -244,6 +257,9 @@ BUGS: tuple[KnownBug, ...] = (
         ("LegalTargetAssignment", _CONVERGES),
         (DowngradeNeverRebalances,),
         consumer_properties=_NEW,
+        releases=Affected(first="4.0", fixed=("4.2.0",)),
+        condition=Condition.CONSUMER_PROTOCOL,
+        harm="partitions have no consumer after a static member downgrades its group",
     ),
     KnownBug(
         "KAFKA-20332",
@@ -253,6 +269,7 @@ BUGS: tuple[KnownBug, ...] = (
         ("NoRecordAfterRevocation",),
         (RevokesBetweenPolls,),
         consumer_properties=_NEW,
+        releases=Affected(first="4.0", fixed=("4.3.1",), product=Product.CLIENT),
     ),
     KnownBug(
         "STATIC-SELF-FENCE",
@@ -262,6 +279,9 @@ BUGS: tuple[KnownBug, ...] = (
         (_FENCING,),
         (OwnInstanceIdUnreleased,),
         consumer_properties=_NEW,
+        releases=Affected(first="4.0", read=("4.0.0", "4.3.1"), is_reported=True),
+        condition=Condition.CONSUMER_PROTOCOL,
+        harm="a static member that joins again gets a fatal error",
     ),
     KnownBug(
         "LATE-GROUP-HEARTBEAT",
@@ -273,6 +293,9 @@ BUGS: tuple[KnownBug, ...] = (
         (LateHeartbeatsAccepted,),
         (_CONVERGES,),
         consumer_properties=_NEW,
+        releases=Affected(first="4.0", seen=("4.4.0",), read=("4.2.0",)),
+        condition=Condition.CONSUMER_PROTOCOL,
+        harm="a late heartbeat gives a partition to two members of a group",
     ),
     KnownBug(
         "LATE-GROUP-COMMIT",
@@ -283,6 +306,9 @@ BUGS: tuple[KnownBug, ...] = (
         ("AtMostOnceOwner",),
         (LateCommitsAccepted,),
         consumer_properties=_NEW,
+        releases=Affected(first="4.2", seen=("4.4.0",), read=("4.2.0",)),
+        condition=Condition.CONSUMER_PROTOCOL,
+        harm="a late commit overwrites the offset of a partition's new owner",
     ),
     KnownBug(
         "UPGRADE-KEEPS-ASSIGNMENT",
@@ -293,6 +319,13 @@ BUGS: tuple[KnownBug, ...] = (
         ("LegalTargetAssignment", _CONVERGES),
         (UpgradeKeepsAssignment,),
         consumer_properties=_NEW,
+        releases=Affected(
+            first="4.0",
+            seen=("4.4.0",),
+            note="4.4.0 keeps an incomplete assignment at such an upgrade; this trigger was not run on it.",
+        ),
+        condition=Condition.CONSUMER_PROTOCOL,
+        harm="a partition has no consumer after a static member upgrades its group",
     ),
     KnownBug(
         "DOWNGRADE-FORGETS-REBALANCE",
@@ -303,6 +336,10 @@ BUGS: tuple[KnownBug, ...] = (
         (_CONVERGES,),
         (LoadsDowngradeAsStable,),
         consumer_properties=_NEW,
+        releases=Affected(first="4.0", seen=("4.0.0", "4.4.0")),
+        condition=Condition.CONSUMER_PROTOCOL,
+        harm="partitions have no consumer after a group's downgrade and a failover",
+        workaround="restart a member",
     ),
     KnownBug(
         "STATIC-LEAVE-REVOKING",
@@ -313,6 +350,10 @@ BUGS: tuple[KnownBug, ...] = (
         ("NoSpuriousMemberFencing",),
         (TimesLeftMember,),
         consumer_properties=_NEW,
+        releases=Affected(first="4.0", seen=("4.0.0", "4.4.0")),
+        condition=Condition.CONSUMER_PROTOCOL,
+        harm="a static member loses its place before its session ends",
+        workaround="keep max.poll.interval.ms above the session timeout",
     ),
     KnownBug(
         "KAFKA-2942",
@@ -323,6 +364,11 @@ BUGS: tuple[KnownBug, ...] = (
         ("AutoCommitNotAhead",),
         (AutoCommitAfterFetch,),
         consumer_properties=(_AUTO_COMMIT,),
+        releases=Affected(
+            fixed=("4.0.0",),
+            product=Product.CLIENT,
+            note="The first releases of the Java consumer; KAFKA-18641 before 4.0.0.",
+        ),
     ),
     KnownBug(
         "KAFKA-14196",
@@ -332,6 +378,7 @@ BUGS: tuple[KnownBug, ...] = (
         ("CleanHandOver",),
         (FetchesWhileRevoking,),
         consumer_properties=(_AUTO_COMMIT, (_STRATEGY, "org.apache.kafka.clients.consumer.RangeAssignor")),
+        releases=Affected(fixed=("3.3.0",), product=Product.CLIENT),
     ),
     KnownBug(
         "KAFKA-12983",
@@ -342,5 +389,6 @@ BUGS: tuple[KnownBug, ...] = (
         ("AtMostOnceOwner", _DOUBLE),
         (KeepsPartitionsAfterReset, AssignorTrustsClaims),
         consumer_properties=((_STRATEGY, "org.apache.kafka.clients.consumer.CooperativeStickyAssignor"),),
+        releases=Affected(first="2.4", fixed=("3.0.0",), product=Product.CLIENT),
     ),
 )

@@ -2,6 +2,7 @@
 
 from typing import Any
 
+from fencepost.model.bugs.affected import Affected, Condition
 from fencepost.model.bugs.registry import KnownBug
 from fencepost.model.controller.cluster_control import ClusterControl
 from fencepost.model.controller.heartbeat_manager import HeartbeatState
@@ -114,6 +115,9 @@ BUGS: tuple[KnownBug, ...] = (
         "NodeToControllerRequestThread and ControllerApis.deleteTopics of 4.0.0, from reading the source",
         ("TopicLastsUntilDeleted", "NoAckedRecordLost", "MetadataWritesLinearizable"),
         (ExecutesLateRequests,),
+        releases=Affected(first="2.8", seen=("4.1.0", "4.4.0"), read=("4.0",)),
+        harm="a late deletion deletes a new topic of the same name",
+        workaround="delete topics by id",
     ),
     KnownBug(
         "LATE-ALTER-PARTITION",
@@ -124,6 +128,10 @@ BUGS: tuple[KnownBug, ...] = (
         ("ReplicationQuorumSuperset", "LeaderCandidateCompleteness", "NoAckedRecordLost"),
         (TakesOvertakenProposals,),
         ("StrongIsr", "WeakIsr", "LeaderCompleteness"),
+        releases=Affected(first="3.3", seen=("3.9.1", "4.0.0", "4.1.0", "4.4.0")),
+        on_zookeeper=Affected(first="3.3"),
+        condition=Condition.REPLICAS,
+        harm="a late ISR change and one crash lose acknowledged records",
     ),
     KnownBug(
         "LATE-HEARTBEAT",
@@ -134,6 +142,9 @@ BUGS: tuple[KnownBug, ...] = (
         ("NoFencedBrokerInIsr",),
         (TakesOldHeartbeats,),
         kafka_config=(("eligible.leader.replicas.enable", "true"),),
+        releases=Affected(first="4.0"),
+        condition=Condition.ELIGIBLE_LEADERS,
+        harm="a broker that has shut down is elected",
     ),
     KnownBug(
         "KAFKA-18106",
@@ -143,6 +154,10 @@ BUGS: tuple[KnownBug, ...] = (
         "PR apache/kafka#18045; ReplicationControlManager.handleBrokerUncleanShutdown of 3.9",
         ("NoFencedBrokerInIsr", "UncleanReplicaExcluded", "LeaderCandidateCompleteness", "NoAckedRecordLost"),
         (KeepsNewIncarnationInIsr,),
+        also=("StrongIsr",),
+        releases=Affected(first="2.8", fixed=("4.0.0",), note="The fix needs metadata.version 4.0-IV0."),
+        condition=Condition.UNSYNCED_REPLICAS,
+        harm="a broker can stay in the ISR after a power loss, and be elected",
     ),
     KnownBug(
         "KIP-903",
@@ -152,6 +167,11 @@ BUGS: tuple[KnownBug, ...] = (
         "KIP-903 (KAFKA-14139, KAFKA-14617); commits 79b5f7f1ce2, 8c88cdb7186, d5e216d6183",
         ("UncleanReplicaExcluded", "LeaderCompleteness", "NoAckedRecordLost"),
         (IgnoresBrokerEpochsInIsr,),
+        also=("EpochFencing",),
+        releases=Affected(first="2.8", fixed=("3.5.0",)),
+        on_zookeeper=Affected(first="0.8", read=("3.9",), is_reported=True, is_always_on=True),
+        condition=Condition.REPLICAS,
+        harm="a broker that lost data can rejoin the ISR and be elected",
     ),
     KnownBug(
         "KIP-841",
@@ -161,6 +181,9 @@ BUGS: tuple[KnownBug, ...] = (
         "KIP-841 (KAFKA-13916); commits 151ca12a56c, f83d95d9a28",
         ("NoFencedBrokerInIsr", "LeaderCandidateCompleteness"),
         (AcceptsFencedMembers,),
+        releases=Affected(first="2.8", fixed=("3.3.0",)),
+        condition=Condition.REPLICAS,
+        harm="a fenced broker can rejoin the ISR",
     ),
     KnownBug(
         "KAFKA-14154",
@@ -171,6 +194,7 @@ BUGS: tuple[KnownBug, ...] = (
         "KAFKA-14154; commit 5990471b8ca",
         ("IsrEventuallyConverges", "IsrBoundedTime"),
         (FencesNewerLeader,),
+        releases=Affected(fixed=("3.3.0",)),
     ),
     KnownBug(
         "KAFKA-16952",
@@ -180,6 +204,7 @@ BUGS: tuple[KnownBug, ...] = (
         "KAFKA-16952; commit 2fd00ce5367",
         ("BrokerEpochOnlyOnRestart",),
         (RaisesEpochOfSameIncarnation,),
+        releases=Affected(first="3.8", fixed=("3.9.0",)),
     ),
     KnownBug(
         "KAFKA-14292",
@@ -189,6 +214,7 @@ BUGS: tuple[KnownBug, ...] = (
         "commit 0cb1d614136",
         ("ShutdownAwaitsOneChange",),
         (AwaitsEveryChange,),
+        releases=Affected(fixed=("3.3.2",)),
     ),
     KnownBug(
         "KAFKA-13959",
@@ -199,6 +225,7 @@ BUGS: tuple[KnownBug, ...] = (
         ("EventuallyUnfenced",),
         (WaitsForTheNewestRecord,),
         kafka_config=(("metadata.max.idle.interval.ms", "50"),),
+        releases=Affected(fixed=("3.3.0",)),
     ),
     KnownBug(
         "KAFKA-15019",
@@ -207,6 +234,7 @@ BUGS: tuple[KnownBug, ...] = (
         "commit 9b3db6d50a9",
         ("NoSpuriousFencing",),
         (CountsHandledHeartbeatsOnly,),
+        releases=Affected(fixed=("3.5.1", "3.6.0")),
     ),
     KnownBug(
         "REASSIGNMENT-CHANGED",
@@ -216,5 +244,8 @@ BUGS: tuple[KnownBug, ...] = (
         "ReplicationControlManager.changePartitionReassignment of 4.4.0, and real brokers",
         ("ReassignmentTakesEffect",),
         (KeepsEarlierRemovals,),
+        releases=Affected(first="3.0", seen=("4.4.0",)),
+        harm="changing a running reassignment can leave a partition with too few replicas",
+        workaround="cancel a reassignment before you change it",
     ),
 )

@@ -6,6 +6,7 @@ The ELR bugs switch ELR on. Without ELR, the last member stays in the ISR whatev
 from typing import Any
 
 from fencepost.model.broker.partition import Partition
+from fencepost.model.bugs.affected import Affected, Condition
 from fencepost.model.bugs.registry import KnownBug
 from fencepost.model.controller.cluster_control import ClusterControl
 from fencepost.model.controller.partition_change import PartitionChangeBuilder
@@ -67,6 +68,13 @@ BUGS: tuple[KnownBug, ...] = (
         ("NoAckedRecordLost", "LeaderCompleteness"),
         (),
         kafka_config=(("unclean.leader.election.enable", "true"),),
+        releases=Affected(
+            first="0.8",
+            fixed=("0.11.0.0",),
+            is_always_on=True,
+            note="The default before 0.11.0.0; an optional setting of topics and brokers since then.",
+        ),
+        condition=Condition.REPLICAS,
     ),
     KnownBug(
         "KIP-966",
@@ -77,6 +85,10 @@ BUGS: tuple[KnownBug, ...] = (
         ("LeaderCompleteness", "LeaderCandidateCompleteness", "NoAckedRecordLost"),
         (AssumesCleanShutdown,),
         kafka_config=_ELR,
+        releases=Affected(
+            note="With eligible leader replicas, the check exists. Without them, Kafka and the model lose records"
+            " in this way."
+        ),
     ),
     KnownBug(
         "KAFKA-19522",
@@ -87,6 +99,9 @@ BUGS: tuple[KnownBug, ...] = (
         ("NoFencedBrokerInIsr",),
         (ElectsFencedLastLeader,),
         kafka_config=_ELR,
+        releases=Affected(first="4.0", fixed=("4.1.0",)),
+        condition=Condition.ELIGIBLE_LEADERS,
+        harm="a fenced broker is elected",
     ),
     KnownBug(
         "ELR-CLEARED",
@@ -96,7 +111,12 @@ BUGS: tuple[KnownBug, ...] = (
         "ClearElrRecord (KAFKA-16540); TopicDelta.replay and ReplicationControlManager.replay of 4.1",
         ("IsrEventuallyConverges", "IsrBoundedTime", "LeaderBoundedTime", "EventuallyWriteAcked"),
         (ClearsEligibleLeaders,),
+        also=("EventuallyReadable",),
         kafka_config=_ELR,
+        releases=Affected(first="4.0", seen=("4.1.0", "4.4.0"), read=("4.0",)),
+        condition=Condition.ELIGIBLE_LEADERS,
+        harm="a partition without a leader stays offline if min.insync.replicas is changed",
+        workaround="change it only while every partition has a leader",
     ),
     KnownBug(
         "ELR-RAISED-MINIMUM",
@@ -107,6 +127,10 @@ BUGS: tuple[KnownBug, ...] = (
         ("LeaderCandidateCompleteness", "LeaderCompleteness", "NoAckedRecordLost"),
         (CommitsUnderOldMinimum,),
         kafka_config=_ELR,
+        releases=Affected(first="4.0", seen=("4.4.0",), read=("4.0",)),
+        condition=Condition.ELIGIBLE_LEADERS,
+        harm="acknowledged records can be lost if a leader is late to apply a higher min.insync.replicas",
+        workaround="pause the producers while you raise it",
     ),
     KnownBug(
         "ELR-REMOVED-REPLICA",
@@ -117,6 +141,12 @@ BUGS: tuple[KnownBug, ...] = (
         "PartitionChangeBuilder.maybePopulateTargetElr and canElectLastKnownLeader",
         ("IsrEventuallyConverges", "IsrBoundedTime", "LeaderBoundedTime", "EventuallyWriteAcked"),
         (RemovedReplicaIsEligible,),
+        also=("EventuallyReadable", "LeaderCandidateCompleteness", "LeaderCompleteness", "NoAckedRecordLost"),
         kafka_config=_ELR,
+        releases=Affected(first="4.0", seen=("4.4.0",)),
+        condition=Condition.ELIGIBLE_LEADERS,
+        harm="a partition that is reassigned to fewer replicas than min.insync.replicas stays offline after a crash, "
+        "and loses its records if a removed replica is added again",
+        workaround="lower min.insync.replicas first",
     ),
 )

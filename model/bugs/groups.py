@@ -6,6 +6,7 @@ from fencepost.model.broker.groups.classic_state import Group, Member
 from fencepost.model.broker.groups.coordinator import GroupCoordinator
 from fencepost.model.broker.groups.partition import AnyGroup, GroupPartition
 from fencepost.model.broker.groups.records import GroupValue, OffsetValue
+from fencepost.model.bugs.affected import Affected, Condition
 from fencepost.model.bugs.registry import KnownBug
 from fencepost.model.configuration.modelled import BYTES_PER_RECORD
 
@@ -111,6 +112,10 @@ BUGS: tuple[KnownBug, ...] = (
         _SOURCE,
         (_STALE, "AtMostOnceOwner"),
         (NoCommitFencing,),
+        releases=Affected(
+            note="The coordinator has always checked the generation, and it checks the instance id since 2.3.0 "
+            "added static members."
+        ),
     ),
     KnownBug(
         "OFFSET-COMMIT-FENCING-GENERATION",
@@ -119,6 +124,7 @@ BUGS: tuple[KnownBug, ...] = (
         _SOURCE,
         (_STALE, "AtMostOnceOwner"),
         (NoGenerationCheck,),
+        releases=Affected(note="GroupCoordinator.validateOffsetCommit has this check."),
     ),
     KnownBug(
         "OFFSET-COMMIT-FENCING-MEMBER",
@@ -127,6 +133,7 @@ BUGS: tuple[KnownBug, ...] = (
         _SOURCE,
         (_STALE, "AtMostOnceOwner"),
         (NoMemberAndGenerationCheck,),
+        releases=Affected(note="GroupCoordinator.validateOffsetCommit has this check."),
     ),
     KnownBug(
         "OFFSET-COMMIT-FENCING-INSTANCE",
@@ -136,6 +143,7 @@ BUGS: tuple[KnownBug, ...] = (
         _SOURCE,
         (_STALE, "AtMostOnceOwner"),
         (NoInstanceAndMemberCheck,),
+        releases=Affected(note="The check came with static members, in 2.3.0 (KIP-345)."),
     ),
     KnownBug(
         "KAFKA-10614",
@@ -146,6 +154,7 @@ BUGS: tuple[KnownBug, ...] = (
         ("CommittedOffsetReadable", "GroupEventuallyJoined"),
         (NoCoordinatorEpoch,),
         ("CommitEventuallyReadable",),
+        releases=Affected(fixed=("2.8.1", "3.0.0")),
     ),
     KnownBug(
         "KAFKA-16030",
@@ -155,6 +164,7 @@ BUGS: tuple[KnownBug, ...] = (
         "commit 46132860765",
         ("CommittedOffsetReadable",),
         (ServeAfterPartialLoad,),
+        releases=Affected(note="Only the early access of the new group coordinator had it, before 3.7.0."),
     ),
     KnownBug(
         "KAFKA-20634",
@@ -165,6 +175,9 @@ BUGS: tuple[KnownBug, ...] = (
         ("CommittedOffsetReadable", "NoAckedRecordLost"),
         (CompleteByOffsetOnly,),
         kafka_config=(("offsets.commit.timeout.ms", "5000"),),
+        releases=Affected(first="4.0", fixed=("4.3.1",)),
+        condition=Condition.REPLICATED_OFFSETS,
+        harm="a deposed coordinator acknowledges a commit that is lost",
     ),
     KnownBug(
         "KAFKA-4682",
@@ -174,6 +187,7 @@ BUGS: tuple[KnownBug, ...] = (
         "KIP-211; commit 418a91b5d4e",
         ("OffsetInUseNeverExpires",),
         (ExpiresOffsetsInUse,),
+        releases=Affected(fixed=("2.1.0",)),
     ),
     KnownBug(
         "KAFKA-7286",
@@ -183,6 +197,7 @@ BUGS: tuple[KnownBug, ...] = (
         "commit 4a5cba87bcd",
         ("CoordinatorBoundedTime", "NamedStateExists"),
         (NeverGrowsLoadBuffer,),
+        releases=Affected(fixed=("2.0.1", "2.1.0")),
     ),
     KnownBug(
         "KAFKA-10284",
@@ -192,5 +207,41 @@ BUGS: tuple[KnownBug, ...] = (
         "commit 7ca299b8c0f",
         ("GroupStateMatchesLog",),
         (StoresOldStaticMember,),
+        releases=Affected(first="2.3", fixed=("2.7.0",)),
+    ),
+    KnownBug(
+        "GROUP-KEPT-CACHE",
+        "any",
+        "A group coordinator keeps its cache after a gap in its epochs. Kafka relies on the order of a partition's "
+        "events, which the model does not keep.",
+        "CoordinatorRuntime.scheduleLoadOperation",
+        (),
+        (),
+        releases=Affected(first="0.9", read=("3.9", "4.0")),
+        condition=Condition.REPLICATED_OFFSETS,
+        harm="a coordinator that missed an epoch does not reload; no harm is known",
+    ),
+    KnownBug(
+        "GROUP-UNFENCED-APPEND",
+        "any",
+        "A coordinator's append does not check the leader epoch. Kafka relies on the order of a partition's events, "
+        "which the model does not keep.",
+        "CoordinatorPartitionWriter.append",
+        (),
+        (),
+        releases=Affected(first="0.9", read=("3.9", "4.0")),
+        condition=Condition.REPLICATED_OFFSETS,
+        harm="a coordinator can write in a later epoch than its own; no harm is known",
+    ),
+    KnownBug(
+        "GROUP-PARTIAL-LOAD",
+        "any",
+        "The classic group coordinator serves a partition whose load has stopped early. KAFKA-16030 fixed that in the"
+        " new coordinator.",
+        "GroupMetadataManager.doLoadGroupsAndOffsets",
+        (),
+        (),
+        releases=Affected(first="0.9", fixed=("4.0.0",), read=("3.9",)),
+        harm="a coordinator returns old offsets after a failed load",
     ),
 )

@@ -2,6 +2,7 @@
 
 from fencepost.model.broker.lifecycle import BrokerLifecycle
 from fencepost.model.broker.replica_manager import ReplicaManager
+from fencepost.model.bugs.affected import Affected, Condition
 from fencepost.model.bugs.registry import KnownBug
 
 
@@ -50,6 +51,10 @@ BUGS: tuple[KnownBug, ...] = (
         "BrokerLifecycleManager and ClusterControlManager.registerBroker of 3.9.1 to 4.1.0, and real brokers",
         ("EventuallyUnfenced",),
         (NeverRegistersAgain,),
+        also=("UnfencedBoundedTime",),
+        releases=Affected(first="2.8", seen=("3.9.1", "4.0.0", "4.1.0", "4.4.0")),
+        harm="a late registration locks a broker out until it restarts",
+        workaround="restart the broker",
     ),
     KnownBug(
         "KAFKA-13127",
@@ -59,6 +64,7 @@ BUGS: tuple[KnownBug, ...] = (
         "commit a75997f2794",
         ("NoAckedRecordLost", "LeaderCompleteness"),
         (InvertsStrayCheck,),
+        releases=Affected(fixed=("3.0.0",)),
     ),
     KnownBug(
         "KAFKA-14616",
@@ -68,6 +74,7 @@ BUGS: tuple[KnownBug, ...] = (
         "commit f7feb43af35",
         ("IsrEventuallyConverges",),
         (DeletesStraysByName,),
+        releases=Affected(fixed=("3.7.0",)),
     ),
     KnownBug(
         "COMBINED-LOCKOUT",
@@ -78,6 +85,11 @@ BUGS: tuple[KnownBug, ...] = (
         "ClusterControlManager.activate and BrokerLifecycleManager.RegistrationTimeoutEvent of 4.0; no JIRA found",
         ("EventuallyUnfenced",),
         (ExitsWithItsController,),
+        also=("EventuallyLeaderElected",),
         kafka_config=(("broker.session.timeout.ms", "4000"), ("initial.broker.registration.timeout.ms", "6000")),
+        releases=Affected(first="4.0", read=("4.0",)),
+        condition=Condition.LONG_COMBINED_SESSIONS,
+        harm="combined nodes that restart one after the other can keep each other out",
+        workaround="restart all nodes at once",
     ),
 )

@@ -8,6 +8,7 @@ from fencepost.model.broker.log_settings import LogSettings, TopicSettings
 from fencepost.model.broker.partition import Partition
 from fencepost.model.broker.storage.compaction import Compaction
 from fencepost.model.broker.storage.segments import Segment
+from fencepost.model.bugs.affected import Affected, Condition
 from fencepost.model.bugs.registry import KnownBug
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.metadata.image import MetadataImage
@@ -93,6 +94,7 @@ BUGS: tuple[KnownBug, ...] = (
         "commit 6bd7302645a",
         ("OnlyExpiredPrefixDeleted",),
         (DeletesUncommittedSegments,),
+        releases=Affected(fixed=("0.11.0.1", "1.0.0")),
     ),
     KnownBug(
         "KAFKA-6975",
@@ -102,6 +104,8 @@ BUGS: tuple[KnownBug, ...] = (
         "commit 37a4d5ea46b",
         ("IsrBoundedTime", "IsrEventuallyConverges"),
         (RefusesBatchAroundStart,),
+        releases=Affected(first="0.11", fixed=("1.0.2", "1.1.1", "2.0.0")),
+        condition=Condition.REPLICAS,
     ),
     KnownBug(
         "KAFKA-8351",
@@ -111,6 +115,8 @@ BUGS: tuple[KnownBug, ...] = (
         "commit 6afb0ca735c",
         ("CompactionKeepsLatest", "TxnAtomicity", "LsoIsRight"),
         (ForgetsTransactionsBetweenSegments,),
+        releases=Affected(first="0.11", fixed=("2.2.2", "2.3.0")),
+        condition=Condition.TRANSACTIONS,
     ),
     KnownBug(
         "KAFKA-9254",
@@ -120,6 +126,7 @@ BUGS: tuple[KnownBug, ...] = (
         "commit 790a39e353d",
         ("OnlyExpiredPrefixDeleted",),
         (ForgetsOverrides,),
+        releases=Affected(first="1.1", fixed=("2.4.1", "2.5.0")),
     ),
     KnownBug(
         "KAFKA-9491",
@@ -129,5 +136,29 @@ BUGS: tuple[KnownBug, ...] = (
         "commit b029902b129",
         ("HighWatermarkWithinLog",),
         (KeepsHighWatermarkBelowStart,),
+        releases=Affected(fixed=("2.4.1", "2.5.0")),
+    ),
+    KnownBug(
+        "EPOCHS-BELOW-START",
+        "any",
+        "A replica forgets the leader epochs below its log start. A follower that has diverged there keeps those "
+        "records.",
+        "LeaderEpochFileCache.truncateFromStart",
+        (),
+        (),
+        releases=Affected(first="0.11", read=("4.0",)),
+        condition=Condition.REPLICAS,
+        harm="replicas differ below the leader's log start",
+    ),
+    KnownBug(
+        "LATE-FIRST-FLUSH",
+        "any",
+        "The periodic flush first runs after log.initial.task.delay.ms. In the model it runs after one interval.",
+        "LogManager.startupWithConfigOverrides",
+        (),
+        (),
+        releases=Affected(first="0.8", read=("3.9", "4.3")),
+        harm="for 30 s after a start, idle logs are not flushed by time",
+        workaround="use flush.messages",
     ),
 )

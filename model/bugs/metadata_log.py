@@ -1,6 +1,7 @@
 """Known bugs between the controller and the metadata log: activation, resignation, uncommitted state and snapshots."""
 
 from fencepost.model.broker.metadata_loader import MetadataLoader
+from fencepost.model.bugs.affected import Affected, Condition
 from fencepost.model.bugs.registry import KnownBug
 from fencepost.model.controller.quorum_controller import QuorumController
 from fencepost.model.protocol.raft import RaftBatch, SnapshotId
@@ -80,6 +81,13 @@ class DeletesPastSnapshots(RaftReplica):
         return True
 
 
+class StartsWithUnsyncedLog(RaftReplica):
+    """A restarted voter takes its whole log for durable."""
+
+    def must_sync_at_start(self) -> bool:
+        return False
+
+
 BUGS: tuple[KnownBug, ...] = (
     KnownBug(
         "KAFKA-15345",
@@ -89,6 +97,7 @@ BUGS: tuple[KnownBug, ...] = (
         "commit 3f4816dd3ea",
         ("ControllerStateIsPrefix",),
         (ClaimsBeforeItHasReplayed,),
+        releases=Affected(fixed=("3.6.0",)),
     ),
     KnownBug(
         "KAFKA-17333",
@@ -98,6 +107,7 @@ BUGS: tuple[KnownBug, ...] = (
         "commit 7b6d4fbc572",
         ("SingleControllerPerEpoch",),
         (ClaimsOldEpoch,),
+        releases=Affected(fixed=("3.9.0",)),
     ),
     KnownBug(
         "KAFKA-14457",
@@ -107,6 +117,10 @@ BUGS: tuple[KnownBug, ...] = (
         "ControllerWriteEvent of QuorumController; commit 44b3177a087",
         ("AcknowledgedMetadataWrite",),
         (ReadsUncommittedState,),
+        releases=Affected(
+            note="An operation without records has always waited. Before 3.3.2 and 3.4.0, the controller's "
+            "metrics exposed uncommitted state."
+        ),
     ),
     KnownBug(
         "KAFKA-13114",
@@ -115,6 +129,7 @@ BUGS: tuple[KnownBug, ...] = (
         "commit 4efd9bf0cfd",
         ("StateMachineDeterminism",),
         (NeverRollsBack,),
+        releases=Affected(fixed=("3.0.0",)),
     ),
     KnownBug(
         "KAFKA-13104",
@@ -126,6 +141,7 @@ BUGS: tuple[KnownBug, ...] = (
         (NeverResigns,),
         ("ControllerBoundedTime",),
         faults=("controller-exception",),
+        releases=Affected(fixed=("3.0.0",)),
     ),
     KnownBug(
         "KAFKA-14618",
@@ -135,6 +151,7 @@ BUGS: tuple[KnownBug, ...] = (
         "commit 058d8d530b0",
         ("SnapshotEquivalence",),
         (NamesSnapshotsByTheirLastOffset,),
+        releases=Affected(fixed=("3.4.0",)),
     ),
     KnownBug(
         "KAFKA-14238",
@@ -144,6 +161,7 @@ BUGS: tuple[KnownBug, ...] = (
         "commit b166ac43cb6",
         ("SnapshotAtLogStart",),
         (DeletesPastSnapshots,),
+        releases=Affected(fixed=("3.3.0",)),
     ),
     KnownBug(
         "KAFKA-13968",
@@ -153,6 +171,7 @@ BUGS: tuple[KnownBug, ...] = (
         "PR apache/kafka#12265; commit 98726c2bac8",
         ("NoSnapshotWhileStarting",),
         (SnapshotsWhileItStarts,),
+        releases=Affected(fixed=("3.3.0",)),
     ),
     KnownBug(
         "KAFKA-20839",
@@ -162,5 +181,20 @@ BUGS: tuple[KnownBug, ...] = (
         "PR apache/kafka#22954, review",
         ("BootstrapRecordsPresent",),
         (KeepsBootstrapFlag,),
+        releases=Affected(first="4.0", is_reported=True),
+        condition=Condition.CONTROLLERS,
+        harm="a failover at the first start leaves a cluster without metadata.version",
+    ),
+    KnownBug(
+        "RAFT-UNSYNCED-START",
+        "kraft",
+        "A restarted voter acknowledges records that are only in the page cache. It was killed between their write "
+        "and their fsync.",
+        "KafkaRaftClient.initialize",
+        ("DurableBeforePromised",),
+        (StartsWithUnsyncedLog,),
+        releases=Affected(first="2.8", read=("4.0", "4.3")),
+        harm="a kill and then a power loss of one controller can lose committed metadata",
+        workaround="run sync before a controller starts",
     ),
 )

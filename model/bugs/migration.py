@@ -3,6 +3,7 @@
 from collections.abc import Callable
 from typing import Any
 
+from fencepost.model.bugs.affected import Affected
 from fencepost.model.bugs.registry import KnownBug
 from fencepost.model.controller.partition_change import PartitionChangeBuilder
 from fencepost.model.migration.driver import KRAFT_CONTROLLER_TO_BROKER_COMM, MigrationDriver
@@ -103,6 +104,7 @@ BUGS: tuple[KnownBug, ...] = (
         "commit d27ba5bfba4",
         ("WrittenUpToOffset", "WrittenBehind"),
         (SkipsSyncToZooKeeper,),
+        releases=Affected(first="3.4", fixed=("3.5.0",)),
     ),
     KnownBug(
         "KAFKA-16171",
@@ -111,6 +113,11 @@ BUGS: tuple[KnownBug, ...] = (
         "commits 16ed7357b18 and 8aee314a466 (KAFKA-16667)",
         ("DualWriteBoundedTime", "MigrationEventuallyCompletes"),
         (UsesStaleMigrationVersion,),
+        releases=Affected(
+            first="3.4",
+            fixed=("3.9.0",),
+            note="From 3.6.2 and 3.7.0 on, it needs a read from a lagging ZooKeeper server.",
+        ),
     ),
     KnownBug(
         "MIG-FENCE",
@@ -119,6 +126,7 @@ BUGS: tuple[KnownBug, ...] = (
         "KIP-866; KafkaZkClient.retryMigrationRequestsUntilConnected",
         ("ZkWriteFencing", "WrittenBehind"),
         (WritesBehindUnfenced,),
+        releases=Affected(note="3.4.0, the first with a migration, has the check."),
     ),
     KnownBug(
         "KAFKA-15552",
@@ -127,6 +135,7 @@ BUGS: tuple[KnownBug, ...] = (
         "commit 3c054833acd",
         ("MetadataArrivesWhole",),
         (TakesTheLastBlock,),
+        releases=Affected(fixed=("3.5.2", "3.6.1")),
     ),
     KnownBug(
         "KAFKA-15109",
@@ -136,6 +145,7 @@ BUGS: tuple[KnownBug, ...] = (
         "commit d0457f7360e",
         ("IsrBoundedTime", "IsrEventuallyConverges"),
         (ShrinksIsrSilently, IgnoresEqualEpoch),
+        releases=Affected(note="Introduced and fixed before 3.6.0."),
     ),
     KnownBug(
         "KAFKA-16120",
@@ -145,6 +155,7 @@ BUGS: tuple[KnownBug, ...] = (
         "commit d0f845a5e1a",
         ("NoStrayReplica", "IsrBoundedTime", "LeaderBoundedTime"),
         (KeepsReassignedReplicas,),
+        releases=Affected(first="3.4", fixed=("3.6.2", "3.7.0")),
     ),
     KnownBug(
         "KAFKA-15605",
@@ -154,6 +165,7 @@ BUGS: tuple[KnownBug, ...] = (
         "commit 339d2556c64",
         ("NoStrayReplica", "IsrBoundedTime", "LeaderBoundedTime"),
         (KeepsStrays,),
+        releases=Affected(first="3.4", fixed=("3.6.1",)),
     ),
     KnownBug(
         "KAFKA-16180",
@@ -163,6 +175,7 @@ BUGS: tuple[KnownBug, ...] = (
         "commit 4169ac9f5dc",
         ("NoStrayReplica", "IsrBoundedTime", "LeaderBoundedTime"),
         (KnowsTopicsByName,),
+        releases=Affected(first="3.6.1", fixed=("3.6.2", "3.7.0")),
     ),
     KnownBug(
         "KAFKA-15149",
@@ -172,6 +185,7 @@ BUGS: tuple[KnownBug, ...] = (
         "commit 1223b79973c",
         ("LeaderBoundedTime", "IsrBoundedTime"),
         (SkipsNewTopics,),
+        releases=Affected(first="3.5", fixed=("3.5.1",)),
     ),
     KnownBug(
         "KAFKA-17506",
@@ -180,5 +194,6 @@ BUGS: tuple[KnownBug, ...] = (
         "commit 0e30209f017",
         ("MigrationEventuallyCompletes",),
         (ForgetsEarlyElection,),
+        releases=Affected(fixed=("3.7.2", "3.8.1", "3.9.0")),
     ),
 )

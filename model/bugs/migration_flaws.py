@@ -2,12 +2,13 @@
 
 from typing import Any
 
+from fencepost.model.bugs.affected import Affected, Condition
 from fencepost.model.bugs.registry import KnownBug
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.metadata.image import BrokerRegistration
 from fencepost.model.migration.controller import MigratingController
 from fencepost.model.migration.driver import MigrationDriver
-from fencepost.model.migration.guarded_admin import GuardedAdminManager, GuardedProducerIds, GuardedUpdate
+from fencepost.model.migration.guarded_admin import GuardedAdminManager, GuardedProducerIds
 from fencepost.model.migration.hybrid_requests import HybridControlRequests, RolledBackRequests
 from fencepost.model.migration.migration_zk import MigrationZk
 from fencepost.model.migration.propagator import MigrationPropagator
@@ -95,7 +96,7 @@ class WritesAclsUnguarded(GuardedAdminManager):
     """Writes of ACLs are not fenced by the controller epoch; only writes of settings are."""
 
     def update(self, client: KafkaZkClient, path: str, *how: Any) -> ZnodeUpdate:
-        return (ZnodeUpdate if path.startswith(znodes.ACLS) else GuardedUpdate)(client, path, *how)
+        return ZnodeUpdate(client, path, *how) if path.startswith(znodes.ACLS) else super().update(client, path, *how)
 
 
 class SendsNoFullLeaderAndIsr(MigrationPropagator):
@@ -121,6 +122,8 @@ BUGS: tuple[KnownBug, ...] = (
         "KafkaController.processAllocateProducerIds and ZkProducerIdManager in 3.9; no JIRA found",
         ("WrittenBehind",),
         (AllocatesIdsWhenDeposed,),
+        releases=Affected(first="3.4", read=("3.9",)),
+        harm="two producers get the same id, so records are dropped as duplicates",
     ),
     KnownBug(
         "MIG-QUOTA-REMOVAL",
@@ -130,6 +133,9 @@ BUGS: tuple[KnownBug, ...] = (
         "KRaftMigrationZkWriter.handleClientQuotasDelta, seen on real brokers of 3.9.1; no JIRA found",
         ("WrittenUpToOffset", "RolledBackWhole"),
         (FailsWithoutQuotas,),
+        releases=Affected(first="3.4", seen=("3.9.1",)),
+        harm="the removal of a client's last quota does not reach ZooKeeper",
+        workaround="raise the quota instead",
     ),
     KnownBug(
         "ROLL-BACK-EPOCH",
@@ -139,6 +145,9 @@ BUGS: tuple[KnownBug, ...] = (
         "ZkTopicMigrationClient and PartitionStateMachine.doElectLeaderForPartitions in 3.9; KAFKA-20488",
         ("LeaderBoundedTime", "EventuallyLeaderElected"),
         (IncrementsControllerEpoch, SkipsEpochCheck),
+        releases=Affected(first="3.4", read=("3.9",), is_reported=True),
+        harm="after a rollback, partitions get no leader",
+        workaround="raise /controller_epoch above the quorum's epoch first",
     ),
     KnownBug(
         "ROLL-BACK-PARTITION-EPOCH",
@@ -147,6 +156,9 @@ BUGS: tuple[KnownBug, ...] = (
         "ZkTopicMigrationClient and Partition.makeLeader in 3.9; no JIRA found",
         ("IsrBoundedTime", "LeaderBoundedTime"),
         (WritesStatesOnce,),
+        releases=Affected(first="3.4", read=("3.9",)),
+        harm="after a rollback, a broker ignores its new leadership",
+        workaround="restart the broker",
     ),
     KnownBug(
         "ROLL-BACK-UNWRITTEN",
@@ -155,6 +167,9 @@ BUGS: tuple[KnownBug, ...] = (
         'docs/ops.html of 3.9, "Reverting to ZooKeeper mode During the Migration"; no JIRA found',
         ("RolledBackWhole",),
         (EndsAllControllers,),
+        releases=Affected(first="3.4", read=("3.9",)),
+        harm="after a rollback, a replica without acknowledged records is elected",
+        workaround="stop the controllers only when ZkWriteBehindLag is 0",
     ),
     KnownBug(
         "ROLL-BACK-STRAY",
@@ -164,6 +179,8 @@ BUGS: tuple[KnownBug, ...] = (
         "the model of 3.9",
         ("IsrBoundedTime", "LeaderBoundedTime", "IsrEventuallyConverges"),
         (KeepsDeletedTopics,),
+        releases=Affected(first="3.4"),
+        harm="after a rollback, a broker refuses a new topic",
     ),
     KnownBug(
         "MIG-STRAY-TOPIC",
@@ -173,6 +190,9 @@ BUGS: tuple[KnownBug, ...] = (
         "MigrationPropagator.sendRPCsToBrokersFromMetadataDelta in 3.9",
         ("NoStrayReplica", "IsrBoundedTime", "LeaderBoundedTime"),
         (SendsNoFullLeaderAndIsr,),
+        releases=Affected(first="3.4", read=("3.9",)),
+        harm="a broker refuses a topic that was re-created while it was down",
+        workaround="restart the active controller",
     ),
     KnownBug(
         "MIG-EARLY-OBEDIENCE",
@@ -182,6 +202,9 @@ BUGS: tuple[KnownBug, ...] = (
         "ZkBrokerEpochManager in 3.9",
         ("LeaderCompleteness", "NoAckedRecordLost"),
         (ObeysUnregistered,),
+        releases=Affected(first="3.4", read=("3.9",)),
+        condition=Condition.UNSYNCED_REPLICAS,
+        harm="a broker leads without acknowledged records after a power loss",
     ),
     KnownBug(
         "MIG-UNSEEN-RESTART",
@@ -191,6 +214,9 @@ BUGS: tuple[KnownBug, ...] = (
         "ZkMigrationClient in 3.9",
         ("UncleanReplicaExcluded", "LeaderCandidateCompleteness"),
         (KeepsRestartedMembers,),
+        releases=Affected(first="3.4", read=("3.9",)),
+        condition=Condition.UNSYNCED_REPLICAS,
+        harm="a broker that has lost records counts as in sync",
     ),
     KnownBug(
         "MIG-LEADER-GONE",
@@ -200,6 +226,8 @@ BUGS: tuple[KnownBug, ...] = (
         "ZkMigrationClient in 3.9",
         ("NoFencedBrokerInIsr", "LeaderBoundedTime"),
         (KeepsGoneLeaders,),
+        releases=Affected(first="3.4", read=("3.9",)),
+        harm="a dead broker stays leader until it returns",
     ),
     KnownBug(
         "MIG-LOST-ANSWER",
@@ -209,6 +237,9 @@ BUGS: tuple[KnownBug, ...] = (
         "KafkaZkClient.retryMigrationRequestsUntilConnected in 3.9",
         ("DualWriteBoundedTime", "MigrationEventuallyCompletes"),
         (NeverRefreshesVersion,),
+        releases=Affected(first="3.4", read=("3.9",)),
+        harm="one lost response stops the dual writes",
+        workaround="restart the active controller",
     ),
     KnownBug(
         "MIG-LATE-ACL",
@@ -217,5 +248,29 @@ BUGS: tuple[KnownBug, ...] = (
         "AclAuthorizer in 3.9",
         ("AcknowledgedMetadataWrite", "WrittenBehind"),
         (WritesAclsUnguarded,),
+        releases=Affected(first="3.4", read=("3.9",)),
+        harm="an acknowledged ACL is lost",
+        workaround="change no ACL while the last broker restarts for the migration",
+    ),
+    KnownBug(
+        "MIG-SKIPPED-RESYNC",
+        "migration",
+        "After a failed dual write, the driver goes on with the next change.",
+        "KRaftMigrationDriver.MetadataChangeEvent",
+        (),
+        (),
+        releases=Affected(first="3.4", read=("3.9",)),
+        harm="ZooKeeper lacks a change until the next controller failover",
+        workaround="restart the active controller",
+    ),
+    KnownBug(
+        "MIG-UNRECORDED-COPY",
+        "migration",
+        "The driver stays inactive if a controller dies between the copy and its note in /migration.",
+        "KRaftMigrationDriver.WaitForControllerQuorumEvent",
+        (),
+        (),
+        releases=Affected(first="3.4", read=("3.9",)),
+        harm="the migration never reaches dual writes",
     ),
 )

@@ -1,5 +1,6 @@
 """Known bugs of the Raft quorum (`fencepost.model.raft`)."""
 
+from fencepost.model.bugs.affected import Affected, Condition
 from fencepost.model.bugs.registry import KnownBug
 from fencepost.model.raft.core import LEADER, ElectionState, Role
 from fencepost.model.raft.replica import RaftReplica
@@ -67,6 +68,7 @@ BUGS: tuple[KnownBug, ...] = (
         ("ElectionSafety", "SingleLeader", "PromiseKept"),
         (ForgetsItsLeadership,),
         ("VoteOncePerEpoch", "NoIllegalState"),
+        releases=Affected(first="2.7", fixed=("2.8.0",), note="2.7 has the Raft code, but no usable KRaft mode."),
     ),
     KnownBug(
         "KAFKA-10527",
@@ -76,6 +78,7 @@ BUGS: tuple[KnownBug, ...] = (
         "commit 05f9803d72b",
         ("LogMatching", "ConsistentCommittedData"),
         (ResumesItsLeadership,),
+        releases=Affected(note="Fixed in 2.7.0, the first release with the Raft code."),
     ),
     KnownBug(
         "KAFKA-10533",
@@ -86,6 +89,7 @@ BUGS: tuple[KnownBug, ...] = (
         ("LeaderCompleteness", "LogMatching", "MajorityReachedHighWatermark"),
         (FetchesPastItsSyncedEnd,),
         ("ConsistentCommittedData",),
+        releases=Affected(first="2.7", fixed=("2.8.0",), note="2.7 has the Raft code, but no usable KRaft mode."),
     ),
     KnownBug(
         "VOTE-NOT-FSYNCED",
@@ -95,6 +99,7 @@ BUGS: tuple[KnownBug, ...] = (
         "QuorumState.durableTransitionTo; FileQuorumStateStore.writeElectionStateToFile; KIP-595",
         ("VoteOncePerEpoch", "ElectionSafety", "MonotonicEpoch", "DurableBeforePromised"),
         (VotesWithoutSync,),
+        releases=Affected(note="The quorum-state file is synced before a vote is sent."),
     ),
     KnownBug(
         "KAFKA-12619",
@@ -104,6 +109,7 @@ BUGS: tuple[KnownBug, ...] = (
         "commit d2c06c9c3c3",
         ("ConsistentCommittedData", "LeaderCompleteness", "MonotonicHighWatermark"),
         (CommitsAtEpochStart,),
+        releases=Affected(first="2.7", fixed=("2.8.0",), note="2.7 has the Raft code, but no usable KRaft mode."),
     ),
     KnownBug(
         "KAFKA-15489",
@@ -113,6 +119,9 @@ BUGS: tuple[KnownBug, ...] = (
         "commit 37416e1aeba; LeaderState.CHECK_QUORUM_TIMEOUT_FACTOR",
         ("StaleLeaderBoundedTime",),
         (NeverChecksQuorum,),
+        releases=Affected(first="2.8", fixed=("3.7.0",)),
+        condition=Condition.CONTROLLERS,
+        harm="a controller that is cut off from its quorum stays active",
     ),
     KnownBug(
         "KIP-996",
@@ -122,5 +131,8 @@ BUGS: tuple[KnownBug, ...] = (
         "KIP-996; KAFKA-16164",
         ("LeaderStability",),
         (NeverAsksForPreVotes,),
+        releases=Affected(first="2.8", fixed=("4.0.0",), is_always_on=True),
+        condition=Condition.CONTROLLERS,
+        harm="a voter that was cut off deposes a healthy controller",
     ),
 )

@@ -4,6 +4,8 @@ import inspect
 from dataclasses import dataclass
 from typing import NamedTuple
 
+from fencepost.model.bugs.affected import NO_RELEASE, Affected, Condition
+
 
 @dataclass(frozen=True, slots=True)
 class KnownBug:
@@ -13,7 +15,7 @@ class KnownBug:
     mode: "kraft", "zk", "migration" or "any".
     what_went_wrong: a few sentences. The first is short and stands alone in docs/reference/bugs.md.
     source: the commit, KIP or file that shows the bug.
-    rules: one of these rules must catch it. A hunt continues until one does.
+    rules: one of these rules must catch it. A hunt continues until one does. None if no failing run is known.
     patches: subclasses of the components that it breaks (see `fencepost.model.kernel.composition`).
     also: other rules that it is known to violate.
     consumer_config: (property, value) pairs of the old consumer, if the bug is a setting. It then has no patches.
@@ -21,6 +23,9 @@ class KnownBug:
     faults: kinds of fault that it needs and that only some seeds of the default campaign have.
     workload: the `--workload` that it needs, if only some seeds of the default campaign have that.
     consumer_properties: (property, value) pairs of current consumers that its patches need.
+    releases: those that have it, with the evidence. `on_zookeeper` has those of ZooKeeper mode, if they differ.
+    condition: what a cluster must have for it to do harm.
+    harm, workaround: a clause each, for operators.
     """
 
     bug_id: str
@@ -35,6 +40,26 @@ class KnownBug:
     faults: tuple[str, ...] = ()
     workload: str = ""
     consumer_properties: tuple[tuple[str, str], ...] = ()
+    releases: Affected = NO_RELEASE
+    on_zookeeper: Affected | None = None
+    condition: Condition = Condition.NONE
+    harm: str = ""
+    workaround: str = ""
+
+    @property
+    def summary(self) -> str:
+        """The first sentence of `what_went_wrong`, without its full stop."""
+        return self.what_went_wrong.partition(". ")[0].removesuffix(".")
+
+    @property
+    def harm_words(self) -> str:
+        """Its harm or, if none is given, its summary."""
+        return self.harm or self.summary
+
+    @property
+    def versions(self) -> str:
+        """Its releases and their evidence, as sentences."""
+        return self.releases.words() + (f" On ZooKeeper: {self.on_zookeeper.words()}" if self.on_zookeeper else "")
 
     @property
     def needs(self) -> tuple[str, ...]:

@@ -4,6 +4,7 @@ from fencepost.model.broker.fetcher import ReplicaFetcher
 from fencepost.model.broker.legacy_fetcher import LegacyFetcher
 from fencepost.model.broker.partition import Partition
 from fencepost.model.broker.partition_core import FollowerState
+from fencepost.model.bugs.affected import Affected, Condition
 from fencepost.model.bugs.registry import KnownBug
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.data import FetchRequest, FetchResponse
@@ -138,6 +139,17 @@ class RaisesHighWatermarkBeforeTruncating(ReplicaFetcher):
         super()._take(partition, request, answer)
 
 
+class RemembersFollowers(Partition):
+    """A replica that already led keeps its followers' state (Replica.resetReplicaState)."""
+
+    def follower_at_epoch_start(self, replica: int, caught_up_us: int, was_leader: bool) -> FollowerState:
+        state, known = super().follower_at_epoch_start(replica, caught_up_us, was_leader), self.followers.get(replica)
+        if was_leader and known is not None:
+            state.end_offset, state.broker_epoch = known.end_offset, known.broker_epoch
+            state.last_fetch_us, state.last_fetch_leader_end_offset = caught_up_us, self.log.end_offset
+        return state
+
+
 BUGS: tuple[KnownBug, ...] = (
     KnownBug(
         "KAFKA-7395",
@@ -148,6 +160,9 @@ BUGS: tuple[KnownBug, ...] = (
         ("StrongIsr", "NoAckedRecordLost", "ConsistentRead"),
         (NoFetchEpochFencing,),
         ("EpochFencing",),
+        releases=Affected(first="0.8", fixed=("2.1.0",)),
+        condition=Condition.REPLICAS,
+        harm="a deposed leader can lose acknowledged records",
     ),
     KnownBug(
         "KAFKA-1211",
@@ -164,6 +179,9 @@ BUGS: tuple[KnownBug, ...] = (
             "LeaderCandidateCompleteness",
         ),
         (TruncateToHighWatermark, NoLastFetchedEpoch),
+        releases=Affected(first="0.8", fixed=("0.11.0.0",)),
+        condition=Condition.REPLICAS,
+        harm="two quick leader changes lose acknowledged records",
     ),
     KnownBug(
         "KAFKA-13141",
@@ -173,6 +191,8 @@ BUGS: tuple[KnownBug, ...] = (
         "commit fe0fe686e92",
         ("StrongIsr", "NoAckedRecordLost"),
         (CountDivergingFetch,),
+        releases=Affected(first="2.7", fixed=("2.7.2", "2.8.1", "3.0.0")),
+        condition=Condition.REPLICAS,
     ),
     KnownBug(
         "ISR-EQUAL-EPOCH",
@@ -182,6 +202,9 @@ BUGS: tuple[KnownBug, ...] = (
         "Partition.makeLeader in branch 3.9, from reading the source",
         ("ReplicationQuorumSuperset", "LeaderCandidateCompleteness", "NoAckedRecordLost"),
         (EqualEpochClearsPending,),
+        releases=Affected(first="3.3", read=("3.9.1", "4.3.1")),
+        condition=Condition.REPLICAS,
+        harm="a leader forgets a pending ISR change, and commits without the new member",
     ),
     KnownBug(
         "KAFKA-7128",
@@ -191,6 +214,8 @@ BUGS: tuple[KnownBug, ...] = (
         "commit 70c51633f2f",
         ("OnlyInSyncReplicasJoin", "LeaderCandidateCompleteness", "NoAckedRecordLost"),
         (JoinAtHighWatermark,),
+        releases=Affected(fixed=("2.0.1", "2.1.0")),
+        condition=Condition.REPLICAS,
     ),
     KnownBug(
         "KAFKA-13091",
@@ -200,6 +225,8 @@ BUGS: tuple[KnownBug, ...] = (
         "commit 26ee78f3923",
         ("CommitBoundedTime",),
         (WaitsForRemovedMember, NeverRechecksHighWatermark),
+        releases=Affected(first="2.7", fixed=("3.1.0",)),
+        condition=Condition.REPLICAS,
     ),
     KnownBug(
         "KAFKA-15021",
@@ -209,6 +236,8 @@ BUGS: tuple[KnownBug, ...] = (
         "commit 8ad0ed3e618",
         ("CommitBoundedTime",),
         (WaitsForStoppingFollower, NeverRechecksHighWatermark),
+        releases=Affected(fixed=("3.6.0",)),
+        condition=Condition.REPLICAS,
     ),
     KnownBug(
         "SLEPT-THROUGH-CREATION",
@@ -218,6 +247,10 @@ BUGS: tuple[KnownBug, ...] = (
         "Partition.handleAlterPartitionError of 4.0, from reading the source",
         ("IsrBoundedTime", "IsrEventuallyConverges"),
         (GivesUpOnUnknownTopic,),
+        releases=Affected(first="2.8", read=("4.0",)),
+        condition=Condition.CONTROLLERS,
+        harm="a deposed controller can keep a replica out of the ISR",
+        workaround="elect another leader",
     ),
     KnownBug(
         "GONE-BEFORE-JOINING",
@@ -227,6 +260,11 @@ BUGS: tuple[KnownBug, ...] = (
         "Partition.updateFollowerFetchState and maybeIncrementLeaderHW of 4.0, from reading the source",
         ("CommitBoundedTime",),
         (NeverRechecksHighWatermark,),
+        also=("LaggingFollowerRemoved",),
+        releases=Affected(first="3.9", read=("3.9", "4.1")),
+        condition=Condition.REPLICAS,
+        harm="a write waits for a follower that failed just before it joined the ISR",
+        workaround="write another record",
     ),
     KnownBug(
         "KAFKA-6361",
@@ -237,6 +275,9 @@ BUGS: tuple[KnownBug, ...] = (
         ("LogMatching", "WeakIsr"),
         (AsksOnce,),
         kafka_config=_LEGACY_FETCHER,
+        releases=Affected(first="0.8", fixed=("2.0.0",)),
+        condition=Condition.REPLICAS,
+        harm="replicas diverge after two quick leader changes",
     ),
     KnownBug(
         "KAFKA-7164",
@@ -248,6 +289,8 @@ BUGS: tuple[KnownBug, ...] = (
         (TruncatesForNewLeaderOnly,),
         # With large metadata fetches, a broker that was cut off receives several leader changes at once.
         kafka_config=(*_LEGACY_FETCHER, ("fencepost.raft.max.fetch.records", "1000")),
+        releases=Affected(fixed=("2.0.1",)),
+        condition=Condition.REPLICAS,
     ),
     KnownBug(
         "KAFKA-15221",
@@ -257,6 +300,8 @@ BUGS: tuple[KnownBug, ...] = (
         "commit d46781d4db3",
         ("UncleanReplicaExcluded", "LeaderCandidateCompleteness"),
         (UsesOlderFetchOffset,),
+        releases=Affected(first="3.5", fixed=("3.7.0",)),
+        condition=Condition.REPLICAS,
     ),
     KnownBug(
         "KIP-497",
@@ -266,6 +311,10 @@ BUGS: tuple[KnownBug, ...] = (
         "KIP-497; commit 57de67db22e",
         ("ReplicationQuorumSuperset", "LeaderCandidateCompleteness", "WeakIsr", "NoAckedRecordLost"),
         (CommittedIsrOnly,),
+        releases=Affected(
+            note="The check exists since 2.7.0, in which leaders first sent ISR changes to the controller instead"
+            " of ZooKeeper."
+        ),
     ),
     KnownBug(
         "ZK-REASSIGNMENT-END",
@@ -276,6 +325,8 @@ BUGS: tuple[KnownBug, ...] = (
         "the source",
         ("LeaderCandidateCompleteness", "StrongIsr", "WeakIsr"),
         (ForgetsLeavingReplicas,),
+        releases=Affected(first="2.4", read=("3.9",)),
+        harm="a controller failover during a reassignment loses acknowledged records",
     ),
     KnownBug(
         "KAFKA-14704",
@@ -285,5 +336,18 @@ BUGS: tuple[KnownBug, ...] = (
         "commit bd32d98bd7c",
         ("LogMatching",),
         (RaisesHighWatermarkBeforeTruncating,),
+        releases=Affected(first="2.7", fixed=("3.4.1", "3.5.0")),
+        condition=Condition.REPLICAS,
+    ),
+    KnownBug(
+        "KEPT-FOLLOWER-STATE",
+        "any",
+        "A re-elected leader keeps its followers' offsets, even if it missed epochs in between.",
+        "Replica.resetReplicaState",
+        (),
+        (RemembersFollowers,),
+        releases=Affected(first="3.3", read=("3.9.1", "4.1")),
+        condition=Condition.REPLICAS,
+        harm="a leader can commit with the old offset of a follower that has truncated",
     ),
 )

@@ -1,11 +1,13 @@
 """Published bugs of share groups (KIP-932), in leaders, group coordinators and share coordinators."""
 
+from functools import partial
 from itertools import takewhile
 
 from fencepost.model.broker.share.administration import ShareGroups
 from fencepost.model.broker.share.coordinator import ShareCoordinator
 from fencepost.model.broker.share.partition import SharePartition
 from fencepost.model.broker.share.state_log import StateShard
+from fencepost.model.bugs.affected import Affected, Condition
 from fencepost.model.bugs.registry import KnownBug
 from fencepost.model.protocol.records import RecordBatch
 from fencepost.model.protocol.share_group import UNSET, ShareKey, ShareState
@@ -56,58 +58,110 @@ class ResetsAddedPartition(ShareGroups):
         return UNSET
 
 
-def _bug(ticket: int, pull_request: int, what: str, rule: str, patch: type, also: tuple[str, ...] = ()) -> KnownBug:
-    source = f"apache/kafka pull request {pull_request}"
-    return KnownBug(f"KAFKA-{ticket}", "kraft", what, source, (rule,), (patch,), also, workload="share")
+class InitializesAgain(ShareCoordinator):
+    """Every initialisation replaces the state, unless its epoch is lower."""
+
+    def may_overwrite(self, state: ShareState, state_epoch: int) -> bool:
+        return state_epoch >= state.state_epoch
+
+
+_bug = partial(KnownBug, workload="share", condition=Condition.SHARE_GROUPS)
 
 
 BUGS = (
     _bug(
-        17796,
-        17580,
+        "KAFKA-17796",
+        "kraft",
         "A share coordinator forgets the epoch of a new leader. It keeps the epoch of a read only in memory, so its "
         "successor accepts the writes of the deposed leader.",
-        "ShareStateMatchesLog",
-        KeepsEpochInMemory,
+        "apache/kafka pull request 17580",
+        ("ShareStateMatchesLog",),
+        (KeepsEpochInMemory,),
         ("ShareLeaderFenced",),
+        releases=Affected(note="Fixed during the development of 4.0."),
     ),
     _bug(
-        19337,
-        19843,
+        "KAFKA-19337",
+        "kraft",
         "A share coordinator forgets a new state epoch. It writes an update, which has no field for it. In Kafka a "
         "write brought that epoch; in the model, where no write does, an initialisation brings it.",
-        "ShareStateMatchesLog",
-        UpdatesStateEpoch,
+        "apache/kafka pull request 19843",
+        ("ShareStateMatchesLog",),
+        (UpdatesStateEpoch,),
         ("ShareLeaderFenced", "ShareRecordDelivered"),
+        releases=Affected(note="Fixed during the development of 4.1."),
     ),
     _bug(
-        19695,
-        20516,
+        "KAFKA-19695",
+        "kraft",
         "The state topic of share groups grows for ever. The last snapshot of a deleted topic holds back its pruning.",
-        "ShareStatePruned",
-        KeepsDeletedSnapshot,
+        "apache/kafka pull request 20516",
+        ("ShareStatePruned",),
+        (KeepsDeletedSnapshot,),
+        releases=Affected(first="4.1", fixed=("4.2.0",)),
+        harm="the state topic of share groups grows for ever",
     ),
     _bug(
-        19953,
-        21050,
+        "KAFKA-19953",
+        "kraft",
         "A closed share consumer keeps records locked. Their release stops at the first record of another member.",
-        "ShareLockEnds",
-        StopsReleasingEarly,
+        "apache/kafka pull request 21050",
+        ("ShareLockEnds",),
+        (StopsReleasingEarly,),
+        releases=Affected(first="4.1", fixed=("4.2.0",)),
+        harm="a closed share consumer keeps records locked",
     ),
     _bug(
-        19954,
-        21051,
+        "KAFKA-19954",
+        "kraft",
         "A share group gets finished records again. After a reload with the start offset inside a batch, the leader "
         "acquires that batch from its first offset.",
-        "ShareOneHolder",
-        AcquiresWholeBatch,
+        "apache/kafka pull request 21051",
+        ("ShareOneHolder",),
+        (AcquiresWholeBatch,),
+        releases=Affected(first="4.1", fixed=("4.2.0",)),
+        harm="a share group gets finished records again",
     ),
     _bug(
-        20742,
-        22714,
+        "KAFKA-20742",
+        "kraft",
         "A share group skips the first records of an added partition. The partition starts at `latest`, although the "
         "group was reading its topic already.",
-        "ShareRecordDelivered",
-        ResetsAddedPartition,
+        "apache/kafka pull request 22714",
+        ("ShareRecordDelivered",),
+        (ResetsAddedPartition,),
+        releases=Affected(first="4.1", fixed=("4.4.0",)),
+        harm="a share group skips the first records of an added partition",
+    ),
+    _bug(
+        "SHARE-LATE-INIT",
+        "kraft",
+        "A repeated or late initialisation replaces a share-partition's newer state.",
+        "ShareCoordinatorShard.initializeState",
+        (),
+        (InitializesAgain,),
+        releases=Affected(first="4.1", read=("4.1.0", "4.3.1")),
+        harm="a share group skips records, or gets finished ones again",
+    ),
+    _bug(
+        "SHARE-LATE-WRITE",
+        "kraft",
+        "A late write or deletion undoes a share-partition's newer state. The last start offset wins.",
+        "ShareCoordinatorShard.writeState and deleteState",
+        (),
+        (),
+        releases=Affected(first="4.1", read=("4.1.0", "4.3.1")),
+        harm="a share group gets finished records again",
+    ),
+    _bug(
+        "SHARE-STATE-RETENTION",
+        "kraft",
+        "The brokers' log.retention.bytes applies to __share_group_state.",
+        "ShareCoordinatorService.shareGroupStateTopicConfigs",
+        (),
+        (),
+        releases=Affected(first="4.1", read=("4.1.0", "4.3.1")),
+        harm="share groups lose their state to retention",
+        workaround="set retention.bytes=-1 on that topic",
     ),
 )

@@ -1,6 +1,7 @@
 """Bugs of tiered storage (KIP-405)."""
 
 from collections.abc import Sequence
+from functools import partial
 
 from fencepost.histories.tiered_storage import SegmentState
 from fencepost.model.broker.replica_manager import ReplicaManager
@@ -9,6 +10,7 @@ from fencepost.model.broker.tiered.copier import SegmentCopier
 from fencepost.model.broker.tiered.expiry import RemoteExpiry
 from fencepost.model.broker.tiered.reads import RemoteReads
 from fencepost.model.broker.tiered.remote_log import RemoteLog
+from fencepost.model.bugs.affected import Affected, Condition
 from fencepost.model.bugs.registry import KnownBug
 from fencepost.model.protocol.records import RecordBatch
 from fencepost.model.protocol.tiered_storage import RemoteSegment
@@ -60,67 +62,209 @@ class ListsTooFewAborted(RemoteReads):
         return batches[-1].base_offset if len(batches) > 1 else super().aborted_bound(batches)
 
 
-def _bug(ticket: int, pull_request: int, what: str, rule: str, *patches: type, also: tuple[str, ...] = ()) -> KnownBug:
-    source = f"apache/kafka pull request {pull_request}"
-    return KnownBug(f"KAFKA-{ticket}", "kraft", what, source, (rule,), patches, also, workload="tiered")
+class CountsOverlaps(RemoteExpiry):
+    """Each valid segment counts in full."""
+
+    def counted(self, retained: Sequence[RemoteSegment]) -> list[RemoteSegment]:
+        return [segment for segment in retained if self._remote.valid_end(segment) == segment.end_offset]
+
+
+class SkipsOnlyFirstGap(RemoteExpiry):
+    """A gap between two remote segments stays in the log."""
+
+    def must_skip_gap(self) -> bool:
+        return super().must_skip_gap() and self._remote.segment_at(self._remote.log.start_offset) is None
+
+
+class ReadsWholeSegment(RemoteReads):
+    """Only the epoch of the fetch offset is checked."""
+
+    def read_end(self, segment: RemoteSegment) -> int:
+        return segment.end_offset
+
+
+_bug = partial(KnownBug, workload="tiered", condition=Condition.TIERED_STORAGE)
 
 
 BUGS = (
     _bug(
-        15241,
-        14787,
+        "KAFKA-15241",
+        "kraft",
         "Copying resumes too late after an unclean election. The new leader takes the remote records of an old epoch "
         "for its own, although that epoch ends earlier in its log. It deletes records that were never copied.",
-        "CopiedBeforeLocalDeletion",
-        ResumesBeyondEpoch,
-        also=("CommittedOffsetInSomeTier",),
+        "apache/kafka pull request 14787",
+        ("CopiedBeforeLocalDeletion",),
+        (ResumesBeyondEpoch,),
+        ("CommittedOffsetInSomeTier",),
+        releases=Affected(first="3.6", fixed=("3.7.0",)),
     ),
     _bug(
-        15351,
-        14301,
+        "KAFKA-15351",
+        "kraft",
         "A restart hides the remote records. The broker takes its first local segment for the start of the log.",
-        "OnlyExpiredPrefixDeleted",
-        StartsAtLocalLog,
-        also=("CommittedOffsetInSomeTier",),
+        "apache/kafka pull request 14301",
+        ("OnlyExpiredPrefixDeleted",),
+        (StartsAtLocalLog,),
+        ("CommittedOffsetInSomeTier",),
+        releases=Affected(note="Only before the release of 3.6.0."),
     ),
     _bug(
-        16146,
-        15201,
+        "KAFKA-16146",
+        "kraft",
         "A restart forgets the start of a tiered log. The checkpoint leaves out a log start offset that is below the "
         "first local segment.",
-        "LogStartSurvivesRestart",
-        ForgetsRemoteStart,
+        "apache/kafka pull request 15201",
+        ("LogStartSurvivesRestart",),
+        (ForgetsRemoteStart,),
+        releases=Affected(first="3.6", fixed=("3.8.0",)),
     ),
     _bug(
-        16890,
-        16237,
+        "KAFKA-16890",
+        "kraft",
         "The log start stays below deleted remote records. Of overlapping segments that expire together, the last "
         "listed one gives the new start, and not the one that ends last.",
-        "CommittedOffsetInSomeTier",
-        StartsAfterLastListed,
+        "apache/kafka pull request 16237",
+        ("CommittedOffsetInSomeTier",),
+        (StartsAfterLastListed,),
+        releases=Affected(first="3.6", fixed=("3.9.0",)),
     ),
     _bug(
-        17062,
-        16959,
+        "KAFKA-17062",
+        "kraft",
         "Failed uploads count for retention.bytes. Each attempt adds its size, so the leader deletes good segments.",
-        "OnlyExpiredPrefixDeleted",
-        CountsUnfinishedCopies,
-        KeepsFailedCopies,
+        "apache/kafka pull request 16959",
+        ("OnlyExpiredPrefixDeleted",),
+        (CountsUnfinishedCopies, KeepsFailedCopies),
+        releases=Affected(first="3.6", fixed=("3.9.0",)),
     ),
     _bug(
-        17801,
-        17676,
+        "KAFKA-17801",
+        "kraft",
         "A read from the store lists too few aborted transactions. The bound of that list is below the end of the "
         "response. In Kafka the sparse offset index decides by how much; in the model it is one batch.",
-        "LsoIsRight",
-        ListsTooFewAborted,
+        "apache/kafka pull request 17676",
+        ("LsoIsRight",),
+        (ListsTooFewAborted,),
+        also=("NoAbortedRead",),
+        releases=Affected(first="3.6", fixed=("3.9.1", "4.0.0")),
+        harm="a read_committed consumer gets aborted records from the remote store",
     ),
     _bug(
-        20732,
-        22661,
+        "KAFKA-20732",
+        "kraft",
         "A new leader counts copied segments twice. Expiry runs before the highest remote offset is known, and deletes "
         "records that are within retention.bytes.",
-        "OnlyExpiredPrefixDeleted",
-        CountsLocalCopies,
+        "apache/kafka pull request 22661",
+        ("OnlyExpiredPrefixDeleted",),
+        (CountsLocalCopies,),
+        releases=Affected(first="3.9", fixed=("4.3.2", "4.4.0"), seen=("4.3.0",)),
+        harm="with retention.bytes, a new leader can delete tiered records early",
+    ),
+    _bug(
+        "TIERED-OVERLAP-SIZE",
+        "kraft",
+        "Overlapping remote segments each count in full for retention.bytes.",
+        "RemoteLogManager.buildRetentionSizeData",
+        (),
+        (CountsOverlaps,),
+        releases=Affected(first="3.9", read=("4.3",)),
+        harm="after leader changes, retention.bytes deletes tiered records early",
+        workaround="add a segment for each leader change to retention.bytes",
+    ),
+    _bug(
+        "TIERED-LASTING-GAP",
+        "kraft",
+        "A leader moves its log start only past a gap at the start of the remote segments. It does so once, after its"
+        " election.",
+        "RemoteLogManager.findLogStartOffset",
+        (),
+        (SkipsOnlyFirstGap,),
+        releases=Affected(first="3.9", read=("4.3",)),
+        harm="offsets above the log start are in neither tier",
+    ),
+    _bug(
+        "TIERED-DIVERGED-READ",
+        "kraft",
+        "A remote read goes on where the segment has diverged from the log.",
+        "RemoteLogManager.read",
+        (),
+        (ReadsWholeSegment,),
+        releases=Affected(first="3.9", read=("4.3",)),
+        harm="after an unclean election, consumers get records that the log has lost",
+        workaround="keep unclean elections off",
+    ),
+    _bug(
+        "TIERED-CORRUPT-COPY",
+        "kraft",
+        "A leader copies a segment without checking its batches.",
+        "RemoteLogManager.RLMCopyTask",
+        (),
+        (),
+        releases=Affected(first="3.9", read=("4.3",)),
+        harm="a corrupt copy replaces the followers' intact ones",
+    ),
+    _bug(
+        "TIERED-METADATA-TIMEOUT",
+        "kraft",
+        "A write to __remote_log_metadata is given up after a time limit.",
+        "ConsumerManager.waitTillConsumptionCatchesUp",
+        (),
+        (),
+        releases=Affected(first="3.9", read=("4.3",)),
+        harm="a copy or a deletion stays unfinished",
+    ),
+    _bug(
+        "TIERED-METADATA-TRUNCATED",
+        "kraft",
+        "A broker keeps what it has read from __remote_log_metadata after that log is truncated.",
+        "ConsumerTask",
+        (),
+        (),
+        releases=Affected(first="3.9", read=("4.3",)),
+        harm="brokers disagree about the remote segments",
+    ),
+    _bug(
+        "TIERED-METADATA-MINIMUM",
+        "kraft",
+        "__remote_log_metadata gets the brokers' min.insync.replicas. In the model it has 2.",
+        "TopicBasedRemoteLogMetadataManager",
+        (),
+        (),
+        releases=Affected(first="3.9", fixed=("4.3.0",)),
+        harm="one failed broker can lose the metadata of remote segments",
+        workaround="set min.insync.replicas=2 on that topic",
+    ),
+    _bug(
+        "TIERED-METADATA-RETENTION",
+        "kraft",
+        "The brokers' log.retention.bytes applies to __remote_log_metadata.",
+        "TopicBasedRemoteLogMetadataManager",
+        (),
+        (),
+        releases=Affected(first="3.9", read=("4.3",)),
+        harm="retention deletes the metadata of remote segments",
+        workaround="set retention.bytes=-1 on that topic",
+    ),
+    _bug(
+        "TIERED-EMPTY-POLICY",
+        "kraft",
+        "Remote segments expire whatever cleanup.policy says.",
+        "RemoteLogManager.RLMExpirationTask",
+        (),
+        (),
+        releases=Affected(first="4.2", read=("4.3",)),
+        harm="a tiered topic with an empty cleanup.policy loses old records",
+        workaround="set retention.ms=-1",
+    ),
+    _bug(
+        "TIERED-MISSING-SEGMENT",
+        "kraft",
+        "A fetch of an offset without a known remote segment gets OFFSET_OUT_OF_RANGE. The model's fetch waits.",
+        "RemoteLogManager.read",
+        (),
+        (),
+        releases=Affected(first="3.9", read=("4.3",)),
+        harm="a consumer skips records",
+        workaround="set auto.offset.reset=none",
     ),
 )

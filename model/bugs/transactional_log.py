@@ -5,6 +5,7 @@ from fencepost.model.broker.partition import Partition
 from fencepost.model.broker.partition_core import NEVER_US, VerificationGuard
 from fencepost.model.broker.storage.compaction import Compaction
 from fencepost.model.broker.storage.producer_state import ProducerEntry
+from fencepost.model.bugs.affected import Affected, Condition
 from fencepost.model.bugs.registry import KnownBug
 from fencepost.model.protocol.data import FetchRequest, FetchResponse
 from fencepost.model.protocol.records import RecordBatch
@@ -79,6 +80,7 @@ BUGS: tuple[KnownBug, ...] = (
         (DelayedFetchWithoutAborted,),
         ("LsoIsRight",),
         workload="transactions",
+        releases=Affected(note="Development versions of 0.11.0."),
     ),
     KnownBug(
         "KAFKA-9144",
@@ -90,6 +92,8 @@ BUGS: tuple[KnownBug, ...] = (
         (MarkerWithoutTimestamp,),
         kafka_config=(("producer.id.expiration.check.interval.ms", "50"),),
         workload="transactions",
+        releases=Affected(first="0.11", fixed=("2.4.1",)),
+        condition=Condition.TRANSACTIONS,
     ),
     KnownBug(
         "KAFKA-14920",
@@ -102,6 +106,7 @@ BUGS: tuple[KnownBug, ...] = (
         ("NoSpuriousFatalError",),
         kafka_config=(("transaction.version", "1"), ("request.timeout.ms", "500")),
         workload="transactions",
+        releases=Affected(note="Development versions of 3.6.0."),
     ),
     KnownBug(
         "KAFKA-18575",
@@ -112,6 +117,7 @@ BUGS: tuple[KnownBug, ...] = (
         ("NoSpuriousFatalError",),
         (AnyMarkerClearsGuard,),
         workload="transactions",
+        releases=Affected(note="Development versions of 4.0.0."),
     ),
     KnownBug(
         "KAFKA-19446",
@@ -122,6 +128,9 @@ BUGS: tuple[KnownBug, ...] = (
         ("MarkerEndsItsOwnTxn", "TxnAtomicity", "NoAbortedRead"),
         (MarkerWithEqualEpoch,),
         workload="transactions",
+        releases=Affected(first="4.0", fixed=("4.2.0",)),
+        condition=Condition.TRANSACTIONS,
+        harm="a late marker ends the next transaction",
     ),
     KnownBug(
         "KAFKA-19999",
@@ -132,6 +141,7 @@ BUGS: tuple[KnownBug, ...] = (
         ("TxnEventuallyEnds",),
         (RepeatedMarkerRefused,),
         workload="transactions",
+        releases=Affected(note="Development versions of 4.2.0."),
     ),
     KnownBug(
         "TXN-STALE-VERIFICATION",
@@ -143,6 +153,10 @@ BUGS: tuple[KnownBug, ...] = (
         (WaitsForWrittenBatch,),
         kafka_config=(("transaction.version", "1"), ("request.timeout.ms", "500")),
         workload="transactions",
+        releases=Affected(first="3.6", seen=("4.4.0",)),
+        condition=Condition.OLD_TRANSACTIONS,
+        harm="a late copy of a batch aborts the next transaction",
+        workaround="use transaction protocol 2",
     ),
     KnownBug(
         "COMPACTED-EPOCH-START",
@@ -152,6 +166,10 @@ BUGS: tuple[KnownBug, ...] = (
         "tests/conformance/test_compacted_epoch_start.py, on real brokers of 4.4.0",
         ("LogMatching", "LogStateMatchesLog"),
         (CompactsEpochStart,),
+        also=("LeaderCandidateCompleteness", "StrongIsr", "WeakIsr"),
         kafka_config=(("log.roll.ms", "20"), ("log.cleaner.backoff.ms", "100")),
+        releases=Affected(first="0.11", seen=("4.4.0",)),
+        condition=Condition.REPLICAS,
+        harm="replicas of a compacted topic differ below the high watermark",
     ),
 )

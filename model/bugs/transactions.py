@@ -9,6 +9,7 @@ from fencepost.model.broker.transactions.coordinator import TransactionCoordinat
 from fencepost.model.broker.transactions.endings import FENCE, TIMEOUT
 from fencepost.model.broker.transactions.marker_channel import Completion
 from fencepost.model.broker.transactions.state import DEAD, Transaction, TransactionShard, TxnValue
+from fencepost.model.bugs.affected import Affected, Condition, Product
 from fencepost.model.bugs.registry import KnownBug
 from fencepost.model.client.transactions.producer import TransactionalProducer
 from fencepost.model.configuration.known import TRANSACTION_VERSION
@@ -20,14 +21,14 @@ class TimeoutKeepsEpoch(TransactionCoordinator):
     """The abort after a timeout has the producer's own epoch."""
 
     def raises_epoch_to_fence(self, why: str) -> bool:
-        return why != TIMEOUT
+        return why != TIMEOUT and super().raises_epoch_to_fence(why)
 
 
 class TakeoverKeepsEpoch(TransactionCoordinator):
     """The abort for a successor's InitProducerId has the predecessor's epoch."""
 
     def raises_epoch_to_fence(self, why: str) -> bool:
-        return why != FENCE
+        return why != FENCE and super().raises_epoch_to_fence(why)
 
 
 class StorageErrorIsFinal(TransactionCoordinator):
@@ -92,14 +93,14 @@ class ForgetsRotation(TransactionCoordinator):
     """The previous and the next producer id are not written."""
 
     def stored(self, value: TxnValue) -> TxnValue:
-        return value._replace(previous_producer_id=-1, next_producer_id=-1)
+        return super().stored(value)._replace(previous_producer_id=-1, next_producer_id=-1)
 
 
 class ForgetsLastEpoch(TransactionCoordinator):
     """The last epoch is not written."""
 
     def stored(self, value: TxnValue) -> TxnValue:
-        return value._replace(last_epoch=-1)
+        return super().stored(value)._replace(last_epoch=-1)
 
 
 class ServesUnreplicatedState(TransactionCoordinator):
@@ -185,6 +186,16 @@ BUGS: tuple[KnownBug, ...] = (
         (_ATOMICITY, "NoAbortedRead"),
         (),
         kafka_config=_VERSION_1,
+        releases=Affected(
+            first="0.11",
+            seen=("4.4.0",),
+            is_reported=True,
+            is_always_on=True,
+            note="Protocol version 1: all brokers and clients before 4.0, and older clients on any broker.",
+        ),
+        condition=Condition.OLD_TRANSACTIONS,
+        harm="a late EndTxn of protocol version 1 ends the next transaction",
+        workaround="use transaction protocol 2",
     ),
     _bug(
         "KAFKA-6119",
@@ -195,6 +206,8 @@ BUGS: tuple[KnownBug, ...] = (
         (_ATOMICITY,),
         (TimeoutKeepsEpoch,),
         kafka_config=_VERSION_1,
+        releases=Affected(first="0.11", fixed=("0.11.0.2", "1.0.0")),
+        condition=Condition.TRANSACTIONS,
     ),
     _bug(
         "KAFKA-5231",
@@ -205,6 +218,7 @@ BUGS: tuple[KnownBug, ...] = (
         (_ATOMICITY,),
         (TakeoverKeepsEpoch,),
         kafka_config=_VERSION_1,
+        releases=Affected(note="Before 0.11.0.0 was released."),
     ),
     _bug(
         "KAFKA-9749",
@@ -213,6 +227,8 @@ BUGS: tuple[KnownBug, ...] = (
         "commit 4c96b7deba5",
         (_ENDS, _HANGING, _INDEX),
         (StorageErrorIsFinal,),
+        releases=Affected(first="0.11", fixed=("2.5.0",)),
+        condition=Condition.TRANSACTIONS,
     ),
     _bug(
         "KAFKA-5351",
@@ -222,6 +238,7 @@ BUGS: tuple[KnownBug, ...] = (
         (_ENDS, _HANGING),
         (PendingAfterFailedAppend,),
         (_INDEX,),
+        releases=Affected(note="Before 0.11.0.0 was released."),
     ),
     _bug(
         "KAFKA-7519",
@@ -235,6 +252,8 @@ BUGS: tuple[KnownBug, ...] = (
             ("transactional.id.expiration.ms", "500"),
             ("transaction.remove.expired.transaction.cleanup.interval.ms", "200"),
         ),
+        releases=Affected(first="0.11", fixed=("2.0.1", "2.1.0")),
+        condition=Condition.TRANSACTIONS,
     ),
     _bug(
         "KAFKA-9666",
@@ -245,6 +264,8 @@ BUGS: tuple[KnownBug, ...] = (
         (RaisesEpochAtEveryFence, CannotRaiseHighestEpoch),
         (_SPURIOUS,),
         kafka_config=_VERSION_1 + _FEW_EPOCHS,
+        releases=Affected(first="0.11", fixed=("2.6.0",)),
+        condition=Condition.TRANSACTIONS,
     ),
     _bug(
         "KAFKA-16352",
@@ -253,6 +274,8 @@ BUGS: tuple[KnownBug, ...] = (
         "commit 1d6e0b87275",
         (_ENDS, _HANGING, _INDEX),
         (CancelsMarkersById,),
+        releases=Affected(first="0.11", fixed=("3.8.0",)),
+        condition=Condition.TRANSACTIONS,
     ),
     _bug(
         "KAFKA-9279",
@@ -261,6 +284,7 @@ BUGS: tuple[KnownBug, ...] = (
         "commit 000ba031c3d",
         (_ATOMICITY,),
         (IgnoresRejectedSend,),
+        releases=Affected(fixed=("3.2.0",), product=Product.CLIENT),
     ),
     _bug(
         "KAFKA-9346",
@@ -269,6 +293,8 @@ BUGS: tuple[KnownBug, ...] = (
         "KIP-447; commit 6da70f9b95d",
         (_STABLE, _ONCE),
         (FetchIgnoresPending,),
+        releases=Affected(first="0.11", fixed=("2.5.0",)),
+        condition=Condition.TRANSACTIONS,
     ),
     _bug(
         "KAFKA-9365",
@@ -278,6 +304,8 @@ BUGS: tuple[KnownBug, ...] = (
         "KIP-447; commit ed7c071e07f",
         (_ONCE, "CommittedOffsetNeverOverwrittenByStaleGeneration"),
         (UnfencedTransactionalCommit,),
+        releases=Affected(first="0.11", fixed=("2.5.0",), note="Producers that send only the group id still have it."),
+        condition=Condition.TRANSACTIONS,
     ),
     _bug(
         "KAFKA-14505",
@@ -287,6 +315,7 @@ BUGS: tuple[KnownBug, ...] = (
         ("CommittedOffsetReadable", "GroupStateMatchesLog"),
         (TransactionWins,),
         (_STABLE,),
+        releases=Affected(note="Only the early access of the new group coordinator had it, before 3.8.0."),
     ),
     _bug(
         "KAFKA-17507",
@@ -297,6 +326,9 @@ BUGS: tuple[KnownBug, ...] = (
         (_STABLE, _ONCE),
         (AppliesMarkerLater,),
         ("GroupStateMatchesLog",),
+        releases=Affected(first="0.11", fixed=("3.9.1", "4.0.0")),
+        condition=Condition.TRANSACTIONS,
+        harm="a late marker ends the offsets of the next transaction",
     ),
     _bug(
         "KAFKA-18464",
@@ -305,6 +337,7 @@ BUGS: tuple[KnownBug, ...] = (
         "PR apache/kafka#18467",
         (_SPURIOUS,),
         (ChecksEpochFirst,),
+        releases=Affected(note="Before 4.0.0 was released."),
     ),
     _bug(
         "KAFKA-20090",
@@ -313,8 +346,11 @@ BUGS: tuple[KnownBug, ...] = (
         "PRs apache/kafka#21506, #21469",
         (_ENDS, _HANGING),
         (NoRotationOnFence, CannotRaiseHighestEpoch),
-        (_SPURIOUS,),
+        also=("NoSpuriousFatalError", "TxnResponseIsTrue"),
         kafka_config=_FEW_EPOCHS,
+        releases=Affected(first="4.0", fixed=("4.3.0",)),
+        condition=Condition.TRANSACTIONS,
+        harm="a transaction in a producer's last epoch cannot be fenced",
     ),
     _bug(
         "KAFKA-20310",
@@ -324,6 +360,9 @@ BUGS: tuple[KnownBug, ...] = (
         (_SPURIOUS, _STATE),
         (ForgetsRotation,),
         kafka_config=_FEW_EPOCHS,
+        releases=Affected(first="4.0", fixed=("4.3.0",)),
+        condition=Condition.TRANSACTIONS,
+        harm="a failover in a producer's last epoch gives it a fatal error",
     ),
     _bug(
         "KAFKA-20357",
@@ -332,6 +371,10 @@ BUGS: tuple[KnownBug, ...] = (
         "PR apache/kafka#22096",
         (_SPURIOUS, _STATE),
         (ForgetsLastEpoch,),
+        releases=Affected(first="2.5", read=("4.3.1",), is_reported=True),
+        condition=Condition.TRANSACTIONS,
+        harm="after a failover, a producer's retry of InitProducerId fences it",
+        workaround="restart the producer",
     ),
     _bug(
         "TXN-UNREPLICATED-DECISION",
@@ -341,6 +384,9 @@ BUGS: tuple[KnownBug, ...] = (
         "TransactionStateManager.loadTransactionsForTxnTopicPartition in 4.3.1; no JIRA found",
         ("DecisionIsFinal", _ATOMICITY),
         (ServesUnreplicatedState,),
+        releases=Affected(first="0.11", seen=("4.4.0",), read=("3.9", "4.3.1")),
+        condition=Condition.REPLICATED_TRANSACTIONS,
+        harm="two coordinator failovers commit only a part of a transaction",
     ),
     _bug(
         "TXN-DEPOSED-COORDINATOR",
@@ -349,6 +395,10 @@ BUGS: tuple[KnownBug, ...] = (
         "TransactionCoordinator in 4.1.0; no JIRA found",
         (_SPURIOUS,),
         (AnswersFromMemory,),
+        releases=Affected(first="0.11", read=("3.9", "4.3.1")),
+        condition=Condition.REPLICATED_TRANSACTIONS,
+        harm="a deposed coordinator gives a producer a fatal error",
+        workaround="restart the producer",
     ),
     _bug(
         "TXN-DEPOSED-OFFSET-FETCH",
@@ -357,6 +407,9 @@ BUGS: tuple[KnownBug, ...] = (
         "CoordinatorRuntime in 4.1.0; no JIRA found",
         (_ONCE,),
         (UnconfirmedOffsetFetch,),
+        releases=Affected(first="2.5", read=("3.9", "4.3.1")),
+        condition=Condition.TRANSACTIONS,
+        harm="a deposed coordinator returns an old offset, so a pipeline commits output twice",
     ),
     KnownBug(
         "KAFKA-5202",
@@ -366,5 +419,6 @@ BUGS: tuple[KnownBug, ...] = (
         "commit 80223b14ee0",
         ("TxnEventuallyEnds",),
         (AwaitsDeletedPartition,),
+        releases=Affected(note="Only before the release of 0.11.0.0."),
     ),
 )

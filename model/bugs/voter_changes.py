@@ -1,5 +1,6 @@
 """Known bugs of voter changes (KIP-853), in the Raft replica and in the controller."""
 
+from fencepost.model.bugs.affected import Affected, Condition
 from fencepost.model.bugs.registry import KnownBug
 from fencepost.model.controller.quorum_controller import QuorumController
 from fencepost.model.protocol.controller import AdminRequest
@@ -53,7 +54,7 @@ class FollowsWithoutSync(RaftReplica):
     """A controller that is not a voter does not sync what it fetches, like a broker."""
 
     def must_sync_before_next_fetch(self) -> bool:
-        return self.is_voter
+        return self.is_voter and super().must_sync_before_next_fetch()
 
 
 class KnowsVotersById(RaftReplica):
@@ -95,6 +96,7 @@ BUGS: tuple[KnownBug, ...] = (
         (CountsItselfAsObserver,),
         kafka_config=_DYNAMIC,
         faults=_KINDS,
+        releases=Affected(note="Before 3.9.0, the first release that can remove voters."),
     ),
     KnownBug(
         "KAFKA-16531",
@@ -106,6 +108,7 @@ BUGS: tuple[KnownBug, ...] = (
         (CountsItselfInCheckQuorum,),
         kafka_config=_DYNAMIC,
         faults=_KINDS,
+        releases=Affected(note="Before 3.9.0, the first release that can remove voters."),
     ),
     KnownBug(
         "ONLY-VOTER-AWAY",
@@ -118,6 +121,10 @@ BUGS: tuple[KnownBug, ...] = (
         ("ControllerBoundedTime",),
         kafka_config=_DYNAMIC,
         faults=_KINDS,
+        releases=Affected(first="3.9", seen=("4.0.0", "4.1.0"), read=("3.9.1", "4.3.1")),
+        condition=Condition.DYNAMIC_QUORUM,
+        harm="a removed controller stays active while the only voter is down",
+        workaround="remove a controller only while all voters are up",
     ),
     KnownBug(
         "REMOVED-LEADER-NEEDED",
@@ -128,8 +135,13 @@ BUGS: tuple[KnownBug, ...] = (
         "QuorumState.transitionToCandidate in 4.1.0; Raft, 4.2.2; no JIRA found",
         ("EventuallyLeaderElected", "ControllerBoundedTime"),
         (NeverStandsAfterRemoval,),
+        also=("EventuallyMetadataConverges",),
         kafka_config=_DYNAMIC,
         faults=_KINDS,
+        releases=Affected(first="3.9", seen=("4.0.0", "4.1.0")),
+        condition=Condition.DYNAMIC_QUORUM,
+        harm="removing the active controller can block the quorum permanently",
+        workaround="remove only standby controllers",
     ),
     KnownBug(
         "REMOVED-LEADER-STAYS",
@@ -141,6 +153,10 @@ BUGS: tuple[KnownBug, ...] = (
         (ResignsOnlyBeforeTimeout,),
         kafka_config=_DYNAMIC,
         faults=_KINDS,
+        releases=Affected(first="3.9", seen=("4.0.0", "4.1.0")),
+        condition=Condition.DYNAMIC_QUORUM,
+        harm="a removed controller stays active",
+        workaround="stop it once the removal is committed",
     ),
     KnownBug(
         "KAFKA-17608",
@@ -153,6 +169,7 @@ BUGS: tuple[KnownBug, ...] = (
         (KeepsNoStateAfterControlBatches,),
         kafka_config=_DYNAMIC,
         faults=_KINDS,
+        releases=Affected(note="Before 3.9.0, the first release that can remove voters."),
     ),
     KnownBug(
         "KAFKA-17332",
@@ -165,6 +182,7 @@ BUGS: tuple[KnownBug, ...] = (
         (FollowsWithoutSync,),
         kafka_config=_DYNAMIC,
         faults=_KINDS,
+        releases=Affected(note="Before 3.9.0, the first release that can add voters."),
     ),
     KnownBug(
         "VOTER-WITHOUT-DIRECTORY",
@@ -177,6 +195,9 @@ BUGS: tuple[KnownBug, ...] = (
         ("ConsistentCommittedData", "MonotonicHighWatermark", "NoIllegalState"),
         kafka_config=_DYNAMIC,
         faults=_KINDS,
+        releases=Affected(
+            note="A dynamic quorum has the check. A static one has no directory ids, in Kafka and in the model."
+        ),
     ),
     KnownBug(
         "VOTER-CHANGES-AT-ONCE",
@@ -199,5 +220,9 @@ BUGS: tuple[KnownBug, ...] = (
         ("NoFalseRefusal",),
         (RedirectsOnlyDescriptions,),
         kafka_config=_DYNAMIC,
+        releases=Affected(first="3.9", read=("3.9.1", "4.3.1")),
+        condition=Condition.DYNAMIC_QUORUM,
+        harm="after a failover, add-controller and remove-controller keep failing",
+        workaround="describe the quorum through that broker",
     ),
 )

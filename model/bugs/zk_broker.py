@@ -6,11 +6,14 @@ that, so the ZOMBIE-CTRL bugs also remove the model's check for late requests.
 
 from fencepost.model.broker.partition import Partition
 from fencepost.model.broker.transactions.coordinator import TransactionCoordinator
+from fencepost.model.bugs.affected import Affected, Condition
 from fencepost.model.bugs.registry import KnownBug
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.metadata.image import PartitionRegistration
 from fencepost.model.protocol.zk_controller import UpdateMetadataRequest
+from fencepost.model.zk_broker.change_notifications import ChangeNotifications
 from fencepost.model.zk_broker.control_requests import ControlRequests
+from fencepost.model.zk_controller.kafka_zk_client import ZkOutcome
 
 
 class ObeysLateRequests(ControlRequests):
@@ -107,6 +110,13 @@ class SkipsUnknownPartitions(TransactionCoordinator):
         return True
 
 
+class TakesMissingSettingsForEmpty(ChangeNotifications):
+    """A topic whose settings have no znode has the defaults."""
+
+    def must_read_again(self, outcomes: list[ZkOutcome]) -> bool:
+        return False
+
+
 BUGS: tuple[KnownBug, ...] = (
     KnownBug(
         "ZOMBIE-CTRL",
@@ -115,6 +125,7 @@ BUGS: tuple[KnownBug, ...] = (
         _ZOMBIE,
         ("EpochFencing",),
         (ObeysZombieLeaderAndIsr, ObeysZombieUpdateMetadata, ObeysZombieStopReplica),
+        releases=Affected(note="3.9 checks the controller epoch in all three requests."),
     ),
     KnownBug(
         "ZOMBIE-CTRL-LEADER-AND-ISR",
@@ -123,6 +134,7 @@ BUGS: tuple[KnownBug, ...] = (
         _ZOMBIE,
         ("EpochFencing",),
         (ObeysZombieLeaderAndIsr,),
+        releases=Affected(note="3.9 checks the controller epoch in all three requests."),
     ),
     KnownBug(
         "ZOMBIE-CTRL-UPDATE-METADATA",
@@ -131,6 +143,7 @@ BUGS: tuple[KnownBug, ...] = (
         _ZOMBIE,
         ("EpochFencing", "EventuallyMetadataConverges"),
         (ObeysZombieUpdateMetadata,),
+        releases=Affected(note="3.9 checks the controller epoch in all three requests."),
     ),
     KnownBug(
         "ZOMBIE-CTRL-STOP-REPLICA",
@@ -140,6 +153,7 @@ BUGS: tuple[KnownBug, ...] = (
         _ZOMBIE,
         ("EpochFencing", "NoAckedRecordLost"),
         (ObeysZombieStopReplica,),
+        releases=Affected(note="3.9 checks the controller epoch in all three requests."),
     ),
     KnownBug(
         "KIP-380-A-BROKER",
@@ -149,6 +163,7 @@ BUGS: tuple[KnownBug, ...] = (
         "KAFKA-7235; commit 2155c6d54b0; KafkaApis.isBrokerEpochStale",
         ("EpochFencing",),
         (IgnoresBrokerEpoch,),
+        releases=Affected(fixed=("2.2.0",)),
     ),
     KnownBug(
         "LATE-CONTROL-REQUEST",
@@ -159,6 +174,13 @@ BUGS: tuple[KnownBug, ...] = (
         "the source",
         ("EventuallyMetadataConverges", "LeaderEpochMonotone", "NoAckedRecordLost"),
         (ObeysLateRequests,),
+        also=("MetadataMatchesRecords", "EpochFencing"),
+        releases=Affected(
+            first="0.8",
+            seen=("3.9.1",),
+            note="Real brokers showed old metadata; only the model shows the other two forms.",
+        ),
+        harm="a late controller request gives a broker old metadata",
     ),
     KnownBug(
         "ZK-STARTED-BROKER",
@@ -168,6 +190,9 @@ BUGS: tuple[KnownBug, ...] = (
         "ReplicaManager.controllerEpoch of 3.9, from reading the source",
         ("CommittedOffsetReadable", "NoAckedRecordLost", "LeaderCompleteness"),
         (KnowsNoControllerAtFirst,),
+        releases=Affected(first="0.8", read=("3.9",)),
+        condition=Condition.UNSYNCED_REPLICAS,
+        harm="a broker that obeys a deposed controller after a power loss loses records",
     ),
     KnownBug(
         "ZK-MISSED-DELETION",
@@ -177,6 +202,9 @@ BUGS: tuple[KnownBug, ...] = (
         "KafkaController.onBrokerStartup and ZkMetadataCache.updateMetadata of 3.9",
         ("MetadataMatchesRecords",),
         (KeepsDeletedTopics,),
+        releases=Affected(first="0.8", seen=("3.9.1",)),
+        harm="a broker that lost its session can list a deleted topic until it restarts",
+        workaround="restart the broker",
     ),
     KnownBug(
         "ZK-SKIPPED-MARKER",
@@ -188,6 +216,8 @@ BUGS: tuple[KnownBug, ...] = (
         (SkipsUnknownPartitions,),
         also=("MarkerEndsItsOwnTxn", "NoHangingTransaction"),
         workload="transactions",
+        releases=Affected(first="0.11", seen=("3.9.1",)),
+        harm="a restarted coordinator can leave a committed transaction hanging",
     ),
     KnownBug(
         "ZK-STRAY-TOPIC",
@@ -198,6 +228,10 @@ BUGS: tuple[KnownBug, ...] = (
         ("LeaderBoundedTime", "EventuallyReadable"),
         (KeepsStrayLogs,),
         also=("NamedStateExists",),
+        releases=Affected(first="2.8", seen=("3.9.1",)),
+        condition=Condition.REPLICAS,
+        harm="a log that was moved off a stopped broker blocks a new topic of its name",
+        workaround="do not reuse the name",
     ),
     KnownBug(
         "KAFKA-1188",
@@ -208,5 +242,30 @@ BUGS: tuple[KnownBug, ...] = (
         ("LeaderEpochMonotone", "AtMostOneLeaderPerLeaderEpoch", "StrongIsr"),
         (TakesAnyLeaderEpoch, GoesBackInEpochs),
         also=("ReplicationQuorumSuperset",),
+        releases=Affected(fixed=("0.8.2.0",)),
+    ),
+    KnownBug(
+        "ZK-NEW-TOPIC-SETTINGS",
+        "zk",
+        "A broker never gets a new topic's settings. It reads them from a ZooKeeper server that lags, and no "
+        "notification follows a creation.",
+        "the model of LogManager.fetchLogConfig",
+        ("MetadataMatchesRecords",),
+        (TakesMissingSettingsForEmpty,),
+        releases=Affected(first="0.8"),
+        condition=Condition.ENSEMBLE,
+        harm="a broker uses its defaults for a new topic, such as a shorter retention",
+        workaround="change a setting of the topic once more",
+    ),
+    KnownBug(
+        "ZK-KEPT-ROLE",
+        "zk",
+        "A broker keeps its old role if the new leader is not in its metadata cache.",
+        "ReplicaManager.makeFollowers",
+        (),
+        (),
+        releases=Affected(first="0.8", read=("3.9",)),
+        condition=Condition.REPLICAS,
+        harm="a deposed leader goes on leading",
     ),
 )

@@ -1,5 +1,6 @@
 """Known flaws of the consumer before Kafka 0.9. Each is a setting, so `--bug` only sets it."""
 
+from fencepost.model.bugs.affected import Affected, Product
 from fencepost.model.bugs.registry import KnownBug
 
 BUGS: tuple[KnownBug, ...] = (
@@ -12,6 +13,11 @@ BUGS: tuple[KnownBug, ...] = (
         ("CommittedOffsetMonotonePerOwner", "CommittedOffsetNeverOverwrittenByStaleGeneration"),
         (),
         consumer_config=(("offsets.storage", "zookeeper"),),
+        releases=Affected(
+            fixed=("2.0.0",),
+            product=Product.CLIENT,
+            note="It was the default of the old consumer, which 2.0.0 removed.",
+        ),
     ),
     KnownBug(
         "DUAL-COMMIT",
@@ -23,5 +29,6 @@ BUGS: tuple[KnownBug, ...] = (
         (),
         ("CommittedOffsetMonotonePerOwner", "CommittedOffsetNeverOverwrittenByStaleGeneration"),
         consumer_config=(("dual.commit.enabled", "true"),),
+        releases=Affected(first="0.8.2", fixed=("2.0.0",), product=Product.CLIENT),
     ),
 )

@@ -1,5 +1,6 @@
 """Known bugs of the ZooKeeper-mode controller (`fencepost.model.zk_controller`)."""
 
+from fencepost.model.bugs.affected import Affected, Condition
 from fencepost.model.bugs.registry import KnownBug
 from fencepost.model.protocol import zookeeper as zk
 from fencepost.model.protocol.zk_controller import TopicPartition
@@ -114,6 +115,7 @@ BUGS: tuple[KnownBug, ...] = (
         "commit 62f208704fe",
         ("SingleControllerPerEpoch", "StrongIsr"),
         (AdoptsWatchedEpoch,),
+        releases=Affected(fixed=("0.8.2.0",)),
     ),
     KnownBug(
         "KAFKA-6082",
@@ -123,6 +125,7 @@ BUGS: tuple[KnownBug, ...] = (
         "commit 297fb396a00; KafkaZkClient.wrapRequestWithControllerEpochCheck",
         ("ZkWriteFencing", "EventuallyMetadataConverges"),
         (WritesWithoutEpochCheck,),
+        releases=Affected(fixed=("2.1.0",)),
     ),
     KnownBug(
         "KIP-380-A",
@@ -132,6 +135,7 @@ BUGS: tuple[KnownBug, ...] = (
         "KAFKA-7235; commit 2155c6d54b0; KafkaApis.isBrokerEpochStale",
         ("EpochFencing", "IsrEventuallyConverges"),
         (SendsNoBrokerEpoch,),
+        releases=Affected(fixed=("2.2.0",)),
     ),
     KnownBug(
         "KIP-380-B",
@@ -141,6 +145,9 @@ BUGS: tuple[KnownBug, ...] = (
         "KAFKA-7235; KafkaController.processBrokerChange",
         ("NoAckedRecordLost", "IsrEventuallyConverges", "EventuallyMetadataConverges"),
         (ComparesBrokerIdsOnly,),
+        releases=Affected(first="0.8", fixed=("2.2.0",)),
+        condition=Condition.UNSYNCED_REPLICAS,
+        harm="a broker that restarts quickly stays in the ISR without its last records",
     ),
     KnownBug(
         "KAFKA-7165",
@@ -150,6 +157,7 @@ BUGS: tuple[KnownBug, ...] = (
         "commits eb3335ef592, 1daf6ac5106, f3f8fa5c8c1; CheckedEphemeral",
         ("LiveBrokerEventuallyRegistered", "RegisteredImpliesOwnedByLiveSession"),
         (AdoptsForeignRegistration,),
+        releases=Affected(fixed=("2.2.0",), note="KAFKA-992 and KAFKA-1387 were earlier forms of it."),
     ),
     KnownBug(
         "KAFKA-2729",
@@ -159,6 +167,13 @@ BUGS: tuple[KnownBug, ...] = (
         "Partition.scala of 1.0, lines 598-607",
         ("IsrEventuallyConverges", "EventuallyWriteAcked"),
         (ChangesIsrSilently,),
+        releases=Affected(
+            first="1.0",
+            fixed=("1.1.0",),
+            note='Seen in 1.0, whose leader then logs "Cached zkVersion not equal to that in zookeeper, skip '
+            'updating ISR".',
+        ),
+        condition=Condition.REPLICAS,
     ),
     KnownBug(
         "KAFKA-928",
@@ -168,6 +183,7 @@ BUGS: tuple[KnownBug, ...] = (
         "commit 658427638f1",
         ("EventuallyMetadataConverges", "IsrEventuallyConverges"),
         (WatchesOnlyOnce,),
+        releases=Affected(fixed=("0.8.0",)),
     ),
     KnownBug(
         "ZK-LOST-ALTER-PARTITION",
@@ -177,6 +193,11 @@ BUGS: tuple[KnownBug, ...] = (
         "KafkaZkClient.retryRequestsUntilConnected and updateLeaderAndIsr of 3.9, from reading the source",
         ("IsrEventuallyConverges",),
         (MistakesOwnUpdate,),
+        also=("EventuallyMetadataConverges", "MetadataMatchesRecords"),
+        releases=Affected(first="2.7", seen=("3.9.1",)),
+        condition=Condition.REPLICAS,
+        harm="a lost answer of ZooKeeper blocks changes of an ISR",
+        workaround="elect another leader",
     ),
     KnownBug(
         "ZK-LOST-NEW-PARTITION",
@@ -186,6 +207,10 @@ BUGS: tuple[KnownBug, ...] = (
         "PartitionStateMachine.initializeLeaderAndIsrForPartitions of 3.9, from reading the source",
         ("LeaderBoundedTime", "EventuallyMetadataConverges", "IsrEventuallyConverges"),
         (MistakesOwnCreation,),
+        also=("MetadataMatchesRecords", "NamedStateExists"),
+        releases=Affected(first="1.1", seen=("3.9.1",)),
+        harm="a lost answer of ZooKeeper leaves a new partition without a leader",
+        workaround="restart the controller",
     ),
     KnownBug(
         "ZK-REASSIGNMENT-CHANGED",
@@ -196,6 +221,10 @@ BUGS: tuple[KnownBug, ...] = (
         "KAFKA-14808; KafkaController.updateCurrentReassignment and onPartitionReassignment of 3.9",
         ("LeaderBoundedTime", "IsrEventuallyConverges"),
         (LeavesPartitionLeaderless,),
+        also=("EventuallyReadable", "EventuallyWriteAcked"),
+        releases=Affected(first="2.4", seen=("3.9.1",)),
+        harm="changing a running reassignment can leave a partition without a leader",
+        workaround="cancel a reassignment before you change it",
     ),
     KnownBug(
         "ZK-EMPTY-CONTROLLER",
@@ -206,5 +235,8 @@ BUGS: tuple[KnownBug, ...] = (
         "KafkaController.maybeResign, elect and isActive of 3.9",
         ("NoFalseRefusal",),
         (TrustsLeftOverZnode,),
+        releases=Affected(first="0.8", seen=("3.9.1",)),
+        harm="after a ZooKeeper failover, a controller can briefly refuse valid requests",
+        workaround="retry after a session timeout",
     ),
 )

@@ -1,7 +1,11 @@
 """Known bugs of the ZooKeeper ensemble (`fencepost.model.zookeeper`)."""
 
+from fencepost.model.bugs.affected import Affected, Condition, Product
 from fencepost.model.bugs.registry import KnownBug
+from fencepost.model.zookeeper.leader import Leader
 from fencepost.model.zookeeper.learner import Learner
+from fencepost.model.zookeeper.peer import QuorumPeer
+from fencepost.model.zookeeper.zab import AckEpoch
 
 
 class AcknowledgesBeforePersisting(Learner):
@@ -28,6 +32,37 @@ class KeepsUnstoredSnapshot(Learner):
         super().stop()
 
 
+class SnapshotsUncommitted(Leader):
+    """A new leader's snapshot has uncommitted transactions, and no leader knows what a learner's snapshot has."""
+
+    def must_snapshot_at_election(self) -> bool:
+        return True
+
+    def truncation_limit(self, learner: AckEpoch) -> int:
+        return 0
+
+
+class CountsOldAcknowledgements(Leader):
+    """An acknowledgement outlasts its learner's connection."""
+
+    def must_discard_acknowledgement(self) -> bool:
+        return False
+
+
+class VotesWithUnsyncedLog(QuorumPeer):
+    """A restarted server takes its whole log for durable."""
+
+    def must_sync_at_start(self) -> bool:
+        return False
+
+
+class OutlivesDiskError(QuorumPeer):
+    """A failed write only starts an election, in which the server keeps its tree."""
+
+    def must_exit_at_disk_error(self) -> bool:
+        return False
+
+
 BUGS: tuple[KnownBug, ...] = (
     KnownBug(
         "ZOOKEEPER-3911",
@@ -37,6 +72,10 @@ BUGS: tuple[KnownBug, ...] = (
         "ZooKeeper commits b978dfb94, 315abde35 (ZOOKEEPER-4785)",
         ("ZkCommittedTxnDurable", "ZkLogMatching"),
         (AcknowledgesBeforePersisting,),
+        also=("DurableBeforePromised", "ZkTotalOrder"),
+        releases=Affected(first="3.8", fixed=("3.8.5", "3.9.2"), product=Product.ZOOKEEPER, seen=("3.8.4",)),
+        condition=Condition.ENSEMBLE,
+        harm="ZooKeeper loses committed writes if its leader fails during a synchronisation",
     ),
     KnownBug(
         "ZOOKEEPER-2355",
@@ -46,6 +85,8 @@ BUGS: tuple[KnownBug, ...] = (
         "ZooKeeper commit 697101810",
         ("ZkLogMatching", "ZkTotalOrder"),
         (ClaimsHistoryEarly,),
+        releases=Affected(fixed=("3.4.11", "3.5.4"), product=Product.ZOOKEEPER),
+        condition=Condition.ENSEMBLE,
     ),
     KnownBug(
         "ZOOKEEPER-3642",
@@ -55,5 +96,57 @@ BUGS: tuple[KnownBug, ...] = (
         "ZooKeeper commit efbd660e1",
         ("ZkLogMatching",),
         (KeepsUnstoredSnapshot,),
+        releases=Affected(fixed=("3.5.10", "3.6.3", "3.7.0"), product=Product.ZOOKEEPER),
+        condition=Condition.ENSEMBLE,
+    ),
+    KnownBug(
+        "ZOOKEEPER-DIRTY-SNAPSHOT",
+        "zk",
+        "A ZooKeeper server keeps transactions that were never committed. It wrote them into a snapshot when it was "
+        "elected, and loads that again after a truncation. A learner that has received such a snapshot cannot "
+        "truncate, and exits.",
+        "ZooKeeperServer.loadData and ZKDatabase.truncateLog",
+        ("ZkLogMatching", "ZkTotalOrder"),
+        (SnapshotsUncommitted,),
+        releases=Affected(first="3.4", seen=("3.8.4", "3.9.4"), product=Product.ZOOKEEPER),
+        condition=Condition.ENSEMBLE,
+        harm="a ZooKeeper server has other znodes than the rest, for good",
+        workaround="if a server logs a digest mismatch, stop it and remove its snapshots and logs",
+    ),
+    KnownBug(
+        "ZOOKEEPER-4882",
+        "zk",
+        "A ZooKeeper server continues from memory after a disk error. Its log then has a gap, and after a restart it "
+        "lacks committed transactions.",
+        "apache/zookeeper pull request 2268",
+        ("ZkLogMatching", "ZkTotalOrder"),
+        (OutlivesDiskError,),
+        releases=Affected(first="3.6", seen=("3.9.2",), read=("3.9.4",), is_reported=True, product=Product.ZOOKEEPER),
+        condition=Condition.ENSEMBLE,
+        harm="a ZooKeeper server loses committed writes after a disk error and a restart",
+        workaround="after a disk error, stop the server and remove its snapshots and logs",
+    ),
+    KnownBug(
+        "ZOOKEEPER-UNSYNCED-VOTE",
+        "zk",
+        "A restarted ZooKeeper server votes with transactions that are only in the page cache.",
+        "QuorumPeer.loadDataBase",
+        (),
+        (VotesWithUnsyncedLog,),
+        releases=Affected(first="3.4", read=("3.8.4",), product=Product.ZOOKEEPER),
+        harm="a kill and then a power loss of one ZooKeeper server can lose committed writes",
+        workaround="run sync before a server starts",
+    ),
+    KnownBug(
+        "ZOOKEEPER-OLD-ACK",
+        "zk",
+        "A ZooKeeper leader counts the acknowledgement of a learner that has connected again. That learner may have "
+        "truncated the proposal.",
+        "Leader.processAck and LearnerHandler.syncFollower",
+        (),
+        (CountsOldAcknowledgements,),
+        releases=Affected(first="3.4", read=("3.8.4",), product=Product.ZOOKEEPER),
+        condition=Condition.ENSEMBLE,
+        harm="ZooKeeper commits a write that no majority has",
     ),
 )

@@ -10,6 +10,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any, TypeVar
 
 from fencepost.model.kernel.fencing_checks import counting_refusals
+from fencepost.model.kernel.patches import counting_acts, in_calling_order
 
 T = TypeVar("T")
 
@@ -20,7 +21,8 @@ class Composer:
     patches: the bugs' classes. Each is a subclass of the component that it breaks.
     variants: component -> the subclass that replaces it in some mode. Patches of both classes apply.
     refusals: if set, it counts the refusals of the components' fencing checks.
-    Raises ValueError if two patches override the same method of one component.
+    acts: if set, it counts how often each patch acts.
+    Raises ValueError if two patches of one component contradict each other.
     """
 
     def __init__(
@@ -28,8 +30,10 @@ class Composer:
         patches: Sequence[type] = (),
         variants: Mapping[type, type] | None = None,
         refusals: Counter[str] | None = None,
+        acts: Counter[type] | None = None,
     ) -> None:
-        self._patches = tuple(patches)
+        self._patches = tuple(dict.fromkeys(patches))
+        self._acts = acts
         self._variants = variants or {}
         self._refusals = refusals
         self._composed: dict[type, type] = {}
@@ -46,23 +50,20 @@ class Composer:
 
     def with_variants(self, variants: Mapping[type, type]) -> "Composer":
         """Return a composer with the same patches and these variants too."""
-        return Composer(self._patches, {**self._variants, **variants}, self._refusals)
+        return Composer(self._patches, {**self._variants, **variants}, self._refusals, self._acts)
 
-    def counting(self, refusals: Counter[str]) -> "Composer":
-        """Return a composer with the same patches and variants, which counts refusals."""
-        return Composer(self._patches, self._variants, refusals)
+    def counting(self, refusals: Counter[str] | None, acts: Counter[type] | None = None) -> "Composer":
+        """Return a composer with the same patches and variants, which counts refusals or acts."""
+        return Composer(self._patches, self._variants, refusals, acts)
 
     def _compose(self, base: type) -> type:
         variant = self._variants.get(base, base)
         patches = [patch for patch in self._patches if _component(patch) in (base, variant)]
-        overridden: dict[str, type] = {}
-        for patch in patches:
-            for name, member in vars(patch).items():
-                if callable(member) and name in overridden:
-                    raise ValueError(f"{overridden[name].__name__} and {patch.__name__} both override {name}")
-                overridden[name] = patch
         if not patches:
             return variant
+        patches = in_calling_order(patches)
+        if self._acts is not None:
+            patches = [counting_acts(patch, self._acts) for patch in patches]
         if variant is not base:
             patches.append(variant)
         namespace: dict[str, Any] = {"__doc__": f"{base.__name__} with {', '.join(p.__name__ for p in patches)}."}

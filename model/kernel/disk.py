@@ -366,6 +366,11 @@ class Disk:
         """Stall all new fsyncs until `end_stall`. Stalls can overlap."""
         self._stalls += 1
 
+    @property
+    def is_stalled(self) -> bool:
+        """Whether a new fsync would wait."""
+        return self._stalls > 0
+
     def end_stall(self) -> None:
         """End one stall. After the last one, each stalled fsync completes, but not before its normal time."""
         self._stalls -= 1

@@ -12,10 +12,11 @@ rejected or has no session is retried at the next poll. Events from another quor
 The model differs from Kafka 3.9 in three ways:
 
 - It waits for a registered broker that is about to be unfenced, so that the broker can stay in its ISRs. Kafka copies
-  at once, and leaves the broker in the ISRs anyway.
-- After a failed write it resynchronizes everything. Kafka announces that, but continues with the next change.
+  at once, and leaves the broker in the ISRs anyway (MIG-LEADER-GONE).
+- After a failed write it resynchronizes everything. Kafka announces that, but continues with the next change
+  (MIG-SKIPPED-RESYNC).
 - If a controller dies after committing the copy but before updating /migration, the next one continues. Kafka stays
-  INACTIVE forever.
+  INACTIVE forever (MIG-UNRECORDED-COPY).
 """
 
 from collections.abc import Callable

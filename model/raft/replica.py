@@ -7,9 +7,8 @@ The behaviour is that of Kafka 4.0. `fencepost.raft.prevote` switches off only P
 
 - As in later releases (KAFKA-16926), a voter that keeps fetching gets no BeginQuorumEpoch. It would learn nothing.
   A voter with a wrong clock still gets it, because any message makes it notice that its timers have expired.
-- A replica syncs its files when it starts, so it never acts on unsynced data of an earlier process. Kafka does not. A
-  voter that is killed between a write and its fsync can, after a restart and until its next append, acknowledge records
-  that are only in the page cache. Losing them takes a kill and then a power loss of the same host.
+- A replica syncs its files when it starts, so it never acts on unsynced data of an earlier process.
+  Kafka does not (RAFT-UNSYNCED-START).
 - A listener gets the local snapshot at the start, before the high watermark is known. This is safe because a snapshot
   contains only committed records.
 - Mixed versions of Vote and KIP-1166 are not modelled. Cluster ids are compared in `model.procedures.nodes`.
@@ -93,7 +92,14 @@ class RaftReplica(VoterChanges, FollowerRole):
         self.thread.sync(self._election_file, self._sync_log)
 
     def _sync_log(self) -> None:
-        self.thread.sync(self.log.file, self._begin)
+        if self.log.synced_end_offset == self.log.end_offset or self.must_sync_at_start():
+            self.thread.sync(self.log.file, self._begin)
+        else:
+            self._begin()
+
+    def must_sync_at_start(self) -> bool:
+        """Return whether it syncs what its last process left in the page cache, before it acknowledges that."""
+        return True
 
     def _begin(self) -> None:
         if self.log.torn_from is not None:

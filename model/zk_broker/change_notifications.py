@@ -63,11 +63,14 @@ class ChangeNotifications:
         paths = [znodes.config_path("topic", topic) for topic in topics]
         self._client.request_all([zk.GetDataOp(path) for path in paths], self._on_topics, paths, callback, context)
 
+    def must_read_again(self, outcomes: list[ZkOutcome]) -> bool:
+        """A server that lags may lack a new topic's znode, and no notification follows a creation."""
+        return any(outcome.result.error == zk.NONODE for outcome in outcomes)
+
     def _on_topics(
         self, outcomes: list[ZkOutcome], paths: list[str], callback: Callable[..., None], context: tuple[Any, ...]
     ) -> None:
-        """A server that lags may lack a new topic's znode, and no notification follows a creation. So ask again."""
-        if any(outcome.result.error == zk.NONODE for outcome in outcomes):
+        if self.must_read_again(outcomes):
             self._client.request_all([zk.SyncOp(znodes.TOPIC_CONFIGS)], ignore_results)
             self._read(paths, callback, *context)
         else:

@@ -9,7 +9,7 @@ Requests are handled one at a time (replicaStateChangeLock). As in Kafka, a requ
 others until the topic's configuration is read from ZooKeeper.
 
 Not modelled: Kafka 3.9 keeps its old role if the new leader is missing or is not in its metadata cache. The model
-becomes a follower at once, so that no leader outlives its epoch.
+becomes a follower at once, so that no leader outlives its epoch (ZK-KEPT-ROLE).
 """
 
 from collections import deque

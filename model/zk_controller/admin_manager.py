@@ -8,7 +8,7 @@ configurations and ACLs. A sequential znode under /config/changes or /kafka-acl-
 The model is more careful than 3.9 in two ways, so that no update is lost. It writes topic and configuration znodes by
 compare-and-set. And it acknowledges a deletion when the topic's znode is gone, not when this broker's cache has dropped
 the topic (in between, a creation would get TOPIC_ALREADY_EXISTS). It reads that znode once its own controller is
-no longer working on the topic.
+no longer working on the topic (ZK-LOST-SETTING, ZK-EARLY-DELETION).
 
 Not modelled: Kafka refuses a creation while the name is under /admin/delete_topics (AdminZkClient.validateTopicCreate).
 """

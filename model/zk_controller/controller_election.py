@@ -122,7 +122,7 @@ class ControllerElection:
         """Plan: give up the role after a failed failover (triggerControllerMove).
 
         A request can report an expired session well before the client learns of it. The model keeps trying until
-        then, which Kafka is not known to do.
+        then, which Kafka is not known to do (ZK-FAILED-FAILOVER).
         """
         if self._parts.client.is_session_over:
             return

@@ -4,7 +4,7 @@ AlterPartition is checked in the order of 3.9: active controller, broker epoch, 
 epoch, change already applied (a success, so that retries are harmless), partition epoch, recovery state, eligible
 members. ZooKeeper mode ignores the broker epochs of ISR members. The write is a compare-and-set and is not retried.
 
-Unlike Kafka, the model also refuses to add a broker that is no replica.
+Unlike Kafka, the model also refuses to add a broker that is no replica (ZK-INTERRUPTED-CANCELLATION).
 """
 
 from functools import partial
@@ -86,7 +86,7 @@ class IsrEvents:
             return errors.INVALID_REQUEST
         if any(self.is_ineligible_member(member) for member, _ in request.new_isr):
             return errors.INELIGIBLE_REPLICA
-        if self.adds_non_replica(request, partition, current):
+        if self.is_adding_non_replica(request, partition, current):
             return errors.INELIGIBLE_REPLICA
         return None
 
@@ -118,7 +118,7 @@ class IsrEvents:
         """Whether the broker is dead or shutting down (KIP-841)."""
         return not self._context.is_live(broker_id)
 
-    def adds_non_replica(
+    def is_adding_non_replica(
         self, request: AlterPartitionRequest, partition: TopicPartition, current: LeaderAndIsr
     ) -> bool:
         """A leader still knows a dropped replica if the controller died while dropping it."""

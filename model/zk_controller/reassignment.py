@@ -116,11 +116,11 @@ class PartitionReassignment:
         context = self._context
         current = context.assignment(partition)
         if current != assignment:
+            dropped = [replica for replica in current.replicas if replica not in assignment.replicas]
+            if dropped and self.must_fence_before_drop(partition, dropped):
+                self._zk.read_states([partition], self._fence, partition, dropped)
             self._write_assignment(partition, assignment)
             self._events.do(context.assign, partition, assignment)
-            dropped = [replica for replica in current.replicas if replica not in assignment.replicas]
-            if dropped and self.must_fence_before_drop():
-                self._raise_epoch_and_send(partition, assignment.replicas)
             self._stop_replicas(partition, dropped)
             if dropped:
                 self._events.do(self.replace_stopped_leader, partition)
@@ -128,12 +128,30 @@ class PartitionReassignment:
             self._client.change_handlers[znodes.state_path(*partition)] = self._isr_watch
         context.being_reassigned[partition] = None
 
-    def must_fence_before_drop(self) -> bool:
-        """Whether the leader epoch rises before the replicas of a former target are deleted. Kafka raises it after.
+    def must_fence_before_drop(self, partition: TopicPartition, dropped: Sequence[int]) -> bool:
+        """Whether the replicas of a former target leave the ISR, in a new leader epoch, before the assignment.
 
-        A leader that writes the ISR itself, as until 2.7, could otherwise add a replica that is being deleted.
+        Kafka writes the assignment first, so the next controller does not know them (ZK-INTERRUPTED-CANCELLATION).
+        A leader that writes the ISR itself, as until 2.7, can add one at any time (ZK-CANCELLED-REASSIGNMENT).
         """
-        return self._isr_watch is not None
+        state = self._context.leadership.get(partition)
+        return self._isr_watch is not None or (state is not None and any(replica in state.isr for replica in dropped))
+
+    def _fence(
+        self, states: dict[TopicPartition, LeaderAndIsr | None], partition: TopicPartition, dropped: Sequence[int]
+    ) -> None:
+        """The leader gets this state only with the new assignment, and cannot change the ISR until then."""
+        state = states[partition]
+        if state is not None and not self._partitions.is_of_later_controller(state):
+            isr = tuple(member for member in state.isr if member not in dropped) or state.isr
+            fenced = state.with_leader(NO_LEADER if state.leader in dropped else state.leader, isr)
+            self._zk.write_states({partition: fenced}, self._on_fenced, partition, dropped)
+
+    def _on_fenced(self, writes: list[StateWrite], partition: TopicPartition, dropped: Sequence[int]) -> None:
+        if writes[0].status == CONFLICT:
+            self._zk.read_states([partition], self._fence, partition, dropped)
+        elif writes[0].status == WRITTEN:
+            self._context.leadership[partition] = writes[0].state
 
     def replace_stopped_leader(self, partition: TopicPartition) -> None:
         """Plan: elect a new leader at once if the new target dropped the old one.

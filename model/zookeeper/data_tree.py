@@ -223,18 +223,24 @@ class DataTree:
         elif type(body) is txns.SetAclTxn:
             return self._set_acl(body)
         elif type(body) is txns.CloseSessionTxn:
-            for path in body.paths:
+            # A tree that has diverged can have more of them (DataTree.killSession).
+            for path in dict.fromkeys((*body.paths, *self.ephemerals(session_id))):
                 self._delete(zxid, path, events)
         return _SUCCESS
 
     def _create(self, zxid: int, session_id: int, body: txns.CreateTxn, events: list[zk.WatchEvent]) -> zk.ZkResult:
         path, parent_path = body.path, parent_of(body.path)
+        # Only a tree that has diverged refuses a transaction. The server goes on (DataTree.processTxn).
+        if path in self._nodes or parent_path not in self._nodes:
+            return zk.ZkResult(zk.NODEEXISTS if path in self._nodes else zk.NONODE)
         self._note_child_change(parent_path, zxid, body.parent_cversion)
         node = self._put(path, body.data, body.acl, zxid, zxid, zxid, 0, 0, 0, session_id if body.ephemeral else 0)
         events += (zk.WatchEvent(zk.CREATED, path), zk.WatchEvent(zk.CHILD, parent_path))
         return zk.ZkResult(None, None, self.stat(path, node), path)
 
     def _delete(self, zxid: int, path: str, events: list[zk.WatchEvent]) -> None:
+        if path not in self._nodes or parent_of(path) not in self._nodes:
+            return
         self._changes.append((path, None))
         self._store(path, None)
         parent_path = parent_of(path)
@@ -247,7 +253,8 @@ class DataTree:
 
     def _set_data(self, zxid: int, body: txns.SetDataTxn, events: list[zk.WatchEvent]) -> zk.ZkResult:
         path, data, version = body
-        old = self._nodes[path]
+        if (old := self._nodes.get(path)) is None:
+            return zk.ZkResult(zk.NONODE)
         node = self._put(
             path, data, old.acl, old.czxid, zxid, old.pzxid, version, old.cversion, old.aversion, old.owner
         )
@@ -256,7 +263,8 @@ class DataTree:
 
     def _set_acl(self, body: txns.SetAclTxn) -> zk.ZkResult:
         path, acl, aversion = body
-        old = self._nodes[path]
+        if (old := self._nodes.get(path)) is None:
+            return zk.ZkResult(zk.NONODE)
         node = self._put(
             path, old.data, acl, old.czxid, old.mzxid, old.pzxid, old.version, old.cversion, aversion, old.owner
         )

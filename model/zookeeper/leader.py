@@ -82,6 +82,8 @@ class Leader:
 
     def start(self) -> None:
         """Wait for learners."""
+        if self.must_snapshot_at_election():
+            self.peer.storage.save_at_election(self.peer.tree)
         self._maybe_begin_epoch()
         self.peer.node.schedule(self.peer.config.tick_time_us // 2, self._tick)
 
@@ -99,6 +101,18 @@ class Leader:
     def is_quorum(self, servers: int) -> bool:
         """Return whether this many servers are a majority of the ensemble."""
         return servers >= len(self.peer.ensemble) // 2 + 1
+
+    def must_snapshot_at_election(self) -> bool:
+        """Return whether a new leader writes a snapshot before its history is committed (ZooKeeperServer.loadData)."""
+        return False
+
+    def truncation_limit(self, learner: zab.AckEpoch) -> int:
+        """Return the zxid below which a learner needs a snapshot, because it cannot truncate its log so far."""
+        return learner.base_zxid
+
+    def must_discard_acknowledgement(self) -> bool:
+        """Return whether a learner's acknowledgement ends when it connects again. It may have to truncate its log."""
+        return True
 
     def is_ahead_of_leader(self, acknowledgement: zab.AckEpoch) -> bool:
         """Return whether a learner's history is more recent than the leader's. Its log must not be truncated."""
@@ -121,16 +135,13 @@ class Leader:
     # --- discovery ----------------------------------------------------------------------------------------------------
 
     def on_follower_info(self, info: zab.FollowerInfo, reply: Reply) -> None:
-        """Register a learner that has connected.
-
-        Its acknowledgements from an earlier connection are discarded, because it may now have to truncate its log. This
-        is a deliberate difference: ZooKeeper keeps counting them.
-        """
+        """Register a learner that has connected."""
         for connection, handler in list(self._handlers.items()):
             if handler.server == info.server:
                 self._disconnect(connection)
         for outstanding in self._outstanding.values():
-            outstanding.acknowledged.pop(info.server, None)
+            if info.server in outstanding.acknowledged and self.must_discard_acknowledgement():
+                del outstanding.acknowledged[info.server]
         self._owners += 1
         handler = LearnerHandler(info.server, self._owners, reply, self.peer.node.now_us)
         self._handlers[reply.connection] = handler
@@ -184,7 +195,7 @@ class Leader:
     def _synchronise(self, handler: LearnerHandler, learner: zab.AckEpoch) -> None:
         """Send a learner the leader's history, and forward all new proposals to it."""
         handler.reply.push(
-            plan_synchronisation(self.peer.storage, self.peer.tree, learner.last_zxid, learner.base_zxid)
+            plan_synchronisation(self.peer.storage, self.peer.tree, learner.last_zxid, self.truncation_limit(learner))
         )
         for outstanding in self._outstanding.values():
             handler.reply.push(zab.Proposal(outstanding.transaction))

@@ -183,6 +183,7 @@ class Learner:
         elif begin.kind == zab.TRUNC:
             if not self.peer.storage.can_truncate_to(begin.zxid):
                 self.peer.fail(f"the leader wants the log cut to zxid {begin.zxid:#x}, below the snapshot")
+                self.stop()
                 return
             self.peer.storage.truncate(begin.zxid)
             self.peer.recover_tree()

@@ -2,9 +2,6 @@
 
 The tree survives role changes. Before a server votes, it applies its whole log, committed or not, so that its vote
 reflects its disk. If the new leader lacks some of these transactions, it makes the server truncate them.
-
-A deliberate difference: after a restart, the server syncs its log before it votes. ZooKeeper assumes that the log is
-durable, although part of it may be only in the page cache.
 """
 
 from typing import Any
@@ -76,7 +73,19 @@ class QuorumPeer(Replica):
         self.service.stop()
         self.election.wait()
         self._vote_attempts += 1
-        self.storage.flush(self.storage.await_epochs, self._vote, self._vote_attempts)
+        has_inherited_writes = self._vote_attempts == 1 and self.storage.synced_zxid < self.storage.last_zxid
+        if has_inherited_writes and not self.must_sync_at_start():
+            self.node.schedule(0, self._vote, self._vote_attempts)
+        else:
+            self.storage.flush(self.storage.await_epochs, self._vote, self._vote_attempts)
+
+    def must_sync_at_start(self) -> bool:
+        """Return whether it syncs what its last process left in the page cache, before it votes."""
+        return True
+
+    def must_exit_at_disk_error(self) -> bool:
+        """Return whether a failed write ends the process. Its tree may have transactions that its log has lost."""
+        return True
 
     def _vote(self, attempt: int) -> None:
         if attempt != self._vote_attempts:

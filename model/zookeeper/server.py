@@ -11,6 +11,7 @@ from fencepost.model.kernel.node import Node
 from fencepost.model.kernel.simulation import Simulation
 from fencepost.model.protocol.zookeeper import DeleteOp, SetDataOp
 from fencepost.model.zookeeper.peer import QuorumPeer
+from fencepost.model.zookeeper.storage import Storage
 from fencepost.model.zookeeper.transactions import Transaction
 
 
@@ -48,6 +49,21 @@ class ZooKeeperServer(Node):
             for file in self.disk.files.values():
                 file.synced(file.written())
         self.peer = None
+
+    def _end_by_disk(self, file: str, failure: str) -> None:
+        if self.peer is None or self.peer.must_exit_at_disk_error():
+            super()._end_by_disk(file, failure)
+        else:
+            # Only the thread that writes the log has ended. A leader notices that at its next ping (Leader.lead).
+            self.schedule(self.config.tick_time_us // 2, self._reopen_files, self.peer, file, failure)
+
+    def _reopen_files(self, peer: QuorumPeer, file: str, failure: str) -> None:
+        """Begin an election with the tree in memory, and a log that lacks the failed writes."""
+        self._observe_lost(self.disk.lose_failed(file, failure))
+        self._disk_has_failed = False
+        peer.storage = self.composer(Storage)(self)
+        peer.storage.truncate(peer.storage.synced_zxid)
+        peer.look_for_leader()
 
     def on_stream_end(self, connection: Connection) -> None:
         if self.peer is not None:

@@ -1,12 +1,13 @@
 """A ZooKeeper server's files: the transaction log, a snapshot, and the accepted and current epochs.
 
 A transaction counts as logged when it is synced. One fsync covers all earlier writes (SyncRequestProcessor's group
-commit). Each epoch is a small file that is replaced atomically. A snapshot has only committed transactions and is
-consistent. Real snapshots are fuzzy, and replaying the log makes up for that. The log is kept from the previous
+commit). Each epoch is a small file that is replaced atomically. A snapshot is consistent.
+Real snapshots are fuzzy, and replaying the log makes up for that. The log is kept from the previous
 snapshot on, so that the leader can send a lagging learner its missing transactions.
 """
 
 from collections.abc import Callable
+from dataclasses import replace
 from typing import Any
 
 from fencepost.model.kernel.disk import Cell, LogFile
@@ -169,9 +170,8 @@ class Storage:
         self._sync_if_idle()
 
     def can_truncate_to(self, zxid: int) -> bool:
-        """Return whether the log reaches back to `zxid`, and no later snapshot would undo the truncation."""
-        snapshot = self._snapshot.value
-        return self.base_zxid <= zxid and (snapshot is None or snapshot.zxid <= zxid)
+        """Return whether the log reaches back to `zxid` (FileTxnLog.truncate). A later snapshot is not noticed."""
+        return self.base_zxid <= zxid
 
     def truncate(self, zxid: int) -> None:
         """Drop all transactions after `zxid`."""
@@ -221,6 +221,11 @@ class Storage:
         self._node.disk.fsync(
             self._snapshot, self._node.schedule, self._saved, snapshot, 0 if former is None else former.zxid
         )
+
+    def save_at_election(self, tree: DataTree) -> None:
+        """Write a snapshot of the whole log, committed or not. Its time is not modelled, and it purges nothing."""
+        self._snapshot.write(replace(tree.snapshot(), zxid=self.last_zxid))
+        self._node.disk.sync_now(self._snapshot)
 
     def _saved(self, snapshot: Snapshot, former_zxid: int) -> None:
         self._saving = False
@@ -274,9 +279,8 @@ def plan_synchronisation(storage: Storage, tree: DataTree, last_zxid: int, base_
     If `last_zxid` is the start of an epoch, the learner led that epoch without any transaction, and nothing is
     truncated. If a truncation would be followed by transactions of another epoch, a snapshot is sent instead.
 
-    A deliberate difference: so it is if the truncation lies below `base_zxid`, within the learner's own snapshot. That
-    came from a leader which failed before it had committed its history. ZooKeeper truncates only the log, and loads
-    that snapshot again (ZKDatabase.truncateLog).
+    So it is if the truncation lies below `base_zxid`, within the learner's own snapshot. That came from a leader which
+    failed before it had committed its history. ZooKeeper lacks this check (ZOOKEEPER-DIRTY-SNAPSHOT).
     """
     committed = [each for each in storage.transactions() if each.zxid <= tree.last_zxid]
     newest_zxid = committed[-1].zxid if committed else storage.base_zxid

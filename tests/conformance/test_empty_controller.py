@@ -12,13 +12,12 @@ pytest.importorskip("kio", reason="kio is not installed, so real Kafka cannot be
 
 from model_side.release_39 import VERSION
 from real_side.administrator import Administrator, error_name
-from real_side.node import free_ports, java, write_properties
 from real_side.processes import Processes
 from real_side.transactional_log import wait_until
 from real_side.zookeeper import RealEnsemble
 from sequences.settings import jars_or_skip
 from steps.controller import CreateTopic, Reassign
-from testbeds.kraft_nodes import HEAP_MB, SMALL
+from testbeds.zk_nodes import start_lone_broker
 
 from fencepost.harness.real.kafka.connection.wire import Connection, schema
 
@@ -26,22 +25,6 @@ from fencepost.harness.real.kafka.connection.wire import Connection, schema
 _SESSION_S = 10
 #: In ticks. The leader must outlast the session without its followers.
 _SYNC_LIMIT = 600
-
-
-def start_broker(processes: Processes, ensemble: RealEnsemble) -> int:
-    """Start the only broker, and return its port."""
-    (port,), settings = free_ports(1), processes.folder / "server.properties"
-    own = {
-        "broker.id": "1",
-        "listeners": f"PLAINTEXT://127.0.0.1:{port}",
-        "log.dirs": str(processes.folder / "data"),
-        "zookeeper.connect": ensemble.connect_string,
-        "zookeeper.session.timeout.ms": str(_SESSION_S * 1_000),
-    }
-    write_properties(settings, {**SMALL, **own})
-    processes.start("broker", java(VERSION, "kafka.Kafka", str(settings), heap_mb=HEAP_MB))
-    processes.await_listener("broker", port)
-    return port
 
 
 def is_active(connection: Connection) -> bool:
@@ -58,7 +41,7 @@ def test_a_valid_reassignment_is_refused_until_the_old_session_ends() -> None:
         ensemble = RealEnsemble(processes, 3, f"{jars}/*", _SYNC_LIMIT)
         ensemble.start(*ensemble.servers)
         followers = [server for server in ensemble.servers if ensemble.has_mode(server, "follower")]
-        with Connection(start_broker(processes, ensemble)) as connection:
+        with Connection(start_lone_broker(processes, 1, ensemble.connect_string, _SESSION_S)) as connection:
             admin, reassignment = Administrator(connection), Reassign("orders", (1,))
             assert wait_until(lambda: admin.do(CreateTopic("orders", ((1,),))) == (None, ()))
             assert admin.do(reassignment) == (None, ())

@@ -4,8 +4,8 @@
 successor leaves it in the ISR. If it returns before the leader misses it, it can be elected without its lost records.
 
 *FailoverRemovesDeadBrokers.* It covers only the brokers and partitions that have not changed since the election, and no
-topic that a client has asked to delete. Kafka's controller visits only the assigned replicas. A failover in the middle
-of a cancelled reassignment can leave other brokers in the ISR, and the partition's leader removes those.
+topic that a client has asked to delete. A member that is no replica counts too. Kafka's controller overlooks it, and a
+later reassignment can elect it (ZK-INTERRUPTED-CANCELLATION).
 """
 
 from types import MappingProxyType
@@ -24,7 +24,7 @@ from fencepost.histories.partition_names import key_of
 
 REMOVES_DEAD = Rule(
     "FailoverRemovesDeadBrokers",
-    "Before a new controller is ready, it removes the replicas of dead brokers from each ISR, except its last member.",
+    "Before a new controller is ready, it removes the unregistered brokers from each ISR, except its last member.",
     "ReplicaStateMachine",
     modes=WITH_ZOOKEEPER,
 )
@@ -62,8 +62,6 @@ class Failover(BaseChecker):
         self.compared(REMOVES_DEAD)
         for broker, death in metadata.unregistered.items():
             for name in metadata.in_isr_of(broker):
-                if broker not in metadata.partitions[name].replicas:
-                    continue
                 isr = metadata.partitions[name].isr
                 if len(isr) == 1 or max(self._changed_at[broker], self._changed_at[name]) >= claim.next_offset:
                     continue

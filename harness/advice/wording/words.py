@@ -28,6 +28,7 @@ from fencepost.harness.runtime.text.words import joined
 from fencepost.harness.simulation.spec import config_of
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.plurals import count
+from fencepost.model.bugs.released import missing_fixes
 from fencepost.model.configuration.cluster.precedence import ELR, ELR_BY_DEFAULT, MIN_ISR, Holder, Situation, rules_for
 from fencepost.model.configuration.known import TOPIC_PROPERTIES
 from fencepost.model.configuration.modelled import NEVER
@@ -273,7 +274,8 @@ def assumptions(advice: Advice) -> list[str]:
         features = f", {'with' if is_on else 'without'} eligible leader replicas" + (
             " as in a new cluster" if is_on and ELR not in spec.sources else ""
         )
-    lines = [f"Kafka {release.name} ({source}){features}; its known flaws are listed, not simulated"]
+    repaired = f"the repaired model has {missing_fixes(release.name, release.mode)} fixes that it lacks"
+    lines = [f"Kafka {release.name} ({source}){features}; {repaired} (see `fencepost run --as-released`)"]
     if facts := assumed_line(advice.deployment):
         lines.append(facts)
     if spec.mode == "migration":
@@ -304,10 +306,12 @@ def retention_section(advice: Advice, in_brief: str) -> Section:
 def flaws_section(advice: Advice) -> Section:
     """Return the section on the known flaws that can affect the cluster."""
     found = exposures(advice.release, [group.subject for group in advice.groups])
-    lines = [("confirmed" if flaw.confirmed else "suspected", f"{flaw.id}: {flaw.effect}") for flaw in found]
+    lines = [
+        ("confirmed" if flaw.confirmed else "suspected", f"{flaw.id}: {flaw.effect}; {flaw.remedy}") for flaw in found
+    ]
     return Section(
         f"Known flaws of Kafka {advice.release.name} that can affect this configuration",
-        lines=[*lines, ("", "These are not in the table. `fencepost bugs replay ID` shows one.")],
+        lines=[*lines, ("", "These are not in the table. `fencepost bugs show ID` describes one.")],
     )
 
 

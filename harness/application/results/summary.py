@@ -155,7 +155,8 @@ def add_release(screen: Screen, runs: Sequence[Mapping[str, Any]]) -> None:
     if first.get("real_kafka"):
         screen.listed("real", [f"Kafka {first['real_kafka']}"], Rank.FAULTS)
     elif first.get("kafka_version"):
-        screen.listed("cluster", [f"Kafka {first['kafka_version']}, simulated"], Rank.FAULTS)
+        fixes = f", with {first['missing_fixes']} fixes that it lacks" if first.get("missing_fixes") else ""
+        screen.listed("cluster", [f"Kafka {first['kafka_version']}, simulated and repaired{fixes}"], Rank.FAULTS)
 
 
 def add_not_checked(screen: Screen, runs: Sequence[Mapping[str, Any]]) -> None:

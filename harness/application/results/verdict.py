@@ -34,6 +34,7 @@ from fencepost.harness.results.terminal.screen import Screen
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.runtime.text.printer import Printer
+from fencepost.harness.simulation.as_released import model_of
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.harness.wire.recording import Recording, write_recording
 from fencepost.harness.wire.server import Lag
@@ -253,6 +254,7 @@ def check_application(
         "faults_from_us": course.faults_from_us,
         "real_kafka": None if execution.is_simulated else execution.header.release,
         "kafka_version": execution.wire_spec.release.name if execution.is_simulated else execution.header.release,
+        "missing_fixes": model_of(execution.spec).missing_fixes if execution.is_simulated else None,
         "virtual_time": course.is_virtual,
         "skip_waits": course.durations and course.durations._asdict(),
         "unsupported": course.unsupported,

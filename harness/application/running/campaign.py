@@ -192,7 +192,17 @@ def applicable(plan: Plan, reference: Reference, schedules: Sequence[Schedule]) 
 def outcome_of(run: Run, result: ApplicationResult) -> SeedOutcome:
     """Return what a worker reports of a run."""
     data, about = result.data, result.data["application"]
-    kept = ("checked", "not_checked", "faults", "refusals", "skip_waits", "real_kafka", "kafka_version", *TOTALS)
+    kept = (
+        "checked",
+        "not_checked",
+        "faults",
+        "refusals",
+        "skip_waits",
+        "real_kafka",
+        "kafka_version",
+        "missing_fixes",
+        *TOTALS,
+    )
     extra = {name: about[name] for name in (*kept, "outcomes")}
     keeps_records = result.course.deployment.keeps_records  # the journal is in the store too
     return SeedOutcome(

@@ -197,6 +197,7 @@ def _advise_failures(options: AdviseOptions, form: str) -> int:
     from fencepost.harness.results.terminal import output
     from fencepost.harness.results.terminal.junit import remove_junit, write_junit
     from fencepost.harness.results.terminal.progress import Progress
+    from fencepost.harness.simulation.as_released import model_of
     from fencepost.model.configuration.effective import SHORTENED_BY
 
     plan = _plan(options, form)
@@ -219,7 +220,7 @@ def _advise_failures(options: AdviseOptions, form: str) -> int:
     outlook = _outlook(options, given.description, groups)
     deployment = deployment_of(given.description, spec, _vouched(options), typed, outlook.open_facts())
     known = replace(known, deployment=deployment, outlook=outlook, example=advise_input.example_of(options, asked))
-    cluster = replace(cluster_under_test(spec), release=release.name)
+    cluster = replace(cluster_under_test(spec), release=release.name, model=model_of(spec, release.name))
     if options.show_input:
         advise_input.print_input(asked, cluster, known, form)
         return EXIT_VALID

@@ -169,7 +169,7 @@ def print_screen(answer: Answer) -> None:
     notes[:0] = fact_notes(advice.deployment)
     release = f"Kafka {advice.release.name}{'' if advice.release.source else ' (assumed; see --kafka-version)'}"
     replay = None if answer.directory is None else runnable(output.replay_line(str(answer.directory)))
-    around = Surroundings(f"{release}, {cluster.nodes}", notes, replay, answer.times)
+    around = Surroundings(f"{release}, repaired, {cluster.nodes}", notes, replay, answer.times)
     for line in screen(advice, answer.summary, around, max(page.width or WIDTH, _NARROWEST)):
         if line.is_command:
             page.command("", line.text)

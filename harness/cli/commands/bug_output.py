@@ -33,32 +33,36 @@ def print_bugs(bugs: Iterable[KnownBug], as_json: bool) -> None:
     page = Printer()
     for bug in bugs:
         also = f"; breaks {joined(bug.also)} too" if bug.also else ""
-        page.line((f"{bug.bug_id}", "bold"), f"  ({bug.mode})  caught by {joined(bug.rules)}{also}", hang=4)
+        caught = f"caught by {joined(bug.rules)}{also}" if bug.rules else "no failing run is known"
+        page.line((f"{bug.bug_id}", "bold"), f"  ({bug.mode})  {caught}", hang=4)
         page.line(f"    {bug.what_went_wrong}")
+        page.line(f"    {bug.versions}")
         page.line(f"    {bug.source}", style="dim")
 
 
 def _listed(bug: KnownBug) -> dict[str, Any]:
     data = {name: value for name, value in asdict(bug).items() if name != "patches"}
+    data["evidence"] = bug.releases.evidence if bug.releases.was_released else None
     return data | {"consumer_config": dict(bug.consumer_config), "kafka_config": dict(bug.kafka_config)}
 
 
-def bug_data(bug: KnownBug, reproduction: BugReproduction) -> dict[str, Any]:
+def bug_data(bug: KnownBug, reproduction: BugReproduction | None) -> dict[str, Any]:
     """Return the JSON of `bugs show`."""
     return {
         "bug_id": bug.bug_id,
         "mode": bug.mode,
         "what_went_wrong": bug.what_went_wrong,
-        "versions": reproduction.versions,
-        "trigger": reproduction.trigger,
-        "fix": reproduction.fix,
+        "versions": bug.versions,
+        **{name: _listed(bug)[name] for name in ("releases", "on_zookeeper", "evidence", "harm", "workaround")},
+        "trigger": reproduction and reproduction.trigger,
+        "fix": reproduction and reproduction.fix,
         "guards": [guard._asdict() for guard in guards_of(bug)],
         "settings": dict(bug.consumer_config + bug.kafka_config),
         "faults": list(bug.faults),
         "rules": list(bug.rules),
         "also": list(bug.also),
         "source": bug.source,
-        "replay": f"fencepost bugs replay {bug.bug_id}",
+        "replay": reproduction and f"fencepost bugs replay {bug.bug_id}",
     }
 
 
@@ -68,17 +72,19 @@ def print_bug(data: dict[str, Any]) -> None:
     page.line((data["bug_id"], "bold"), "" if data["mode"] == "any" else f"  (--mode {data['mode']} only)")
     page.line(f"  {data['what_went_wrong']}")
     for name in ("versions", "trigger", "fix"):
-        page.listed(f"{name:<9}", [data[name]], 2)
+        page.listed(f"{name:<9}", [data[name]] if data[name] else [], 2)
+    page.listed("avoid    ", [data["workaround"]] if data["workaround"] else [], 2)
     page.listed("code     ", [f"{one['method']} in {one['file']}: {one['decides']}" for one in data["guards"]], 2)
     page.listed("setting  ", [f"{name}={value} (--bug sets it)" for name, value in data["settings"].items()], 2)
     if data["faults"]:
         kinds = ",".join(data["faults"])
         page.listed("faults   ", [f"not in the default campaign; it needs --faults all,{kinds}"], 2)
     also = f"; breaks {joined(data['also'])} too" if data["also"] else ""
-    page.listed("caught by", [joined(data["rules"]) + also], 2)
+    page.listed("caught by", [joined(data["rules"]) + also if data["rules"] else "no failing run is known"], 2)
     page.listed("source   ", [data["source"]], 2)
-    page.command("reproduce", data["replay"], 2)
-    page.command("fixed    ", f"{data['replay']} --without", 2)
+    if data["replay"]:
+        page.command("reproduce", data["replay"], 2)
+        page.command("fixed    ", f"{data['replay']} --without", 2)
 
 
 def progress_callback(

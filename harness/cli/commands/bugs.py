@@ -25,30 +25,50 @@ _bug_id = click.argument("bug_id", type=Name("id", completion.bug_ids, "KAFKA-12
 
 class BugListOptions(Options):
     mode: str | None = None
+    kafka_version: str | None = None
     as_json: bool
 
 
 @click.group(invoke_without_command=True)
 @Option("--mode", Text("MODE"), "List only the bugs of this mode.")
+@Option("--kafka-version", Text("VERSION"), "List the flaws that this release has, such as 3.9.1. 4.3 means 4.3.0.")
 @shared.JSON
 @reads(BugListOptions)
 def bugs(options: BugListOptions) -> int:
-    """List the known bugs that --bug can switch on."""
+    """List the known bugs that --bug can switch on, or the flaws of one release."""
     context = click.get_current_context()
     if context.invoked_subcommand is not None:
-        if options.mode is not None or options.as_json:
-            raise InputError(f"{'--json' if options.as_json else '--mode'}: put it after {context.invoked_subcommand}")
+        given = {"--json": options.as_json, "--mode": options.mode, "--kafka-version": options.kafka_version}
+        if option := next(filter(given.get, given), None):
+            raise InputError(f"{option}: put it after {context.invoked_subcommand}")
+        return EXIT_VALID
+    if options.kafka_version is not None:
+        _list_flaws(options.kafka_version, options.mode or "kraft", options.as_json)
         return EXIT_VALID
     from fencepost.harness.cli.commands.bug_output import print_bugs
-    from fencepost.model.bugs.catalogue import all_bugs
+    from fencepost.model.bugs.catalogue import all_entries
 
-    known = [bug for bug in all_bugs().values() if options.mode in (None, bug.mode)]
+    known = [bug for bug in all_entries().values() if options.mode in (None, bug.mode)]
     if not known:
         raise InputError(
             f"--mode {options.mode}: there is no known bug of that mode; must be one of kraft, zk, migration"
         )
     print_bugs(known, options.as_json)
     return EXIT_VALID
+
+
+def _list_flaws(version: str, mode: str, as_json: bool) -> None:
+    from fencepost.harness.advice.cluster.releases import release_of
+    from fencepost.harness.cli.commands.flaw_output import print_flaws
+    from fencepost.harness.simulation.spec import MODES
+    from fencepost.model.bugs.affected import numbers_of
+    from fencepost.model.bugs.released import flaws_of
+
+    if mode not in MODES:
+        raise InputError(f"--mode {mode:.60}: must be one of {', '.join(MODES)}")
+    numbers = numbers_of(release_of(mode, version, None).name)
+    release = ".".join(map(str, numbers if len(numbers) > 2 else (*numbers, 0)))
+    print_flaws(flaws_of(release, mode), release, mode, as_json)
 
 
 class BugOptions(VerdictOptions):
@@ -69,7 +89,7 @@ def show(options: BugOptions) -> int:
     from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction
 
     bug = _known(options.bug_id)
-    data = bug_output.bug_data(bug, bug_reproduction(bug.bug_id))
+    data = bug_output.bug_data(bug, bug_reproduction(bug.bug_id) if bug.rules else None)
     if options.as_json:
         output.print_json(data)
     else:
@@ -91,7 +111,12 @@ def replay_bug(options: BugOptions) -> int:
     from fencepost.harness.cli.run_spec import RunOptions
     from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction
 
-    reproduction = bug_reproduction(_known(options.bug_id).bug_id)
+    bug = _known(options.bug_id)
+    if not bug.rules:
+        raise InputError(
+            f"{bug.bug_id}: no failing run is known; `fencepost bugs show {bug.bug_id}` describes the flaw"
+        )
+    reproduction = bug_reproduction(bug.bug_id)
     spec = reproduction.run_without_bug if options.without else reproduction.run
     return run_and_print(RunOptions(spec, [], {}, []), options)
 
@@ -99,9 +124,9 @@ def replay_bug(options: BugOptions) -> int:
 def _known(bug_id: str) -> "KnownBug":
     """Return the bug with that id, in any letter case. Raises InputError with the nearest ids."""
     from fencepost.histories.suggestions import did_you_mean
-    from fencepost.model.bugs.catalogue import all_bugs
+    from fencepost.model.bugs.catalogue import all_entries
 
-    known = all_bugs()
+    known = all_entries()
     if bug_id.upper() not in known:
         raise InputError(f"{bug_id}: there is no such bug; {did_you_mean(bug_id, known, listed_by='fencepost bugs')}")
     return known[bug_id.upper()]
@@ -143,10 +168,10 @@ def hunt(options: HuntOptions) -> int:
     from fencepost.harness.results.terminal import output
     from fencepost.harness.results.terminal.progress import Progress
     from fencepost.harness.search import hunt as hunts
-    from fencepost.model.bugs.catalogue import all_bugs, find_bug
+    from fencepost.model.bugs.catalogue import all_bugs, all_entries, find_bug
 
-    known = all_bugs()
-    hunted = [find_bug(bug_id, known[bug_id].mode if bug_id in known else "kraft") for bug_id in options.ids or known]
+    known, ids = all_entries(), options.ids or all_bugs()
+    hunted = [find_bug(bug_id, known[bug_id].mode if bug_id in known else "kraft") for bug_id in ids]
     hunted = [bug for bug in hunted if options.mode is None or bug.mode in ("any", options.mode)]
     if not hunted:
         raise InputError(f"--mode {options.mode}: none of these bugs is of that mode")

@@ -10,6 +10,7 @@ A campaign with a subject tests a user's program or real servers instead of the 
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import asdict
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -17,6 +18,7 @@ from fencepost.checkers.core.gaps import GapKind
 from fencepost.checkers.suite.layers import lowest_first
 from fencepost.harness.cli import options as shared
 from fencepost.harness.cli.commands import shrink_output
+from fencepost.harness.cli.commands.flaw_output import add_flaw_rows, flaw_rows
 from fencepost.harness.cli.option_effects import missing_faults, with_missing_faults
 from fencepost.harness.cli.options import (
     remark,
@@ -40,6 +42,7 @@ from fencepost.harness.search.shrinking.shrinker import Shrunk
 from fencepost.harness.search.soak import SeedRange, Total
 from fencepost.harness.search.subject import Round
 from fencepost.harness.search.untested import possible_faults, untested
+from fencepost.harness.simulation.as_released import model_of
 from fencepost.harness.simulation.generated_cluster import BROKERS_WORDS
 from fencepost.harness.simulation.spec import SHARE, TIERED, TRANSACTIONS
 from fencepost.histories.durations import clock, duration
@@ -51,7 +54,7 @@ from fencepost.nemesis.generators.selection import ALL
 _RUN_OPTIONS = (
     "user_rules",
     *(option.name for option in shared.SIMULATED_CLUSTER if option.name != "mode"),
-    *("duration", "schedule", "no_excuses", "workload_kind", "transaction_version"),
+    *("duration", "schedule", "no_excuses", "workload_kind", "transaction_version", "as_released"),
 )
 #: How many failing seeds are listed for each rule.
 MAX_SEEDS = 10
@@ -117,6 +120,7 @@ def print_campaign(
         ends = ", ".join(f"{runs:,} {end}" for end, runs in sorted(campaign.coverage.migrations.items()))
         screen.listed("migration", [ends] if ends else [], Rank.IMPORTANT)
         output.add_downtime(screen, campaign.away.to_data(), cluster.times_divided_by)
+    output.add_model(screen, cluster, campaign.verdict)
     add_last_details(screen, campaign)
     _add_next(screen, campaign)
     guarantees.add_rule_table(screen, campaign.conclusion().claims)
@@ -173,7 +177,10 @@ def add_verdict(
         hang=9,
     )
     output.add_guarantees(screen, verdict, conclusion.claims)
-    _add_failures(screen, campaign, dict(smallest))
+    if campaign.runs_by_cause:
+        _add_failures_as_released(screen, campaign, smallest)
+    else:
+        _add_failures(screen, campaign, dict(smallest))
     _add_unknown(screen, campaign)
     if accepted := campaign.series.set_aside[GapKind.ACCEPTED]:
         screen.listed("accepted", [f"{count(accepted, 'run')} with a known bug of a client, set aside by --accept"])
@@ -239,6 +246,14 @@ def _add_failures(screen: Screen, campaign: Campaign, smallest: dict[str, Failur
         screen.listed("failed", [f"{first.name} also broke {joined(others)}"] if others else [], Rank.NEXT_STEP)
         for outcome in outcomes[:MAX_SEEDS]:
             screen.command(f"seed {outcome.seed}", replay_of(campaign, outcome), Rank.VERBOSE)
+
+
+def _add_failures_as_released(screen: Screen, campaign: Campaign, smallest: Mapping[str, Failure]) -> None:
+    """Tell the failures that no flaw explains, or else the first one. Then add a row for each flaw."""
+    for rule, outcome in campaign.failures_to_tell().items():
+        violation = next(violation for violation in outcome.violations if violation["rule"] == rule)
+        smallest.get(rule, failure_of(campaign, outcome)._replace(violation=violation)).add_to(screen)
+    add_flaw_rows(screen, campaign, partial(replay_of, campaign))
 
 
 def _seeds_words(campaign: Campaign, outcomes: Sequence[SeedOutcome], total: int) -> str:
@@ -349,6 +364,7 @@ def print_json(campaign: Campaign, shrunk: Mapping[str, Shrunk]) -> None:
     config = campaign.config
     of_model = {
         "shrunk": {rule: one.to_data() for rule, one in shrunk.items()},
+        "flaws": flaw_rows(campaign, partial(replay_of, campaign)),
         "away": campaign.away.to_data(),
         "never": never_reached(campaign.coverage.to_data(), *_coverable(campaign)) | untested(campaign)._asdict(),
         "judged": cluster_under_test(config.spec).to_data(),
@@ -476,11 +492,14 @@ def print_soak(campaign: Campaign, unlogged: SeedRange | None, totals: Sequence[
     logged = campaign.done - (0 if unlogged is None else unlogged.seeds)
     if as_json:
         ended = {"done": logged, "interrupted": unlogged and asdict(unlogged), "unstored": campaign.unstored}
+        tested = {"model": asdict(model_of(config.spec)), "flaws": flaw_rows(campaign, partial(replay_of, campaign))}
         ledger = [total.to_data() for total in totals]
-        output.print_json({"mode": config.spec.mode, "first": config.first, **ended, "ledger": ledger})
+        output.print_json({"mode": config.spec.mode, "first": config.first, **ended, **tested, "ledger": ledger})
         return
     if campaign.done and (unlogged is not None or campaign.verdict != "valid"):
         print_campaign(campaign)
+    elif config.spec.release is not None:
+        page.line(model_of(config.spec).words())
     for total in totals:
         page.line(total.words(), hang=7)
     if logged < config.seeds:

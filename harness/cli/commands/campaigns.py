@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from fencepost.harness.cli import options as shared
-from fencepost.harness.cli.given import SearchOptions, SimulationOptions, VerdictOptions, reads
+from fencepost.harness.cli.given import ModelOptions, SearchOptions, SimulationOptions, VerdictOptions, reads
 from fencepost.harness.cli.help import GroupedCommand
 from fencepost.harness.cli.options import (
     Option,
@@ -72,7 +72,7 @@ def campaign(options: CampaignOptions) -> int:
     from fencepost.harness.results.terminal.progress import Progress
     from fencepost.harness.search.branching.rarity import default_plain_seeds
     from fencepost.harness.search.shrinking import shrink_failures
-    from fencepost.model.bugs.catalogue import all_bugs
+    from fencepost.model.bugs.catalogue import all_entries
 
     # The spec of the first seed, with notes and caveats for the user about the settings that were given.
     asked = build_spec(options.first, options, is_campaign=True)
@@ -88,7 +88,7 @@ def campaign(options: CampaignOptions) -> int:
         seeds,
         options,
         # The rules that must catch the bugs of --bug.
-        sought=tuple(dict.fromkeys(rule for bug in asked.spec.bugs for rule in all_bugs()[bug].rules)),
+        sought=tuple(dict.fromkeys(rule for bug in asked.spec.bugs for rule in all_entries()[bug].rules)),
         branches=branches,
         plain_seeds=default_plain_seeds(seeds, (options.time_limit or 0) / 1e6) if is_breadth_first else 0,
         # The user's settings that are not simulated, and those of them that could change the verdict.
@@ -194,7 +194,7 @@ def run_cases(
     return done
 
 
-class SoakOptions(VerdictOptions):
+class SoakOptions(VerdictOptions, ModelOptions):
     mode: str
     kafka_version: str | None = None
     workload_kind: str = ""
@@ -211,7 +211,7 @@ class SoakOptions(VerdictOptions):
     short_help="Run new seeds, and log the results so that you can resume.",
 )
 @declared(shared.MODE.here(default="kraft"), shared.KAFKA_VERSION, shared.WORKLOAD, shared.RUNS.here(default=2000))
-@declared(shared.DURATION.here(default="30s"), shared.JOBS, shared.DASK, shared.STORE, shared.JSON)
+@declared(*shared.MODEL, shared.DURATION.here(default="30s"), shared.JOBS, shared.DASK, shared.STORE, shared.JSON)
 @Option(
     "--log --ledger ledger",
     PATH,
@@ -226,6 +226,7 @@ def soak(options: SoakOptions) -> int:
     fencepost soak --mode zk --runs 500
     """
     from fencepost.harness.cli.commands import campaign_output
+    from fencepost.harness.cli.run_spec import with_chosen_model
     from fencepost.harness.results.terminal import output
     from fencepost.harness.results.terminal.progress import Progress
     from fencepost.harness.search import soak as soaks
@@ -243,7 +244,7 @@ def soak(options: SoakOptions) -> int:
         0, options.mode, duration_us=options.duration, draws_cluster=True, workload_kind=options.workload_kind
     )
     config = CampaignConfig(
-        spec.with_release(options.kafka_version),
+        with_chosen_model(spec.with_release(options.kafka_version), options),
         soaks.next_seed(known, options.mode),
         options.runs,
         options.jobs,

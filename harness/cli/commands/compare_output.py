@@ -19,6 +19,7 @@ from fencepost.harness.advice.compare.tables import MODE_NAMES, TABLES, growth_l
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.runtime.text.printer import Printer
 from fencepost.histories.durations import clock, measured_duration
+from fencepost.model.bugs.released import missing_fixes
 
 #: The longest bar of a plot in text, in characters.
 BAR = 50
@@ -40,6 +41,8 @@ def print_comparison(comparison: Comparison, plot: Path | None) -> None:
         _print_measurement(page, comparison, what)
     page.line("assumed", style="bold")
     page.line("  Kafka {zk} on ZooKeeper, and {kraft} with KRaft".format(**comparison.config.releases))
+    fixes = {mode: missing_fixes(release, mode) for mode, release in comparison.config.releases.items()}
+    page.line("  repaired: {zk} and {kraft} fixes that these releases lack (see run --as-released)".format(**fixes))
     for assumption in assumptions.listed():
         page.line(f"  {assumption.name}: {assumption.value} ({assumption.source})", hang=4)
     if plot is not None:

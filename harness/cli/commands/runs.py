@@ -51,7 +51,8 @@ def run(options: SimulationOptions) -> int:
     """
     from fencepost.harness.cli.run_spec import build_spec
 
-    asked = build_spec(1 if options.seed is None else options.seed, options, has_seed=options.seed is not None)
+    seed = 1 if options.seed is None else options.seed
+    asked = build_spec(seed, options, has_seed=options.seed is not None, is_single_run=True)
     return run_and_print(asked, options)
 
 
@@ -65,6 +66,7 @@ def run_and_print(asked: "RunOptions", options: VerdictOptions) -> int:
     from fencepost.harness.results.terminal import output
     from fencepost.harness.results.terminal.junit import case_of, remove_junit, write_junit
     from fencepost.harness.results.terminal.progress import Progress
+    from fencepost.harness.search.shrinking.attribution import name_flaws
     from fencepost.harness.simulation.generated_cluster import with_generated_cluster
 
     spec, not_modelled = asked.spec, asked.not_modelled
@@ -74,6 +76,7 @@ def run_and_print(asked: "RunOptions", options: VerdictOptions) -> int:
     with Progress() as watch:
         result = runs.run(spec, watch=watch)
         explain(result, watch=watch)
+        name_flaws(result, watch=watch)
     data = runs.report(result, not_modelled) | {"may_decide": asked.may_decide, "run_directory": None, "unstored": None}
     try:
         data["run_directory"] = str(runs.store_run(result, options.store, not_modelled))

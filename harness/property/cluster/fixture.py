@@ -41,6 +41,7 @@ from fencepost.harness.results.runs.run import RunResult, report, run
 from fencepost.harness.results.terminal.notes import checker_notes, expected_losses
 from fencepost.harness.runtime.frameworks.of_hypothesis import after_example
 from fencepost.harness.runtime.text.printer import Printer
+from fencepost.harness.simulation.as_released import model_of
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.errors import InputError, StoreError
 from fencepost.histories.event import Event
@@ -229,7 +230,10 @@ class ClusterRun:
     def _words(self) -> str:
         """Return the error message: the output of `fencepost run`, plus the violation's events and the faults."""
         from fencepost.harness.results.terminal.output import print_verdict
+        from fencepost.harness.search.shrinking.attribution import name_flaws
 
+        if is_shown():
+            name_flaws(self.result)
         spec, data = self.result.spec, report(self.result)
         text = StringIO()
         page = Printer(text, context.width)
@@ -239,6 +243,7 @@ class ClusterRun:
         events = (lowest_first(data["violations"])[0]["events"] if data["violations"] else [])[-_SHOWN:]
         page.listed("event", [_short(event_line(self.result.events[index])) for index in events], 2)
         bugs = f", with {', '.join(spec.bugs)}" if spec.bugs else ""
+        page.listed("model", [] if spec.flaws is None else [model_of(spec).words()], 2)
         page.listed(
             "run",
             [

@@ -98,7 +98,7 @@ class ClusterMachine(RuleBasedStateMachine):
 
     mode, brokers, controllers, zookeepers, clients, bug, properties, topic_config, profile, workload, kafka_version:
         as for the `fencepost` marker. They override the module's marker; that of a test or a class overrides them.
-    strict, user_rules: likewise.
+    strict, user_rules, as_released: likewise.
     duration: the shortest fault period. By default it ends with the last step, or with the last generated fault.
     seed: the seed of all choices that Hypothesis does not make; `--fencepost-seed` overrides it.
     topics: the topics, each with two partitions.
@@ -117,6 +117,7 @@ class ClusterMachine(RuleBasedStateMachine):
     topic_config: Mapping[str, Any] = {}
     profile: str = "campaign"
     kafka_version: str | None = None
+    as_released: bool = False
     strict: bool = False
     user_rules: Sequence[UserRule | str | Path] = ()
     seed: int = 0

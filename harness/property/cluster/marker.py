@@ -12,6 +12,7 @@ from fencepost.harness.property.defaults import DURATION, QUORUMS, SHAPE
 from fencepost.harness.property.examples import warn
 from fencepost.harness.property.overrides import as_tuple
 from fencepost.harness.results.runs.rule_files import load_rules
+from fencepost.harness.simulation.as_released import as_released
 from fencepost.harness.simulation.spec import MODES, WORKLOADS, RunSpec, config_of
 from fencepost.harness.simulation.spec_checks import check_shape
 from fencepost.harness.simulation.spec_validation import check_spec
@@ -45,6 +46,7 @@ class _Arguments:
     kafka_version: str | None = None
     strict: bool = False
     user_rules: UserRule | str | Path | Sequence[UserRule | str | Path] = ()
+    as_released: bool = False
 
 
 #: The marker's arguments and their defaults. `ClusterMachine` has them as attributes.
@@ -123,8 +125,9 @@ def _check(given: _Arguments, where: str) -> None:
     for name, value in (("properties", given.properties), ("topic_config", given.topic_config)):
         if not isinstance(value, Mapping):
             raise InputError(f"{where}: {name}={value!r}: must be a dict of Kafka's names and their values")
-    if type(given.strict) is not bool:
-        raise InputError(f"{where}: strict={given.strict!r}: must be True or False")
+    for name, value in (("strict", given.strict), ("as_released", given.as_released)):
+        if type(value) is not bool:
+            raise InputError(f"{where}: {name}={value!r}: must be True or False")
     if not all(isinstance(bug, str) for bug in as_tuple(given.bug)):
         raise InputError(
             f"{where}: bug={given.bug!r}: must be the id of a known bug, or a list of "
@@ -170,7 +173,8 @@ def _spec(given: _Arguments, seed: int, where: str) -> RunSpec:
     with _located(where):
         spec = spec.with_release(given.kafka_version, "kafka_version")
         config_of(spec)  # `check_spec` would raise its errors without `where`
-        composer_with(bugs, mode)
+        spec = as_released(spec) if given.as_released else spec
+        composer_with(bugs, mode, spec.flaws or ())
     check_spec(spec, where)
     return spec
 

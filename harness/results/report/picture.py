@@ -18,6 +18,7 @@ from fencepost.checkers.suite.registry import find_rule
 from fencepost.checkers.suite.requested import user_rules_of
 from fencepost.harness.results.analysis.causes import Causes
 from fencepost.harness.results.analysis.causes.happened_before import inferred_messages
+from fencepost.harness.results.analysis.flaw_lines import flaw_lines
 from fencepost.harness.results.analysis.outages.measurement import (
     CONTROLLER,
     COORDINATOR,
@@ -106,7 +107,12 @@ def explained_violations(
         shown.append(
             {
                 **{name: violation.get(name) for name in _COPIED},
-                "message": plain_message(violation.get("message", "")),
+                "message": " ".join(
+                    [
+                        plain_message(violation.get("message", "")),
+                        *(f"Flaw: {line}." for line in flaw_lines([violation])),
+                    ]
+                ),
                 "steps": steps,
                 "has_story": bool(violation.get("story")),
                 "logged": violation.get("logged", []),

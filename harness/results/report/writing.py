@@ -20,6 +20,7 @@ from fencepost.harness.results.runs.output_lines import read_lines
 from fencepost.harness.results.runs.replay import stored_results
 from fencepost.harness.runtime.output_files import OutputKind, check_output, output_file, require_directory
 from fencepost.harness.runtime.text.words import joined
+from fencepost.harness.simulation.as_released import ReleaseModel
 from fencepost.harness.simulation.generated_cluster import GENERATED_WORDS
 from fencepost.histories.durations import duration, seconds
 from fencepost.histories.errors import FencepostError, HistoryError, InputError
@@ -212,8 +213,12 @@ def _cluster_words(config: Any) -> list[str]:
     if not isinstance(config, dict) or not isinstance(config.get("drawn"), list | tuple):
         return []
     settings = [str(words) for words in config["drawn"] if "=" in str(words)]
+    model = []
+    with contextlib.suppress(KeyError, TypeError):
+        model = [ReleaseModel(**config["model"]).words()]
     return [
         f"Kafka {config.get('release')}, {config.get('nodes')}",
+        *model,
         *([f"{GENERATED_WORDS}: {', '.join(settings)}"] if settings else []),
     ]
 

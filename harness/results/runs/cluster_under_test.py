@@ -11,6 +11,7 @@ from pathlib import PurePath
 from typing import Any
 
 from fencepost.harness.runtime.text.words import shape_words
+from fencepost.harness.simulation.as_released import ReleaseModel, model_of
 from fencepost.harness.simulation.generated_cluster import (
     BROKERS_WORDS,
     GENERATED,
@@ -44,6 +45,7 @@ class ClusterUnderTest:
     varies: each seed generates its own cluster; `settings` are then the values before the seed changes any.
     racks: rack -> the ids of its nodes.
     consumers: how the user's consumers rebalance, commit and read, each as `name=value`.
+    model: whether it has the flaws of its release; None for real servers.
     """
 
     mode: str
@@ -57,6 +59,7 @@ class ClusterUnderTest:
     varies: bool = False
     racks: dict[str, tuple[int, ...]] = field(default_factory=dict)
     consumers: tuple[str, ...] = ()
+    model: ReleaseModel | None = None
 
     def to_data(self) -> dict[str, Any]:
         return {**asdict(self), "settings": [setting._asdict() for setting in self.settings]}
@@ -109,6 +112,7 @@ def cluster_under_test(spec: RunSpec) -> ClusterUnderTest:
         surprises=tuple(interaction_warnings(config, spec.properties, spec.shape.brokers)),
         drawn=tuple(drawn),
         varies=spec.draws_cluster,
+        model=model_of(spec),
         racks=spec.shape.rack_members(),
         consumers=tuple(
             f"{name}={value}"

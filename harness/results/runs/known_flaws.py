@@ -1,6 +1,6 @@
 """Confirms a known flaw as the cause of a simulated run's violations, by running the spec with the flaw repaired.
 
-Checkers see only that the flaw's preconditions are in the history. The model has one flaw without `--bug`: KAFKA-17754.
+Checkers see only that the flaw's preconditions are in the history. The repaired model too has one flaw: KAFKA-17754.
 A new producer epoch for each transaction repairs it, and leaves the brokers with their protocol and their other bugs.
 
 A flaw is a defect that real Kafka has, and that the simulated Kafka (the model) therefore has too. In this one, a late
@@ -8,12 +8,17 @@ EndTxn ends the producer's next transaction. A checker that suspects it puts a s
 into its message. If the repaired run still fails, that sentence could hide another bug, so it is removed.
 """
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
+from typing import Any
 
 from fencepost.checkers.core.findings import Result, Violation
+from fencepost.checkers.core.gaps import Gap, GapKind
+from fencepost.harness.simulation.as_released import exact_release
 from fencepost.harness.simulation.careful_clients import with_epoch_per_transaction
 from fencepost.harness.simulation.spec import RunSpec
+from fencepost.model.bugs.catalogue import all_entries
+from fencepost.model.bugs.released import Flaw
 
 _CONFIRMED = "The run passes with a new producer epoch for each transaction, which repairs that flaw."
 
@@ -36,3 +41,22 @@ def _settled(violation: Violation, is_confirmed: bool) -> Violation:
     if is_confirmed:
         return replace(violation, message=f"{violation.message} {_CONFIRMED}")
     return replace(violation, message=violation.message.replace(f" {violation.flaw}.", ""), flaw="")
+
+
+def doubt_about(spec: RunSpec, fails: Callable[[RunSpec], bool]) -> Gap | None:
+    """Return why the failure of a spec says nothing about real servers: it needs one of its `doubted_flaws`."""
+    trusted = tuple(flaw for flaw in spec.flaws or () if flaw not in spec.doubted_flaws)
+    if not spec.doubted_flaws or fails(replace(spec, flaws=trusted, doubted_flaws=())):
+        return None
+    return Gap(
+        GapKind.NOT_CHECKED,
+        "the failure needs a flaw that only the model has shown; try the schedule with `fencepost real kafka`, or "
+        "count that flaw with --as-released",
+    )
+
+
+def add_flaws(violations: Sequence[dict[str, Any]], spec: RunSpec, flaws_by_rule: Mapping[str, Sequence[str]]) -> None:
+    """Give the first violation of each traced rule its field `flaws`."""
+    for rule, flaws in flaws_by_rule.items():
+        first = next(violation for violation in violations if violation["rule"] == rule)
+        first["flaws"] = [Flaw(all_entries()[flaw], exact_release(spec), spec.mode).to_data() for flaw in flaws]

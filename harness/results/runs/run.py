@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast
 
 from fencepost.checkers.core.claims import Claim
 from fencepost.checkers.core.conclusion import Conclusion
-from fencepost.checkers.core.decision import VALID, Evidence
+from fencepost.checkers.core.decision import INVALID, UNKNOWN, VALID, Evidence
 from fencepost.checkers.core.findings import Result, Violation
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.verdict_word import VerdictWord
@@ -30,7 +30,7 @@ from fencepost.harness.results.analysis.sentences import fenced_requests
 from fencepost.harness.results.analysis.skips import skipped_faults
 from fencepost.harness.results.runs.cluster_under_test import cluster_under_test
 from fencepost.harness.results.runs.fingerprint import written_by
-from fencepost.harness.results.runs.known_flaws import confirm_flaws
+from fencepost.harness.results.runs.known_flaws import add_flaws, confirm_flaws, doubt_about
 from fencepost.harness.results.runs.online_checker import OnlineChecker
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
@@ -109,6 +109,7 @@ class RunResult:
     explained: the fields that explain each violation, by its position in `report`, once they are known.
     gaps: the reasons of `evidence`, with their kinds.
     claims: what the run was to show, and whether each held, was violated, was waived or is open.
+    flaws_by_rule: as released, the ids of the flaws behind each rule that was traced; empty if none explains it.
     """
 
     spec: "RunSpec"
@@ -129,6 +130,7 @@ class RunResult:
     explained: dict[int, dict[str, Any]] = field(default_factory=dict)
     gaps: "Sequence[Gap]" = ()
     claims: "Sequence[Claim]" = ()
+    flaws_by_rule: dict[str, tuple[str, ...]] = field(default_factory=dict)
 
     def __post_init__(self) -> None:
         self.verdict = VerdictWord(self.verdict)
@@ -146,7 +148,9 @@ class RunResult:
 
     def under_test(self) -> dict[str, Any]:
         """Return the configuration of the cluster under test, as JSON data."""
-        return cluster_under_test(self.spec).to_data()
+        cluster = cluster_under_test(self.spec)
+        is_real = bool(self.header.release)
+        return (replace(cluster, model=None) if is_real else cluster).to_data()
 
 
 def run(
@@ -169,7 +173,11 @@ def run(
         execution = _begin(spec, is_one_of_many).with_progress(watch)
         checker = OnlineChecker(execution, until_rules) if until_failure or until_rules else None
         crash = drive(execution)
-        return _result(execution, None if checker is None else checker.results(), crash, checker, watch)
+        result = _result(execution, None if checker is None else checker.results(), crash, checker, watch)
+    if result.verdict == INVALID and (gap := doubt_about(result.spec, lambda other: run(other).verdict == INVALID)):
+        result.verdict, result.gaps = VerdictWord(UNKNOWN), (gap, *result.gaps)
+        result.evidence.gaps.insert(0, gap.message)
+    return result
 
 
 def run_seeking(spec: "RunSpec", rules: "Collection[str]") -> RunResult:
@@ -379,6 +387,7 @@ def report(result: RunResult, not_modelled: "Sequence[str]" = ()) -> dict[str, A
         "judged": result.under_test(),
         "written_by": written_by(),
     }
+    add_flaws(data["violations"], result.spec, result.flaws_by_rule)
     if result.stopped_at is not None:
         data["stopped_at"] = result.stopped_at
     if result.crash is not None:

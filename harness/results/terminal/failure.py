@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 
 from fencepost.harness.results.terminal.output import add_commands
 from fencepost.harness.results.terminal.screen import Screen
-from fencepost.harness.results.terminal.violations import add_details, add_explanation, add_message
+from fencepost.harness.results.terminal.violations import add_details, add_explanation, add_flaws, add_message
 from fencepost.harness.runtime.text.details import Detail
 
 
@@ -37,6 +37,7 @@ class Failure(NamedTuple):
         """Add all of it."""
         add_message(screen, self.violation)
         add_explanation(screen, self.violation)
+        add_flaws(screen, [self.violation])
         add_details(screen, self.details)
         self.add_rows(screen)
         if self.replay is not None:

@@ -22,7 +22,7 @@ from fencepost.harness.results.terminal import guarantees
 from fencepost.harness.results.terminal.layout import Rank
 from fencepost.harness.results.terminal.notes import by_reason_words, notes_of
 from fencepost.harness.results.terminal.screen import Screen
-from fencepost.harness.results.terminal.violations import add_explanation, add_message, rules, rules_words
+from fencepost.harness.results.terminal.violations import add_explanation, add_flaws, add_message, rules, rules_words
 from fencepost.harness.runtime.text.plain import say
 from fencepost.harness.runtime.text.printer import Printer
 from fencepost.harness.runtime.text.results import COLOURS as COLOURS
@@ -79,6 +79,7 @@ def print_run(
     if cluster is not None:
         with screen.verbose_if(verdict == "invalid" and not cluster.is_own):
             add_cluster(screen, cluster)
+        add_model(screen, cluster, verdict)
     with screen.verbose_if(verdict == "invalid"):
         _add_run_details(screen, result, data)
     add_commands(screen, data["replay"], data["run_directory"], bool(data["violations"]))
@@ -130,6 +131,14 @@ def add_cluster(screen: Screen, cluster: "ClusterUnderTest") -> None:
     screen.listed("config", settings, Rank.USEFUL, below=row)
 
 
+def add_model(screen: Screen, cluster: "ClusterUnderTest", verdict: str) -> None:
+    """Add whether the release was tested with its flaws. A failure of the repaired model does not depend on that."""
+    if cluster.model is not None:
+        is_aside = verdict == "invalid" and not cluster.model.is_as_released
+        with screen.verbose_if(is_aside and not cluster.is_own):
+            screen.listed("model", [cluster.model.words()], Rank.CONFIG if is_aside else Rank.ALWAYS)
+
+
 def add_downtime(screen: Screen, away: dict[str, Any], times_divided_by: int) -> None:
     """Add the longest outage; with --verbose, the figures and the longest outage of every service."""
     lines = outage_lines(away, screen.verbose, times_divided_by)
@@ -166,6 +175,7 @@ def print_cluster(cluster: "ClusterUnderTest", warnings: Iterable[str] = ()) -> 
     """Print the configuration, its unexpected effects, and warnings about it."""
     page = Printer()
     print_detail(page, "config", cluster.lines())
+    print_detail(page, "model", [cluster.model.words("run --as-released")] if cluster.model else [])
     print_detail(page, "note", cluster.surprises, "yellow")
     print_detail(page, "warning", warnings, "yellow")
 
@@ -228,6 +238,7 @@ def add_verdict(
         add_message(screen, violation, rank)
         if screen.verbose or place == 0:
             add_explanation(screen, violation)
+    add_flaws(screen, violations)
     if len(violations) > 1 and not screen.verbose:
         screen.listed("in all", [f"{count(len(violations), 'violation')} ({shown_by})"], Rank.USEFUL)
     _add_evidence(screen, data)

@@ -8,6 +8,7 @@ drops rows if room is short.
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
+from fencepost.harness.results.analysis.flaw_lines import flaw_lines
 from fencepost.harness.results.analysis.sentences import plain_message
 from fencepost.harness.results.terminal.layout import Rank
 from fencepost.harness.results.terminal.screen import Row, Screen
@@ -129,3 +130,8 @@ def add_details(screen: Screen, details: Iterable[Detail]) -> None:
         else:
             is_aside = has_story and label is DetailKind.OUTPUT
             screen.quote(label, lines, Rank.IMPORTANT if is_aside else Rank.PROGRAM_OUTPUT)
+
+
+def add_flaws(screen: Screen, violations: Iterable[Mapping[str, Any]]) -> None:
+    """For a run as released, add the flaws behind its violations, or that none explains one."""
+    screen.listed("flaw", flaw_lines(violations), hang=2)

@@ -17,6 +17,7 @@ from fencepost.harness.results.runs.explanation import explain
 from fencepost.harness.results.runs.replay import SAME, SINCE, model_of, stored_results, stored_spec
 from fencepost.harness.results.runs.run import report, run, store_run
 from fencepost.harness.search.results import Campaign
+from fencepost.harness.search.shrinking.attribution import name_flaws
 from fencepost.harness.search.shrinking.passes import shrink
 from fencepost.harness.search.shrinking.shrinker import CandidateRunner, Shrinker, Shrunk, begin
 from fencepost.harness.simulation.spec import RunSpec
@@ -101,6 +102,7 @@ def shrink_spec(
     finished = not interrupted and shrinker.seconds_left > 0
     if not interrupted:
         explain(whole, shrinker.rule)
+        name_flaws(whole, shrinker.rule)
     try:
         store_run(whole, store, name=name + SHRUNK, shrunk_from=digest)
         unstored = report_failure(whole, {**report(whole), "shrunk_from": digest})
@@ -125,10 +127,13 @@ def shrink_failures(
     """Shrink a campaign's first failure of each rule, and return the results by rule.
 
     If the campaign broke a rule that must catch an enabled bug (a sought rule), only that failure is shrunk.
+    As released, only the failures that no flaw explains are, or else the first.
     budget_seconds: the wall-clock limit for each. Ctrl-C moves on to the next failure, and omits the current one if its
         shrinking has not started. A failure that cannot be shrunk is omitted and noted in the campaign's `unstored`.
     """
     firsts = {rule: outcomes[0] for rule, outcomes in campaign.failures_by_rule().items()}
+    if campaign.runs_by_cause:
+        firsts = campaign.failures_to_tell()
     hunted = campaign.found() if campaign.config.sought else []
     if hunted:
         firsts = {campaign.sought_rules(hunted[0])[0]: hunted[0]}

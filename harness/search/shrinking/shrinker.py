@@ -123,7 +123,7 @@ class Shrinker:
 
     best: the smallest failure so far.
     began, budget_seconds: the start and the limit in wall-clock time.
-    runs: the number of runs so far.
+    runs, most_runs: the number of runs so far, and its limit.
     first_seed, seeds: each candidate is tried with `seeds` seeds from `first_seed` on; the best run's seed comes first.
     """
 
@@ -137,6 +137,7 @@ class Shrinker:
     runs: int = 1
     first_seed: int = 0
     seeds: int = 1
+    most_runs: int | None = None
     _tried: set[str] = field(default_factory=set)
 
     @property
@@ -151,7 +152,9 @@ class Shrinker:
 
     @property
     def seconds_left(self) -> float:
-        """The remaining wall-clock time; 0 when the limit is reached."""
+        """The remaining wall-clock time; 0 when either limit is reached."""
+        if self.most_runs is not None and self.runs >= self.most_runs:
+            return 0.0
         return max(0.0, self.began + self.budget_seconds - time.monotonic())
 
     def accepts(self, **changes: Any) -> bool:

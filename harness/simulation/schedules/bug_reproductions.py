@@ -4,10 +4,9 @@ The simulated cluster can switch on bugs that Kafka once had. `fencepost bugs re
 same run without the bug is the control, and should pass.
 
 The file has the run's `faults` and `workload` in hand-written form, its `duration` with a unit, and any other field of
-a `RunSpec`, the full description of a simulated run. Three more fields are for the reader:
+a `RunSpec`, the full description of a simulated run. Two more fields are for the reader:
 
 - `about`: the minimal trigger of the bug, which the schedule performs.
-- `versions`: the affected and the fixed releases, as far as known.
 - `fix`: how it was fixed.
 """
 
@@ -23,7 +22,7 @@ from fencepost.histories.store import read_json
 from fencepost.model.bugs.catalogue import all_bugs
 
 FOLDER = Path(__file__).with_name("bugs")
-_DESCRIPTION_FIELDS = ("about", "versions", "fix")
+_DESCRIPTION_FIELDS = ("about", "fix")
 
 
 @dataclass(frozen=True, slots=True)
@@ -64,4 +63,4 @@ def reproduction_from_data(data: dict[str, Any], bug_id: str, where: str) -> Bug
     spec["faults"] = asked(read_schedule(data, where), where)
     spec["workload"] = read_workload(data["workload"], where)
     run = spec_from_data({"seed": 1, "bugs": [bug_id], **spec}, where)
-    return BugReproduction(data["about"], data["versions"], data["fix"], run)
+    return BugReproduction(data["about"], all_bugs()[bug_id].versions, data["fix"], run)

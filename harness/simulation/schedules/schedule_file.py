@@ -5,6 +5,8 @@ A file has a list of faults, or an object with that list as `faults` and optiona
 "2s"` are converted to the *stored form*, `"at_us": 2000000`. That is the form of `spec.json`, the file with the whole
 input (the spec) of a stored run.
 
+A schedule that was written for real servers can have a `simulation`: what the model needs to be that cluster.
+
 These JSON fields show where the data comes from:
 
 - `asked` is set here on a hand-written fault. It is then injected even if it destroys data, and the verdict is UNKNOWN
@@ -18,6 +20,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from fencepost.harness.simulation.json_fields import FieldReader, texts, whole
 from fencepost.harness.simulation.operations.reading import read_written
 from fencepost.harness.simulation.spec import MIN_DURATION_US, MODES, RunSpec, with_required_quorum
 from fencepost.harness.simulation.spec_validation import check_faults
@@ -25,6 +28,9 @@ from fencepost.harness.simulation.step_reading import is_procedure
 from fencepost.histories.errors import InputError
 from fencepost.histories.store import SPEC, read_json, run_file
 from fencepost.histories.suggestions import nearest
+from fencepost.model.configuration.checked import read_server_properties
+from fencepost.model.configuration.checked_zookeeper import read_zookeeper_properties
+from fencepost.model.configuration.properties_file import Property
 from fencepost.nemesis.core.faults import Fault, as_requested
 from fencepost.nemesis.core.spellings import stored_form, stored_times
 
@@ -175,6 +181,39 @@ def with_own_workload(spec: RunSpec, data: Any, where: str, duration_us: int | N
     workload.sort(key=lambda operation: operation["at_us"])
     # Some faults need a dynamic quorum (KIP-853). `with_required_quorum` switches it on for them.
     return replace(with_required_quorum(spec), workload=workload, duration_us=duration_us)
+
+
+class Simulation(NamedTuple):
+    """The field `simulation` of a schedule. Options and cluster files override it, and real servers ignore it.
+
+    brokers: their number, or None.
+    properties, zookeeper_properties: the servers' settings that the times of the faults depend on.
+    run: its `workload` and `duration`, for `with_own_workload`.
+    """
+
+    brokers: int | None
+    properties: dict[str, str]
+    zookeeper_properties: dict[str, str]
+    run: dict[str, Any]
+
+
+def own_simulation(data: Any, where: str) -> Simulation | None:
+    """Return the `simulation` of a schedule, if it has one. Raises InputError."""
+    if not isinstance(data, dict) or not isinstance(data.get("simulation"), dict):
+        return None
+    fields = data["simulation"]
+    reader = FieldReader({name: value for name, value in fields.items() if name not in _FIELDS}, where, "simulation")
+    brokers = reader.take("brokers", whole(1), 0)
+    of_kafka, of_zookeeper = (
+        [Property(name, value, where) for name, value in reader.take(field, texts, {}).items()]
+        for field in ("properties", "zookeeper_properties")
+    )
+    reader.finish()
+    kafka, zookeeper = read_server_properties(of_kafka), read_zookeeper_properties(of_zookeeper, where, typed=True)
+    if unused := [*kafka.not_modelled, *kafka.plugins, *zookeeper.not_modelled]:
+        raise InputError(f"{where}: simulation: {unused[0]:.60} is not modelled; take it out")
+    run = {name: value for name, value in (fields | data).items() if name in _FIELDS}
+    return Simulation(brokers or None, kafka.modelled, zookeeper.modelled, run)
 
 
 def asked(stored: list[dict[str, Any]], where: str = "the faults") -> list[dict[str, Any]]:

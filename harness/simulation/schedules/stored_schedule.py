@@ -13,6 +13,7 @@ latencies off, and `sources` says where each property came from.
 from dataclasses import replace
 from typing import Any
 
+from fencepost.harness.simulation.as_released import repaired
 from fencepost.harness.simulation.execution import complete
 from fencepost.harness.simulation.generated_cluster import GENERATED, with_generated_cluster
 from fencepost.harness.simulation.spec import (
@@ -56,6 +57,8 @@ def with_stored_run(
         "duration_us": duration_us,
         "user_rules": stored.user_rules,
         "procedure": stored.procedure,
+        "flaws": stored.flaws,
+        "doubted_flaws": stored.doubted_flaws,
     }
     # Some faults switch on a dynamic quorum. The stored spec has that setting, so add it before comparing.
     if not same_mode or (has_cluster and _cluster(with_required_quorum(given)) != _cluster(stored)):
@@ -114,4 +117,4 @@ def with_generated_faults(generating: RunSpec, faults: list[Fault], source: str)
 def _cluster(spec: RunSpec) -> RunSpec:
     """Return the spec with fixed values for all but the cluster and its clients, so that `==` compares only those."""
     blank = replace(spec, seed=0, duration_us=1, bugs=(), excuses=True, steady=False, sources={})
-    return replace(blank, workload=None, faults=None, workload_kind="", user_rules=(), procedure=None)
+    return replace(repaired(blank), workload=None, faults=None, workload_kind="", user_rules=(), procedure=None)

@@ -7,7 +7,7 @@ serves the groups only after it has reached the end. A load that stops early lea
 Elections and resignations run on background threads, which are sometimes busy, so they can be reordered. An event of an
 older epoch never undoes a newer one (KAFKA-10614). An election in the very next epoch keeps the cache, because no other
 broker can have led in between. After a gap in the epochs the partition is reloaded, because the resignation may still
-be queued. Kafka keeps the events of one partition in order, and keeps the cache in both cases.
+be queued. Kafka keeps the events of one partition in order, and keeps the cache in both cases (GROUP-KEPT-CACHE).
 
 Appends use the coordinator's epoch. An append is pending until the high watermark passes it, it times out, or the
 partition is unloaded. Its effect is never undone, because the record stays in the log.

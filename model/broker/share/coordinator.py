@@ -3,7 +3,7 @@
 A leader's read stores its leader epoch. An initialisation stores the group's epoch as the state epoch. A write with a
 lower one of either is refused, and no write raises them (KAFKA-19456).
 
-Unlike in Kafka, a repeated or late initialisation keeps the state that has been written since.
+Unlike in Kafka, a repeated or late initialisation keeps the state that has been written since (SHARE-LATE-INIT).
 """
 
 from functools import partial
@@ -56,7 +56,7 @@ class ShareCoordinator(ShareStateLog):
     def _initialize(
         self, shard: StateShard, request: messages.InitializeShareStateRequest, state: ShareState | None
     ) -> str | None:
-        if state is None:
+        if state is None or self.may_overwrite(state, request.state_epoch):
             return self._store(shard, request.key, ShareState(request.state_epoch, -1, request.start_offset))
         if request.state_epoch <= state.state_epoch:
             is_refused = request.is_reset and self.is_stale_state(state, request.state_epoch)
@@ -97,6 +97,10 @@ class ShareCoordinator(ShareStateLog):
     def is_stale_state(self, state: ShareState, state_epoch: int) -> bool:
         """Return whether the state has been initialised again since that epoch."""
         return state_epoch < state.state_epoch
+
+    def may_overwrite(self, state: ShareState, state_epoch: int) -> bool:
+        """Return whether an initialisation replaces a state. It may be a repeated one, so it never does."""
+        return False
 
     def store_leader_epoch(self, shard: StateShard, key: ShareKey, state: ShareState) -> str | None:
         """Write the epoch of a new leader's read, so that the next coordinator has the fence too (KAFKA-17796)."""

@@ -38,7 +38,7 @@ def updated(state: ShareState, update: ShareUpdate) -> ShareState:
     """Return the state after an update.
 
     Writes can overtake each other, so the start offset never falls, and a finished record stays so. In Kafka the last
-    start offset wins, and then the higher delivery count (PersisterStateBatchCombiner).
+    start offset wins, and then the higher delivery count (PersisterStateBatchCombiner; SHARE-LATE-WRITE).
     """
     start_offset = max(state.start_offset, update.start_offset)
     offsets: dict[int, tuple[bool, int]] = {}

@@ -5,8 +5,8 @@ replication. So a power loss drops the unsynced tail, and a process crash drops 
 checkpointed, and is truncated to the log end when the log is opened.
 
 The cache keeps the epochs below the log start, which Kafka's does not. So a follower that has diverged there is found
-out; in Kafka it keeps those records, below its own start. A new start offset is durable at once, and the batches below
-it no longer count for the size of their segment.
+out; in Kafka it keeps those records, below its own start (EPOCHS-BELOW-START). A new start offset is durable at once,
+and the batches below it no longer count for the size of their segment.
 """
 
 from bisect import bisect_left, bisect_right

@@ -37,7 +37,7 @@ class SegmentCopier:
                 self._copy(segment)
 
     def may_copy(self, segment: Segment) -> bool:
-        """Return whether the segment is closed, stable and intact. Kafka would copy a corrupt batch unchecked."""
+        """Return whether the segment is closed, stable and intact. Kafka's may be corrupt (TIERED-CORRUPT-COPY)."""
         partition = self._remote.partition
         is_intact = partition.log.intact_end(segment.batches[0].base_offset, segment.end_offset) == segment.end_offset
         return is_intact and not segment.is_active and segment.end_offset <= partition.last_stable_offset

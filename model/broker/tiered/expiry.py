@@ -2,9 +2,8 @@
 
 It raises the log start offset, and then deletes the remote segments below it.
 
-There are two differences from Kafka. Overlapping segments count only once for the size. And a leader moves its log
-start past any gap in the remote segments, after a write has shown that its metadata is current. Kafka's does so once,
-without that write, and only for a gap at the start.
+Unlike in Kafka, overlapping segments count only once for the size (TIERED-OVERLAP-SIZE). And a leader moves its log
+start past any gap in the remote segments, after a write has shown that its metadata is current (TIERED-LASTING-GAP).
 """
 
 from collections.abc import Sequence
@@ -29,7 +28,7 @@ class RemoteExpiry:
         if self.is_busy or not remote.is_leading:
             return
         self.is_busy = True
-        if remote.readable_start() > remote.log.start_offset:
+        if self.must_skip_gap():
             skip = partial(self._skip_gap, remote.partition.leader_epoch)
             remote.metadata.write(f"BARRIER {remote.new_id()}", skip)
             return
@@ -46,6 +45,10 @@ class RemoteExpiry:
             if segment.end_offset <= below and segment.leader_epoch <= remote.partition.leader_epoch
         ]
         remote.delete([*remote.segments(SegmentState.DELETE_STARTED), *unneeded], self._end_round)
+
+    def must_skip_gap(self) -> bool:
+        """Return whether the log starts below a gap in the remote segments."""
+        return self._remote.readable_start() > self._remote.log.start_offset
 
     def _end_round(self) -> None:
         self.is_busy = False

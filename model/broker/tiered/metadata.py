@@ -2,7 +2,7 @@
 
 They are clients of that topic's leaders, so each broker's view lags. A write is complete when its broker has read it
 back. Unlike in Kafka, a write is retried without a time limit, and a consumer that notices a truncation forgets all and
-reads from the start.
+reads from the start (TIERED-METADATA-TIMEOUT, TIERED-METADATA-TRUNCATED).
 """
 
 from collections.abc import Callable

@@ -50,7 +50,7 @@ class RemoteReads:
         if data is None:
             return
         remote.node.schedule(remote.config.remote_fetch_max_wait_us, self._forget, segment)
-        batches = response.batches = _fitting(data.batches, request, min(readable_end, remote.valid_end(segment)))
+        batches = response.batches = _fitting(data.batches, request, min(readable_end, self.read_end(segment)))
         if not batches:
             return
         if request.read_committed:
@@ -62,6 +62,10 @@ class RemoteReads:
             end_offset=batches[-1].end_offset,
             records=[name for batch in batches for name in record_names(batch)["records"]],
         )
+
+    def read_end(self, segment: RemoteSegment) -> int:
+        """Return where a read of the segment ends: where it diverges from this log."""
+        return self._remote.valid_end(segment)
 
     def _on_downloaded(self, segment: RemoteSegment, response: StoreResponse | None) -> None:
         if response is None or response.data is None:

@@ -9,7 +9,7 @@ from testbeds.base import PendingRequest
 from testbeds.real_kraft import RealRequest, RealTestbed, create_topic_request, named
 from testbeds.zk import CONTROLLER, Change, ZkTestbed
 from testbeds.zk_log import TransactionLog
-from testbeds.zk_nodes import BROKERS, ZkNodes
+from testbeds.zk_nodes import ZkNodes
 
 
 class RealZkTestbed(RealTestbed, ZkTestbed):
@@ -19,7 +19,7 @@ class RealZkTestbed(RealTestbed, ZkTestbed):
         ZkTestbed.__init__(self)
         self._nodes = nodes
         self._log = TransactionLog(nodes.zookeeper_data)
-        self.brokers = BROKERS
+        self.brokers = tuple(nodes.broker_ports)
 
     def act(self, act: str, node: int) -> None:
         self._nodes.act(act, node)

@@ -23,11 +23,11 @@ class ZkNodes:
     own_settings: by broker, further settings for its next start.
     """
 
-    def __init__(self, processes: Processes, stack: ExitStack) -> None:
+    def __init__(self, processes: Processes, stack: ExitStack, brokers: tuple[int, ...] = BROKERS) -> None:
         self._processes = processes
-        self.zookeeper_port, *ports = free_ports(1 + len(BROKERS))
-        self.broker_ports = dict(zip(BROKERS, ports, strict=True))
-        self.proxies = {broker: stack.enter_context(ZkProxy(self.zookeeper_port)) for broker in BROKERS}
+        self.zookeeper_port, *ports = free_ports(1 + len(brokers))
+        self.broker_ports = dict(zip(brokers, ports, strict=True))
+        self.proxies = {broker: stack.enter_context(ZkProxy(self.zookeeper_port)) for broker in brokers}
         self.own_settings: dict[int, dict[str, str]] = {}
         self.zookeeper_data = processes.folder / "zookeeper.data"
 
@@ -92,9 +92,29 @@ class ZkNodes:
 
 
 @contextmanager
-def zk_nodes() -> Iterator[ZkNodes]:
-    """Start ZooKeeper and the brokers; they end with the block."""
+def zk_nodes(own_settings: dict[int, dict[str, str]] | None = None) -> Iterator[ZkNodes]:
+    """Start ZooKeeper and the brokers; they end with the block.
+
+    own_settings: by broker, for other brokers than `BROKERS`.
+    """
     with ExitStack() as stack:
-        nodes = ZkNodes(stack.enter_context(Processes()), stack)
+        nodes = ZkNodes(stack.enter_context(Processes()), stack, tuple(own_settings or BROKERS))
+        nodes.own_settings = own_settings or {}
         nodes.start_all()
         yield nodes
+
+
+def start_lone_broker(processes: Processes, broker: int, zookeeper: str, session_s: int) -> int:
+    """Start the process "broker" with this id on an existing ensemble, and return its port."""
+    (port,), settings = free_ports(1), processes.folder / "server.properties"
+    own = {
+        "broker.id": str(broker),
+        "listeners": f"PLAINTEXT://127.0.0.1:{port}",
+        "log.dirs": str(processes.folder / f"{broker}.data"),
+        "zookeeper.connect": zookeeper,
+        "zookeeper.session.timeout.ms": str(session_s * 1_000),
+    }
+    write_properties(settings, {**SMALL, **own})
+    processes.start("broker", java(VERSION, "kafka.Kafka", str(settings), heap_mb=HEAP_MB))
+    processes.await_listener("broker", port)
+    return port

@@ -41,8 +41,8 @@ def test_a_controller_whose_session_ends_during_its_failover_does_not_serve_with
         assert execution.injector.fired == [0, 1]
 
 
-@pytest.mark.parametrize(("replicas", "rules"), [([1, 2], ["FailoverRemovesDeadBrokers"]), ([1], [])])
-def test_a_controller_knows_only_the_assigned_replicas(replicas, rules):
+@pytest.mark.parametrize("replicas", [[1, 2], [1]])
+def test_a_dead_member_must_go_even_if_it_is_no_replica(replicas):
     history = WrittenHistory(mode="zk", zookeepers=[201], observations=["controller-ready"])
     state = {"replicas": replicas, "isr": [1, 2], "leader": 1, "leader_epoch": 0, "partition_epoch": 0}
     history.applied(
@@ -55,4 +55,4 @@ def test_a_controller_knows_only_the_assigned_replicas(replicas, rules):
     )
     history.observe("controller-claimed", 1, {"epoch_start_offset": 3, "next_offset": 4}, controller_epoch=2)
     history.observe("controller-ready", 1, {"brokers": [1], "partitions": 1, "topics": 1}, controller_epoch=2)
-    assert broken_rules(history.header, history.recorder.events, Failover) == rules
+    assert broken_rules(history.header, history.recorder.events, Failover) == ["FailoverRemovesDeadBrokers"]

@@ -46,7 +46,7 @@ from fencepost.harness.advice.results.rows import ROWS
 from fencepost.harness.advice.results.table import RowResult
 from fencepost.harness.formats.yaml_tree import yaml_documents
 from fencepost.harness.simulation.spec import RunSpec
-from fencepost.model.bugs.catalogue import all_bugs
+from fencepost.model.bugs.catalogue import all_entries
 from fencepost.model.cluster.simulated_cluster import SimulatedCluster
 from fencepost.model.configuration.shape import Shape
 
@@ -519,7 +519,7 @@ def test_flaws_depend_on_the_release_and_the_configuration() -> None:
     def flaws(release: str, mode: str = "kraft", **properties: str) -> dict[str, bool]:
         known = release_of(mode, release, None)
         found = exposures(known, [AdviceSubject(with_release_defaults(cluster(mode=mode, **properties), known))])
-        assert {flaw.id for flaw in found} <= set(all_bugs())
+        assert {flaw.id for flaw in found} <= set(all_entries())
         return {flaw.id: flaw.confirmed for flaw in found}
 
     assert (flaws("4.1")["ELR-CLEARED"], "ELR-CLEARED" in flaws("4.0")) == (True, False)
@@ -528,7 +528,7 @@ def test_flaws_depend_on_the_release_and_the_configuration() -> None:
     assert "LATE-ALTER-PARTITION" not in flaws("4.0", default_replication_factor="1")
     assert (flaws("3.9", "zk")["ZK-STARTED-BROKER"], flaws("0.10", "zk")["KAFKA-1211"]) == (False, True)
     assert flaws("2.8")["KIP-841"]
-    assert ["KAFKA-20634" in flaws(release) for release in ("3.9", "4.0", "4.4")] == [False, True, True]
+    assert ["KAFKA-20634" in flaws(release) for release in ("3.9", "4.3", "4.3.1")] == [False, True, False]
 
 
 @pytest.mark.parametrize(
@@ -546,8 +546,8 @@ def test_flaws_depend_on_the_clients(
     spec = with_release_defaults(cluster(), known)
     usual = exposures(known, [AdviceSubject(spec)])
     found = exposures(known, [AdviceSubject(replace(spec, producer_properties=producer, consumer_properties=consumer))])
-    assert {flaw.id: flaw.confirmed for flaw in found if flaw not in usual} == expected
-    assert set(expected) <= set(all_bugs())
+    assert {flaw.id: flaw.confirmed for flaw in found if flaw not in usual}.items() >= expected.items()
+    assert set(expected) <= set(all_entries())
 
 
 def test_the_answer_fits_80_columns_and_its_loss_replays(

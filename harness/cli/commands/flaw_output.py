@@ -1,0 +1,67 @@
+"""The output about the flaws of a release: those that it has, and those that a campaign as released has met."""
+
+from collections.abc import Callable, Sequence
+from itertools import groupby
+from typing import Any
+
+from fencepost.harness.results.terminal.layout import Rank
+from fencepost.harness.results.terminal.output import print_json
+from fencepost.harness.results.terminal.screen import Screen
+from fencepost.harness.runtime.text.printer import Printer
+from fencepost.harness.runtime.text.words import joined
+from fencepost.harness.search.outcome import SeedOutcome
+from fencepost.harness.search.results import Campaign
+from fencepost.histories.plurals import count
+from fencepost.model.bugs.affected import Evidence, shipped_zookeeper
+from fencepost.model.bugs.released import Flaw
+
+_HEADINGS = {
+    Evidence.REAL: "Seen on real servers",
+    Evidence.SOURCE: "Known from the source or a published fix",
+    Evidence.MODEL: "Seen only in the model",
+}
+
+
+def print_flaws(flaws: Sequence[Flaw], release: str, mode: str, as_json: bool) -> None:
+    """Print the flaws of a release, by their evidence."""
+    if as_json:
+        print_json([{"bug_id": flaw.bug.bug_id, **flaw.to_data()} for flaw in flaws])
+        return
+    page = Printer()
+    ensemble = "" if mode == "kraft" else f", ZooKeeper {shipped_zookeeper(release)}"
+    fixed = sum(flaw.affected.next_fix(release) is not None for flaw in flaws)
+    page.line(f"Kafka {release} ({mode}{ensemble}) has {count(len(flaws), 'known flaw')}; upgrades fix {fixed}")
+    for evidence, group in groupby(flaws, lambda flaw: flaw.affected.evidence):
+        page.line((_HEADINGS[evidence], "bold"))
+        for flaw in group:
+            remarks = [f"needs {flaw.bug.condition}"] if flaw.bug.condition else []
+            remarks += ["assumed"] if flaw.affected.is_assumed(release) else []
+            remarks += [] if flaw.is_simulated else ["not simulated"]
+            page.line((f"  {flaw.bug.bug_id}", "bold"), f" ({'; '.join(remarks)})" if remarks else "", hang=6)
+            page.line(f"    {flaw.bug.harm_words}; {flaw.remedy}", hang=4)
+
+
+def flaw_rows(campaign: Campaign, replay_of: Callable[[SeedOutcome], str]) -> list[dict[str, Any]]:
+    """Return a row of JSON for each flaw or set of flaws: the unexplained failures, and then the most frequent."""
+    causes = sorted(campaign.runs_by_cause, key=lambda cause: (bool(cause), -campaign.runs_by_cause[cause]))
+    return [
+        {
+            "flaws": (first := campaign.first_by_cause[cause]).causes[cause]["flaws"],
+            "runs": campaign.runs_by_cause[cause],
+            "rule": first.causes[cause]["rule"],
+            "seed": first.seed,
+            "replay": replay_of(first),
+        }
+        for cause in causes
+    ]
+
+
+def add_flaw_rows(screen: Screen, campaign: Campaign, replay_of: Callable[[SeedOutcome], str]) -> None:
+    """Add the rows of `flaw_rows`, however little room there is."""
+    for row in flaw_rows(campaign, replay_of):
+        flaws = row["flaws"]
+        name = joined(flaw["id"] for flaw in flaws) or "No known flaw"
+        heading = screen.heading((f"  {name}", "bold"), f" in {count(row['runs'], 'run')} ({row['rule']})", hang=4)
+        for flaw in flaws:
+            screen.heading(f"    {flaw['summary']}", hang=4)
+        screen.command("replay", row["replay"], Rank.NEXT_STEP if flaws else Rank.ALWAYS, below=heading)

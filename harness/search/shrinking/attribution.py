@@ -1,0 +1,139 @@
+"""Names the flaws that explain the failure of a run as released.
+
+Of the flaws whose code has acted, the fewest are sought with which the same rule still breaks. A flaw that changes only
+the timing of a large run seems necessary, so the run is shrunk first. That is spared if a flaw that is known to break
+the rule does so alone in the whole run. The work is counted and not timed, so every machine gives the same answer.
+"""
+
+import math
+from collections import Counter
+from collections.abc import Sequence
+from dataclasses import replace
+from functools import cached_property
+
+from fencepost.checkers.core.decision import VALID
+from fencepost.checkers.suite.layers import lowest_first
+from fencepost.harness.results.runs.run import RunResult, drive, run, violations_of
+from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
+from fencepost.harness.search.shrinking.passes import shrink
+from fencepost.harness.search.shrinking.shrinker import CandidateRunner, begin
+from fencepost.harness.simulation.execution import Execution, make_cluster
+from fencepost.harness.simulation.spec import RunSpec
+from fencepost.histories.errors import FencepostError
+from fencepost.model.bugs.catalogue import all_entries
+from fencepost.model.cluster.simulated_cluster import SimulatedCluster
+from fencepost.model.configuration.effective import EffectiveConfig
+
+#: After each of these numbers of runs, the shrinking ends if a single known cause is found.
+_SHRINKING_RUNS = (15, 40, 100)
+#: More flaws than this are no explanation.
+_MOST_FLAWS = 3
+#: Of one run, at most so many rules are traced.
+_MOST_RULES = 3
+#: A flaw less shifts all latencies, so the last attempt tries so many seeds.
+_SEEDS = 4
+#: The flaw that checkers recognise, and that the repaired model has too (see `known_flaws`).
+_LATE_END_TXN = "KAFKA-17754"
+
+
+def name_flaws(result: RunResult, rule: str | None = None, watch: ProgressListener = NO_PROGRESS) -> None:
+    """Fill in `flaws_by_rule` of a run as released. `report` and `store_run` include that.
+
+    It begins with `rule`, or else with the lowest layer, and goes on with the rules that the named flaws do not break.
+    """
+    if result.spec.flaws is None or result.verdict == VALID or result.flaws_by_rule:
+        return
+    broken = _broken_rules(result)
+    unexplained = sorted(broken, key=lambda other: other != rule)
+    recognised = {violation.rule for checker in result.results for violation in checker.violations if violation.flaw}
+    named: dict[str, None] = {}
+    whole = _Trials(result.spec, result.end_us)
+    while unexplained and len(result.flaws_by_rule) < _MOST_RULES:
+        traced = unexplained.pop(0)
+        watch.begin(f"finding the flaw behind {traced}")
+        flaws = (_LATE_END_TXN,) if traced in recognised else whole.known_cause(traced)
+        flaws = flaws or _flaws_behind(result.spec, traced)
+        result.flaws_by_rule[traced] = flaws
+        if not flaws:
+            return
+        named |= dict.fromkeys(flaws)
+        unexplained = [other for other in unexplained if not any(_is_known_for(flaw, other) for flaw in flaws)]
+        unexplained = [other for other in unexplained if not whole.breaks(other, list(named))]
+
+
+def _broken_rules(result: RunResult) -> list[str]:
+    return list(dict.fromkeys(violation["rule"] for violation in lowest_first(violations_of(result.results))))
+
+
+def _is_known_for(flaw: str, rule: str) -> bool:
+    bug = all_entries()[flaw]
+    return rule in bug.rules + bug.also
+
+
+def _flaws_behind(spec: RunSpec, rule: str) -> tuple[str, ...]:
+    """Return the flaws with which alone the shrunk run breaks the rule; none if it needs none, or too many."""
+    with CandidateRunner() as runner:
+        try:
+            shrinker = begin(spec, rule, math.inf, lambda _: None, runner)
+        except FencepostError:  # the model crashes before the rule is checked
+            return ()
+        for most_runs in _SHRINKING_RUNS:
+            shrinker.most_runs = most_runs
+            shrink(shrinker)
+            trials = _Trials(shrinker.spec, shrinker.best.end_us)
+            if flaws := trials.known_cause(rule):
+                return flaws
+    return trials.known_cause(rule, _SEEDS) or trials.fewest(rule)
+
+
+class _Trials:
+    """Repeats a failing run with some of the flaws that act in it until `end_us`."""
+
+    def __init__(self, spec: RunSpec, end_us: int) -> None:
+        self._spec, self._end_us = spec, end_us
+        self._broken: dict[tuple[frozenset[str], int], list[str]] = {}
+
+    @cached_property
+    def _acted(self) -> list[str]:
+        execution = _CountingActs(self._spec)
+        drive(execution, self._end_us + 1)
+        patches = {flaw: all_entries()[flaw].patches for flaw in self._spec.flaws or ()}
+        # A flaw that includes the patch of another is named only if that one is not enough.
+        flaws = sorted(patches, key=lambda flaw: len(patches[flaw]))
+        return [flaw for flaw in flaws if any(execution.acts[patch] for patch in patches[flaw])]
+
+    def breaks(self, rule: str, flaws: Sequence[str], seeds: int = 1) -> bool:
+        """Return whether the rule breaks with only these flaws, in any of so many seeds."""
+        for seed in range(self._spec.seed, self._spec.seed + seeds):
+            if (key := (frozenset(flaws), seed)) not in self._broken:
+                spec = replace(self._spec, seed=seed, flaws=tuple(flaws), doubted_flaws=())
+                self._broken[key] = _broken_rules(run(spec, is_one_of_many=True))
+            if rule in self._broken[key]:
+                return True
+        return False
+
+    def known_cause(self, rule: str, seeds: int = 1) -> tuple[str, ...]:
+        """Return a flaw that is known to break the rule, and here does so alone."""
+        suspects = [flaw for flaw in self._acted if _is_known_for(flaw, rule)]
+        cause = next((flaw for flaw in suspects if self.breaks(rule, [flaw], seeds)), None)
+        return () if cause is None or self.breaks(rule, [], seeds) else (cause,)
+
+    def fewest(self, rule: str) -> tuple[str, ...]:
+        """Return flaws that break the rule together, and of which none can be left out."""
+        needed = self._acted
+        if self.breaks(rule, [], _SEEDS) or not self.breaks(rule, needed):
+            return ()
+        for seeds in (1, _SEEDS):
+            for flaw in reversed(needed):
+                others = [other for other in needed if other != flaw]
+                if self.breaks(rule, others, seeds):
+                    needed = others
+        return tuple(needed) if len(needed) <= _MOST_FLAWS else ()
+
+
+class _CountingActs(Execution):
+    """A run that counts in `acts` how often each patch acts."""
+
+    def _new_cluster(self, spec: RunSpec, config: EffectiveConfig, refusals: Counter[str] | None) -> SimulatedCluster:
+        self.acts = Counter[type]()
+        return make_cluster(spec, config, self.recorder, acts=self.acts)

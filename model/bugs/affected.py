@@ -1,0 +1,152 @@
+"""Which releases have a bug, how that is known, and which clusters it can hit."""
+
+import re
+from dataclasses import dataclass
+from enum import StrEnum
+
+#: The numbers of a release, such as (4, 3, 1). Kafka had four of them before 1.0.
+Numbers = tuple[int, ...]
+
+#: A release of Kafka -> the ZooKeeper that it and the following ones ship (gradle/dependencies.gradle). Only the
+#: steps that matter to a known bug are listed.
+_SHIPPED_ZOOKEEPER = {"0.0": "3.4.10", "2.0": "3.4.13", "3.0": "3.6.3", "3.6": "3.8.2", "3.8": "3.8.4"}
+
+
+class Evidence(StrEnum):
+    """How it is known that a release has a bug, the strongest first. A published report or fix counts as source."""
+
+    REAL = "real servers"
+    SOURCE = "source"
+    MODEL = "model only"
+
+
+class Product(StrEnum):
+    """The software whose releases are meant."""
+
+    KAFKA = "Kafka"
+    ZOOKEEPER = "ZooKeeper"
+    CLIENT = "Java client"
+
+
+class Condition(StrEnum):
+    """What a cluster or its clients must have for a bug to do harm."""
+
+    NONE = ""
+    REPLICAS = "replicated topics"
+    UNSYNCED_REPLICAS = "replicated topics without flush.messages=1"
+    REPLICATED_OFFSETS = "a replicated __consumer_offsets"
+    ELIGIBLE_LEADERS = "eligible leader replicas"
+    CONTROLLERS = "several controllers"
+    DYNAMIC_QUORUM = "a dynamic quorum"
+    LONG_COMBINED_SESSIONS = "combined nodes with long broker sessions"
+    ENSEMBLE = "several ZooKeeper servers"
+    OLD_PROTOCOL = "inter.broker.protocol.version up to 2.6"
+    TRANSACTIONS = "transactions"
+    REPLICATED_TRANSACTIONS = "transactions with a replicated __transaction_state"
+    OLD_TRANSACTIONS = "transaction protocol 1"
+    CONSUMER_PROTOCOL = "group.protocol=consumer"
+    SHARE_GROUPS = "share groups"
+    TIERED_STORAGE = "tiered storage"
+
+
+def numbers_of(release: str) -> Numbers:
+    """Return the numbers with which a release such as "4.3.1" or "v3.9-IV0" begins."""
+    match = re.match(r"\s*[vV]?(\d{1,4}(?:\.\d{1,4}){0,3})", release, re.ASCII)
+    return tuple(map(int, match[1].split("."))) if match else ()
+
+
+def _padded(release: str) -> Numbers:
+    return (*numbers_of(release), 0, 0, 0, 0)[:4]
+
+
+def shipped_zookeeper(kafka: str) -> str:
+    """Return the release of ZooKeeper that a release of Kafka ships."""
+    return next(shipped for first, shipped in reversed(_SHIPPED_ZOOKEEPER.items()) if _padded(first) <= _padded(kafka))
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Affected:
+    """The releases that have a bug. Without `first` and `fixed`, none has it.
+
+    first: the first that can have it; empty if that is unknown.
+    fixed: the first release with the fix on each branch, in ascending order. Without any, all later ones count.
+    seen: those in which real servers have shown it, in ascending order.
+    read: those whose source has it, or for which it was reported, in ascending order.
+    is_reported: its developers know it, although no fix is released.
+    is_always_on: the repaired model has it too, as that release.
+    note: a sentence with what the other fields cannot say.
+    """
+
+    first: str = ""
+    fixed: tuple[str, ...] = ()
+    seen: tuple[str, ...] = ()
+    read: tuple[str, ...] = ()
+    is_reported: bool = False
+    is_always_on: bool = False
+    product: Product = Product.KAFKA
+    note: str = ""
+
+    @property
+    def was_released(self) -> bool:
+        """Whether any release has the bug."""
+        return bool(self.first or self.fixed)
+
+    @property
+    def evidence(self) -> Evidence:
+        """The strongest evidence for any release."""
+        if self.seen:
+            return Evidence.REAL
+        return Evidence.SOURCE if self.read or self.fixed or self.is_reported else Evidence.MODEL
+
+    def _own(self, kafka: str) -> Numbers:
+        return _padded(shipped_zookeeper(kafka) if self.product is Product.ZOOKEEPER else kafka)
+
+    def includes(self, kafka: str) -> bool:
+        """Return whether the servers of a release of Kafka have the bug. "4.3" means 4.3.0."""
+        release = self._own(kafka)
+        if not self.was_released or self.product is Product.CLIENT or release < _padded(self.first):
+            return False
+        fixes = list(map(numbers_of, self.fixed))
+        return not any(release >= fix and (fix == fixes[-1] or release[: len(fix) - 1] == fix[:-1]) for fix in fixes)
+
+    def is_assumed(self, kafka: str) -> bool:
+        """Return whether no fix is known, and the release lies outside those that were tried or read."""
+        checked, release = list(map(numbers_of, self.seen + self.read)), self._own(kafka)
+        has_earlier = self.is_reported or any(other[:2] <= release[:2] for other in checked)
+        return not self.fixed and not (has_earlier and any(release[: len(other)] <= other for other in checked))
+
+    def is_confirmed(self, kafka: str) -> bool:
+        """Return whether its developers know the bug in this release, or real servers of its branch have shown it."""
+        is_published = bool(self.first) and (self.is_reported or bool(self.fixed))
+        return is_published or any(numbers_of(other)[:2] == self._own(kafka)[:2] for other in self.seen)
+
+    def next_fix(self, kafka: str) -> str | None:
+        """Return the nearest later release with the fix, such as "4.3.1" or "ZooKeeper 3.8.5", or None."""
+        return next((self._named(fix) for fix in self.fixed if _padded(fix) > self._own(kafka)), None)
+
+    def _named(self, releases: str) -> str:
+        return releases if self.product is Product.KAFKA else f"{self.product} {releases}"
+
+    def range_words(self) -> str:
+        """Return the releases in a few words, such as "from 4.0, fixed in 4.2.0"."""
+        if not self.was_released:
+            return "no known release"
+        end = f"fixed in {', '.join(self.fixed)}" if self.fixed else "no known fix"
+        return self._named(f"from {self.first}, {end}" if self.first else end)
+
+    def evidence_words(self) -> str:
+        """Return the evidence with its releases, such as "real servers (3.9.1)"."""
+        checked = self.seen or self.read
+        return f"{self.evidence} ({self._named(', '.join(checked))})" if checked else str(self.evidence)
+
+    def words(self) -> str:
+        """Return all of it as sentences."""
+        releases = self.range_words()
+        sentences = [f"{releases[0].upper()}{releases[1:]}."]
+        if self.was_released:
+            assumed = "" if self.fixed else "; assumed for the other releases"
+            sentences.append(f"Evidence: {self.evidence_words()}{assumed}.")
+        return " ".join([*sentences, self.note]).strip()
+
+
+NO_RELEASE = Affected()

@@ -1,0 +1,79 @@
+"""The flaws of one release of Kafka: the entries of the catalogue that its servers have."""
+
+from typing import NamedTuple
+
+from fencepost.model.bugs.affected import Affected, Evidence
+from fencepost.model.bugs.catalogue import all_entries
+from fencepost.model.bugs.registry import KnownBug
+
+
+class Flaw(NamedTuple):
+    """An entry of the catalogue, as it concerns one release of Kafka in one mode."""
+
+    bug: KnownBug
+    release: str
+    mode: str
+
+    @property
+    def affected(self) -> Affected:
+        """The releases that have it in this mode. A migration has the flaws of both modes."""
+        own, on_zookeeper = self.bug.releases, self.bug.on_zookeeper
+        is_own = self.mode == "kraft" or (self.mode == "migration" and own.includes(self.release))
+        return own if on_zookeeper is None or is_own else on_zookeeper
+
+    @property
+    def is_repaired(self) -> bool:
+        """Whether the repaired model has a fix for it."""
+        return not self.affected.is_always_on
+
+    @property
+    def is_simulated(self) -> bool:
+        """Whether a run as released has it."""
+        return self.affected.is_always_on or bool(self.bug.patches)
+
+    @property
+    def evidence(self) -> str:
+        """How it is known, and whether it is only assumed for this release."""
+        is_assumed = self.affected.is_assumed(self.release)
+        return self.affected.evidence_words() + (f", assumed for {self.release}" if is_assumed else "")
+
+    @property
+    def remedy(self) -> str:
+        """The release that has fixed it, or else its workaround."""
+        if fix := self.affected.next_fix(self.release):
+            return f"fixed in {fix}"
+        return f"workaround: {self.bug.workaround}" if self.bug.workaround else "no known fix or workaround"
+
+    def words(self) -> str:
+        """Return its harm, its evidence and its remedy."""
+        return f"{self.bug.harm_words}. Evidence: {self.evidence}; {self.remedy}"
+
+    def to_data(self) -> dict[str, str | bool | None]:
+        """Return it as `--json` prints it."""
+        return {
+            "id": self.bug.bug_id,
+            "harm": self.bug.harm_words,
+            "evidence": str(self.affected.evidence),
+            "assumed": self.affected.is_assumed(self.release),
+            "fixed_in": self.affected.next_fix(self.release),
+            "workaround": self.bug.workaround or None,
+            "needs": str(self.bug.condition) or None,
+            "simulated": self.is_simulated,
+            "summary": self.words(),
+        }
+
+
+def flaws_of(release: str, mode: str) -> list[Flaw]:
+    """Return the flaws of a release such as "4.3.1" and of its ZooKeeper, those with the strongest evidence first."""
+    flaws = [
+        flaw
+        for bug in all_entries().values()
+        if mode == "migration" or bug.mode in (mode, "any") or (mode == "zk" and bug.on_zookeeper is not None)
+        if (flaw := Flaw(bug, release, mode)).affected.includes(release)
+    ]
+    return sorted(flaws, key=lambda flaw: list(Evidence).index(flaw.affected.evidence))
+
+
+def missing_fixes(release: str, mode: str) -> int:
+    """Return how many of the repaired model's fixes a release lacks."""
+    return sum(flaw.is_repaired for flaw in flaws_of(release, mode))

@@ -1,0 +1,64 @@
+"""Orders the patches of one component so that all of them take effect, and notes which of them act in a run."""
+
+from collections import Counter
+from collections.abc import Sequence
+from graphlib import CycleError, TopologicalSorter
+from itertools import permutations
+from types import FunctionType
+from typing import Any
+
+#: The name of a check begins with one of these. Asking a check twice changes nothing.
+_CHECKS = ("is_", "has_", "may_", "must_", "can_")
+
+
+def _overrides(patch: type) -> dict[str, FunctionType]:
+    return {name: member for name, member in vars(patch).items() if isinstance(member, FunctionType)}
+
+
+def _calls_next(method: FunctionType) -> bool:
+    return "super" in method.__code__.co_names
+
+
+def _body(method: FunctionType) -> tuple[object, ...]:
+    return method.__code__.co_code, method.__code__.co_consts, method.__code__.co_names
+
+
+def in_calling_order(patches: Sequence[type]) -> list[type]:
+    """Return the patches as the bases of one class. An override that calls `super()` precedes one that does not.
+
+    Raises ValueError if two patches replace one method in different ways, so that one would hide the other.
+    """
+    order: TopologicalSorter[type] = TopologicalSorter(dict.fromkeys(patches, ()))
+    for first, second in permutations(patches, 2):
+        if issubclass(first, second):
+            order.add(second, first)
+        for name, last in _overrides(second).items():
+            method = vars(first).get(name)
+            if method is None or _calls_next(last):
+                continue
+            if _calls_next(method):
+                order.add(second, first)
+            elif _body(method) != _body(last):
+                raise ValueError(f"{first.__name__} and {second.__name__} contradict each other in {name}")
+    try:
+        return list(order.static_order())
+    except CycleError as error:
+        raise ValueError(f"{' and '.join(patch.__name__ for patch in error.args[1][1:])} hide each other") from None
+
+
+def counting_acts(patch: type, acts: Counter[type]) -> type:
+    """Return a class that behaves like the patch, and counts in `acts` how often its code acts.
+
+    A check acts if it answers otherwise than the one that it overrides. Any other method acts whenever it runs.
+    """
+
+    def counted(name: str, method: FunctionType) -> Any:
+        def call(component: Any, *arguments: Any, **named: Any) -> Any:
+            answer = method(component, *arguments, **named)
+            if not name.startswith(_CHECKS) or answer != getattr(super(patch, component), name)(*arguments, **named):
+                acts[patch] += 1
+            return answer
+
+        return call
+
+    return type(patch.__name__, (patch,), {name: counted(name, method) for name, method in _overrides(patch).items()})

@@ -1,0 +1,94 @@
+"""Which release has which flaw, and that each confirmed flaw fails as that release."""
+
+from dataclasses import replace
+
+import pytest
+
+from fencepost.harness.results.runs.run import run
+from fencepost.harness.search.shrinking.attribution import name_flaws
+from fencepost.harness.simulation.as_released import as_released
+from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction
+from fencepost.harness.simulation.spec import RunSpec
+from fencepost.histories.errors import InputError
+from fencepost.model.broker.transactions.coordinator import TransactionCoordinator
+from fencepost.model.broker.transactions.state import TxnValue
+from fencepost.model.bugs.affected import Affected, Evidence, Product
+from fencepost.model.bugs.catalogue import all_bugs, composer_with
+from fencepost.model.bugs.released import flaws_of
+from fencepost.model.configuration.releases import TABLE
+
+
+@pytest.mark.parametrize(
+    ("flaw", "mode", "having", "lacking"),
+    [
+        ("KAFKA-20732", "kraft", "3.9 4.3 4.3.1", "3.8 4.3.2 4.4"),
+        ("KAFKA-13141", "zk", "2.7.1 2.8", "2.7.2 2.8.1 3.1"),
+        ("KAFKA-6119", "zk", "0.11 0.11.0.1", "0.10.2 0.11.0.2 1.0"),
+        ("KIP-903", "kraft", "3.4", "3.5"),
+        ("KIP-903", "zk", "3.9", ""),
+        ("ZOOKEEPER-3911", "zk", "3.6 3.9.2", "3.5"),
+        ("ZOOKEEPER-3642", "zk", "2.8", "3.0"),
+        ("ZK-STRAY-TOPIC", "migration", "3.9", ""),
+        ("ZK-STRAY-TOPIC", "kraft", "", "3.9"),
+        ("KAFKA-20332", "kraft", "", "4.0 4.2"),  # of the client
+        ("ZOMBIE-CTRL", "zk", "", "0.8 3.9"),
+    ],
+)
+def test_a_release_has_a_flaw_until_its_branch_is_fixed(flaw: str, mode: str, having: str, lacking: str) -> None:
+    releases = [*having.split(), *lacking.split()]
+    assert [name for name in releases if flaw in [own.bug.bug_id for own in flaws_of(name, mode)]] == having.split()
+
+
+def test_a_flaw_without_a_fix_is_assumed_outside_its_evidence() -> None:
+    affected = Affected(first="3.3", seen=("3.9.1",), read=("4.1",))
+    assert affected.includes("4.4")
+    assert [affected.is_assumed(release) for release in ("3.3", "4.0", "4.1.2", "4.2")] == [True, False, False, True]
+    assert not replace(affected, fixed=("4.3.0",)).is_assumed("4.2")
+
+
+@pytest.mark.parametrize(("release", "mode"), [(name, mode) for name in TABLE for mode in TABLE[name].modes])
+def test_the_flaws_of_a_release_compose_and_change_no_setting(release: str, mode: str) -> None:
+    spec = RunSpec(3, mode, draws_cluster=True).with_release(release)
+    flawed, repaired = Execution(as_released(spec)), Execution(spec)
+    assert flawed.spec.flaws
+    assert replace(flawed.spec, flaws=None) == repaired.spec
+    assert flawed.header.properties == repaired.header.properties
+    assert all(flaw.bug.harm for flaw in flaws_of(release, mode))
+
+
+def test_two_overrides_of_one_method_both_take_effect() -> None:
+    coordinator = object.__new__(composer_with(["KAFKA-20310", "KAFKA-20357"], "kraft")(TransactionCoordinator))
+    stored = coordinator.stored(TxnValue(*[7] * len(TxnValue._fields)))
+    assert (stored.producer_id, stored.next_producer_id, stored.last_epoch) == (7, -1, -1)
+
+
+def test_bugs_that_contradict_each_other_are_refused() -> None:
+    with pytest.raises(InputError, match="contradict each other in is_deleted"):
+        composer_with(["KAFKA-5202"], "zk", ["ZK-SKIPPED-MARKER"])
+
+
+def reproduction_as(bug_id: str, release: str) -> RunSpec:
+    reproduction = bug_reproduction(bug_id)
+    spec = reproduction.run_without_bug
+    properties = dict(all_bugs()[bug_id].kafka_config) | spec.properties
+    return as_released(replace(spec, properties=properties).with_release(release))
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize(
+    "bug_id", [bug.bug_id for bug in all_bugs().values() if bug.releases.evidence is Evidence.REAL]
+)
+def test_a_confirmed_flaw_is_named_as_the_release_that_showed_it(bug_id: str) -> None:
+    releases = all_bugs()[bug_id].releases
+    result = run(reproduction_as(bug_id, releases.seen[-1] if releases.product is Product.KAFKA else "3.9.1"))
+    name_flaws(result)
+    assert result.verdict == "invalid"
+    assert (bug_id,) in result.flaws_by_rule.values()
+
+
+@pytest.mark.parametrize(
+    ("bug_id", "flawed", "fixed"), [("KAFKA-20732", "4.3.1", "4.3.2"), ("KAFKA-20634", "4.3", "4.3.1")]
+)
+def test_a_release_with_the_fix_is_valid(bug_id: str, flawed: str, fixed: str) -> None:
+    assert [run(reproduction_as(bug_id, release)).verdict for release in (flawed, fixed)] == ["invalid", "valid"]
