@@ -128,6 +128,7 @@ def build_spec(
     any_release: bool = False,
     is_campaign: bool = False,
     is_single_run: bool = False,
+    description: Description | None = None,
 ) -> RunOptions:
     """Build the spec from the options.
 
@@ -138,6 +139,7 @@ def build_spec(
     any_release: the caller takes releases that the model does not have, and applies the release itself.
     is_campaign: each seed adds a fault to a procedure.
     is_single_run: a written schedule tests a named release as released, unless an option says otherwise.
+    description: the cluster, if the caller has read it.
     Raises InputError for invalid or contradictory options.
     """
     schedule = None if options.schedule is None else given_schedule(options.schedule, takes_steps=True)
@@ -145,7 +147,7 @@ def build_spec(
     typed = options
     if schedule is not None and has_steps:
         options = with_cluster_of(schedule, replace(options, faults=ALL) if is_campaign else options)
-    description = describe_cluster(options)
+    description = description or describe_cluster(options)
     mode = mode_of(options, description, schedule)
     # A migration starts from the files of a cluster on ZooKeeper.
     configuration = read_configuration(options, description, "zk" if mode == "migration" else mode)

@@ -2,6 +2,7 @@
 
 from typing import Any, NamedTuple
 
+from fencepost.model.broker.metadata_loader import MetadataLoader
 from fencepost.model.cluster.kafka_node import KafkaNode
 from fencepost.model.cluster.zk_kafka_node import ZkKafkaNode
 from fencepost.model.kernel.connection import Reply
@@ -166,7 +167,18 @@ class ConfiguredReplica(RaftReplica):
         super()._fail(reason)
 
 
+class SkippingLoader(MetadataLoader):
+    """After a split a record may name a topic that the broker does not know. Kafka logs that, and goes on."""
+
+    def _apply(self, batch: raft.RaftBatch) -> None:
+        try:
+            super()._apply(batch)
+        except KeyError:
+            self.image.next_offset, self.image.epoch = batch.end_offset, batch.epoch
+
+
 VARIANTS: dict[type, type] = {
+    MetadataLoader: SkippingLoader,
     KafkaZkClient: IdentifyingZkClient,
     MigrationDriver: RememberingDriver,
     RaftReplica: ConfiguredReplica,

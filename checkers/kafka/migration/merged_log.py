@@ -2,7 +2,8 @@
 
 The merged log has ZooKeeper's records up to the handover, and the quorum's records after it. At the handover it has
 only the differences, so a migrated topic is not created a second time. After a rollback it has ZooKeeper's records
-again, from the step at which the operator deletes /controller.
+again, from the step at which the operator deletes /controller. In a procedure a rollback shows only when a broker
+becomes the controller, and another migration can follow.
 
 To find the differences, each side is replayed into a table of `entries`, such as ("topic", name) with the topic's id as
 its value. A side `holds` a record if it already has all values that the record sets.
@@ -18,9 +19,6 @@ from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import OK, Event
 from fencepost.histories.header import Header
 from fencepost.histories.zxids import QUORUM_BASE
-
-#: Added to ZooKeeper's offsets after a rollback, as `QUORUM_BASE` is to the quorum's, so that merged offsets only rise.
-ROLLBACK_BASE = 2 * QUORUM_BASE
 
 #: offset, kind, fields
 Record = tuple[int, str, ev.RecordFields]
@@ -83,6 +81,11 @@ class MergedMetadataLog:
         self._has_taken_over = False
         #: ZooKeeper's end offset at the rollback.
         self._rollback_end: int | None = None
+        #: Added to the offsets of each side. They grow at each handover and rollback, so merged offsets only rise.
+        self._zookeeper_base, self._quorum_base = 0, QUORUM_BASE
+        self._is_procedure = bool(header.steps)
+        #: The controllers that have the log of the present quorum.
+        self._holders: set[int] = set()
         self._last: tuple[int, Event | None] = (-1, None)
 
     def __call__(self, event: Event) -> Event | None:
@@ -100,29 +103,43 @@ class MergedMetadataLog:
             return (
                 self._on_quorum(event)
                 if event.role == "controller"
-                else _with(event, end_offset=QUORUM_BASE + event.end_offset)
+                else _with(event, end_offset=self._quorum_base + event.end_offset)
             )
         if event.type == OK and isinstance(event, ev.MetadataRead) and event.offset >= 0:
-            return _with(event, offset=QUORUM_BASE + event.offset)
+            return _with(event, offset=self._quorum_base + event.offset)
         if isinstance(event, ev.MigrationStep) and event.step == "delete-znodes" and self._has_taken_over:
+            return self._roll_back(event)
+        if isinstance(event, ev.DiskLost) and event.wiped:
+            self._holders.discard(event.node)
+        if self._is_procedure and isinstance(event, ev.ControllerReady) and self._is_quorum_deciding:
             return self._roll_back(event)
         return event
 
+    @property
+    def _is_quorum_deciding(self) -> bool:
+        return self._has_taken_over and self._quorum_base > self._zookeeper_base
+
     def _on_zookeeper(self, event: ev.MetadataApplied) -> Event | None:
         self._zookeeper.take(event.records)
-        if not self._has_taken_over:
-            return event
-        if self._rollback_end is None:
+        if self._is_quorum_deciding:
             return None
+        if self._rollback_end is None:
+            return event
         records = [record for record in event.records if record[0] >= self._rollback_end]
-        return _with(event, end_offset=ROLLBACK_BASE + event.end_offset, records=_shifted(ROLLBACK_BASE, records))
+        return _with(
+            event, end_offset=self._zookeeper_base + event.end_offset, records=_shifted(self._zookeeper_base, records)
+        )
 
     def _on_quorum(self, event: ev.MetadataApplied) -> Event | None:
+        if self._is_procedure and self._zookeeper_base > self._quorum_base and event.node not in self._holders:
+            self._quorum, self._early, self._has_taken_over = _Side(), [], False
+            self._quorum_base = self._zookeeper_base + QUORUM_BASE
+        self._holders.add(event.node)
         new = self._quorum.take(event.records)
-        end_offset = QUORUM_BASE + event.end_offset
+        end_offset = self._quorum_base + event.end_offset
         if self._has_taken_over:
-            return _with(event, end_offset=end_offset, records=_shifted(QUORUM_BASE, event.records))
-        self._early += _shifted(QUORUM_BASE, new)
+            return _with(event, end_offset=end_offset, records=_shifted(self._quorum_base, event.records))
+        self._early += _shifted(self._quorum_base, new)
         self._has_taken_over = any(takes_over(kind, fields) for _, kind, fields in new)
         return _with(event, end_offset=end_offset, records=self._differences()) if self._has_taken_over else None
 
@@ -136,7 +153,7 @@ class MergedMetadataLog:
             for fields in self._zookeeper.orphaned_settings()
             if not self._quorum.holds("ConfigRecord", fields)
         ]
-        removals = [(QUORUM_BASE - len(gone) + place, *removal) for place, removal in enumerate(gone)]
+        removals = [(self._quorum_base - len(gone) + place, *removal) for place, removal in enumerate(gone)]
         new = [
             (offset, kind, fields) for offset, kind, fields in self._early if not self._zookeeper.holds(kind, fields)
         ]
@@ -154,11 +171,16 @@ class MergedMetadataLog:
             is_still_set = bool(entries) and all(entry in zookeeper.entries for entry in entries)
             if is_still_set and not quorum.holds(kind, fields):
                 changes.append((kind, fields))
-        self._rollback_end = zookeeper.end
+        self._rollback_end, self._zookeeper_base = zookeeper.end, self._quorum_base + QUORUM_BASE
         # These records get the offsets just below ZooKeeper's next one.
-        first = ROLLBACK_BASE + zookeeper.end - len(changes)
+        first = self._zookeeper_base + zookeeper.end - len(changes)
         records = [(first + place, *change) for place, change in enumerate(changes)]
-        value = {"role": "controller", "end_offset": ROLLBACK_BASE + zookeeper.end, "digest": "", "records": records}
+        value = {
+            "role": "controller",
+            "end_offset": self._zookeeper_base + zookeeper.end,
+            "digest": "",
+            "records": records,
+        }
         return event._replace(f=ev.MetadataApplied.F, node=min(self._ensemble), value=value)
 
 

@@ -109,11 +109,12 @@ class ProcedureData(ProcedureChecker):
         self.compared(KEEPS_DATA, len(writes))
         claim.count(Count.READ_BACK, len(writes) - len(missing))
         # A new leader's high watermark may lag, so only a later record proves that the read has passed a write.
-        if missing and missing[-1] is writes[-1]:
+        passed = max((write.index for write in writes if write.records[0] in present), default=-1)
+        if missing and missing[0].index > passed:
             self.gap(f"the final read of {read.key} lacks its last records, which may be lost or not yet readable")
             return
         by_cause: dict[Cause, list[ev.Produce]] = {}
-        for write in missing:
+        for write in (write for write in missing if write.index < passed):
             losses = [loss for loss in self._losses if any(entry.record == write.records[0] for entry in loss.entries)]
             by_cause.setdefault(self._cause(losses), []).append(write)
         for cause, lost in by_cause.items():

@@ -9,6 +9,7 @@ import contextlib
 import textwrap
 from collections.abc import Iterable
 from dataclasses import replace
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 import click
@@ -24,7 +25,7 @@ from fencepost.harness.cli.options import (
     pools,
     refuse,
 )
-from fencepost.harness.cli.values import FLAG, Choice, IntRange, Name, Text
+from fencepost.harness.cli.values import FLAG, PATH, Choice, IntRange, Name, Text
 from fencepost.histories.errors import EXIT_CODES, EXIT_VALID, InputError
 from fencepost.histories.suggestions import did_you_mean
 
@@ -50,6 +51,17 @@ def _listing(title: str, names: Iterable[str]) -> str:
 
 #: The shared options that have other defaults here.
 _OWN = ("kafka_version", "brokers")
+#: The options that need the table of failures.
+_OF_TABLE = (
+    "must_survive",
+    "must_stay_writable",
+    "rows",
+    "permanent",
+    "not_a_store",
+    "volume_size",
+    "patch",
+    "reassignment",
+)
 _LISTS = f"{_listing('Rows', ROWS)}\n\n{_listing('Facts', FactName)}"
 
 
@@ -58,6 +70,8 @@ class AdviseOptions(SimulationOptions):
     must_stay_writable: tuple[str, ...]
     rows: tuple[str, ...]
     show_input: bool
+    planned: tuple[Path, ...]
+    must_roll_back: bool
     assume: tuple[str, ...]
     permanent: tuple[str, ...]
     not_a_store: tuple[str, ...]
@@ -114,6 +128,13 @@ class AdviseOptions(SimulationOptions):
 @Option("--patch", FLAG, "Print the needed changes as a diff for `git apply`. No file is changed.")
 @Option("--reassignment", FLAG, "Print the JSON for kafka-reassign-partitions that existing topics need.")
 @Option("--kafka-version", Text("X.Y"), "Your release of Kafka.", "as your files say, else 4.0, or 3.9 with ZooKeeper")
+@Option(
+    "--planned",
+    PATH,
+    "Rehearse the roll from your files to these instead. Exit with 1 if a step does harm.",
+    multiple=True,
+)
+@Option("--must-roll-back", FLAG, "With --planned: exit with 1 also if today's files cannot be restored after a step.")
 @Option("--migration", FLAG, "Assess a migration to KRaft instead: each step's time, worst crash and rollback.")
 @Option("--partitions", IntRange(1, 1000), "With --migration: number of partitions.", "1000")
 @Option("--topics", IntRange(1, 100), "With --migration: number of topics.", "a tenth of the partitions")
@@ -134,6 +155,7 @@ def advise(options: AdviseOptions) -> int:
     fencepost advise --server-properties server.properties
     fencepost advise --cluster-file compose.yaml --must-survive broker,disk
     fencepost advise --cluster-file values.yaml --patch | git apply
+    fencepost advise --cluster-file today/ --planned planned/
     helm template shop ./chart | fencepost advise --cluster-file -
     fencepost advise --bootstrap-server localhost:9092 --format markdown
     fencepost advise --server-properties server.properties --migration --partitions 4000
@@ -142,7 +164,9 @@ def advise(options: AdviseOptions) -> int:
     change, then lists the failures, mildest first. The exit code is 1 if any row loses data, unless --must-survive or
     --must-stay-writable names the rows that count.
     """
-    from fencepost.harness.cli.commands import advise_input, migration_advice
+    from fencepost.harness.advice.planned.migration_progress import is_in_progress
+    from fencepost.harness.cli.commands import advise_input, migration_advice, planned_advice
+    from fencepost.harness.cli.configuration_files import describe_cluster
     from fencepost.harness.cli.run_spec import build_spec
 
     form = "json" if options.as_json else options.form
@@ -160,6 +184,10 @@ def advise(options: AdviseOptions) -> int:
         )
     if not options.migration:
         refuse(("partitions", "topics"), "use it with --migration")
+    if options.planned:
+        return _advise_planned(options, form)
+    refuse(("must_roll_back",), "use it with --planned")
+    if not options.migration:
         return _advise_failures(options, form)
     refuse(
         (
@@ -175,12 +203,37 @@ def advise(options: AdviseOptions) -> int:
         "cannot be used with --migration, which has no table",
     )
     counts = migration_advice.numbers(options.partitions, options.topics)
-    migration_advice.check_files(options)
+    description = describe_cluster(options)
+    if is_in_progress(description):
+        return planned_advice.print_progress(description, form, options.junit)
+    migration_advice.check_files(options, description)
     options = replace(options, mode="migration", profile=options.profile or "kafka-defaults")
-    asked = build_spec(options.first, options, lists_preconditions=True)
+    asked = build_spec(options.first, options, lists_preconditions=True, description=description)
     return migration_advice.advise_migration(
         asked, *counts, options.jobs, form, options.dask, options.junit, advise_input.example_of(options, asked)
     )
+
+
+def _advise_planned(options: AdviseOptions, form: str) -> int:
+    from fencepost.harness.advice.planned.rehearsal import rehearse
+    from fencepost.harness.cli.commands import planned_advice
+    from fencepost.harness.cli.configuration_files import describe_cluster
+    from fencepost.harness.results.runs.store import check_store
+    from fencepost.harness.results.terminal.junit import remove_junit
+    from fencepost.harness.results.terminal.progress import Progress
+
+    refuse(
+        (*_OF_TABLE, "show_input", "migration", "bootstrap_server", "mode"),
+        "cannot be used with --planned, which compares files, and whose exit code is its gate",
+    )
+    change = planned_advice.read_change(
+        options.first, options, describe_cluster(options), options.planned, _vouched(options)
+    )
+    check_store(options.store)
+    remove_junit(options.junit)
+    with pools(options.dask, options.jobs) as make_pool, Progress() as watch:
+        rehearsal = rehearse(change, options.must_roll_back, options.jobs, make_pool, watch)
+    return planned_advice.print_rehearsal(rehearsal, options, form)
 
 
 def _advise_failures(options: AdviseOptions, form: str) -> int:
@@ -189,8 +242,9 @@ def _advise_failures(options: AdviseOptions, form: str) -> int:
     from fencepost.harness.advice.cluster.deployment import deployment_of
     from fencepost.harness.advice.failures.stalls import measure_stalls
     from fencepost.harness.advice.fixes.remedies import remedies_of, with_fitting_limits
-    from fencepost.harness.cli.commands import advise_input, advise_output, advise_patch, shrink_output
-    from fencepost.harness.cli.configuration_files import named
+    from fencepost.harness.advice.planned import migration_progress
+    from fencepost.harness.cli.commands import advise_input, advise_output, advise_patch, planned_advice, shrink_output
+    from fencepost.harness.cli.configuration_files import describe_cluster, named
     from fencepost.harness.cli.run_spec import build_spec
     from fencepost.harness.results.runs.cluster_under_test import cluster_under_test
     from fencepost.harness.results.runs.store import check_store
@@ -204,7 +258,16 @@ def _advise_failures(options: AdviseOptions, form: str) -> int:
     is_short = form == "text" and not options.verbose
 
     # Read the cluster. The spec is the input of its simulation, here without any random settings.
-    asked = build_spec(options.first, options, each_topic=True, prints_notes=not is_short, any_release=True)
+    description = describe_cluster(options)
+    progress = migration_progress.progress_of(description) if migration_progress.is_migrating(description) else None
+    if progress and migration_progress.has_both_modes(description):
+        refuse(_OF_TABLE, "the files are those of a migration in progress, which has no table; use --migration")
+        return planned_advice.print_progress(description, form, options.junit)
+    if progress:
+        description.release = description.release or migration_progress.MIGRATING_RELEASE
+    asked = build_spec(
+        options.first, options, each_topic=True, prints_notes=not is_short, any_release=True, description=description
+    )
     asked = _without_retention(asked)
     given = asked.configuration
     assert given is not None
@@ -243,7 +306,9 @@ def _advise_failures(options: AdviseOptions, form: str) -> int:
     # Turn the proposed changes into edits of the user's files and a reassignment, and print the answer.
     advice = with_fitting_limits(advice)
     remedies = remedies_of(advice, advise_patch.given_input(given, options.producer_properties))
-    answer = advise_output.Answer(advice, asked, cluster, times=times, remedies=remedies, stalls=stalls)
+    answer = advise_output.Answer(
+        advice, asked, cluster, times=times, remedies=remedies, stalls=stalls, migration=progress
+    )
     if options.patch:
         advise_patch.print_patch(answer)
     elif options.reassignment:

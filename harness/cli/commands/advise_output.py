@@ -18,6 +18,7 @@ from fencepost.harness.advice.cluster_files.described.facts import NotApplied
 from fencepost.harness.advice.cluster_files.described.placement import weak_lines
 from fencepost.harness.advice.failures.stalls import Stalls
 from fencepost.harness.advice.fixes.remedies import Remedies
+from fencepost.harness.advice.planned.migration_progress import MigrationProgress
 from fencepost.harness.advice.results.rows import ROWS
 from fencepost.harness.advice.results.table import verdict_of
 from fencepost.harness.advice.wording import words
@@ -61,6 +62,7 @@ class Answer:
     remedies: the proposed changes as edits of the user's files, and as a reassignment of partitions.
     times: the factor by which the simulation shortened the cluster's times.
     stalls: how long an open transaction or a rebalance stops consumers; None if that was not measured.
+    migration: set if the files have a migration enabled.
     """
 
     advice: Advice
@@ -69,6 +71,7 @@ class Answer:
     times: int
     remedies: Remedies
     stalls: Stalls | None = None
+    migration: MigrationProgress | None = None
 
     @property
     def without_effect(self) -> list[str]:
@@ -79,7 +82,12 @@ class Answer:
     def summary(self) -> Summary:
         """What to do."""
         of_lines = [remark for remark in self.without_effect if remark in self.asked.notes]
-        return summary_of(self.advice, of_lines, self.remedies, self.without_effect[len(of_lines) :], self.times)
+        others = [*self.without_effect[len(of_lines) :], *(self.migration.obstacles if self.migration else ())]
+        summary = summary_of(self.advice, of_lines, self.remedies, others, self.times)
+        if self.migration is None:
+            return summary
+        warning = f"a migration to KRaft is in progress; --migration checks its step {self.migration.next_step}"
+        return replace(summary, warnings=(warning, *summary.warnings))
 
     def first_sections(self) -> list[Section]:
         """Return the headline with the needed changes, and the gates."""

@@ -14,10 +14,11 @@ from pathlib import Path
 
 from fencepost.harness.advice.assessing import migration
 from fencepost.harness.advice.cluster.example import ExampleCluster
+from fencepost.harness.advice.cluster_files.described.description import Description
 from fencepost.harness.advice.wording import migration_words
 from fencepost.harness.advice.wording.migration_words import WORDS, basis, sizes, totals, worst
 from fencepost.harness.cli.commands.advise_output import escaped
-from fencepost.harness.cli.configuration_files import describe_cluster, mode_of_nodes
+from fencepost.harness.cli.configuration_files import mode_of_nodes
 from fencepost.harness.cli.given import ClusterOptions
 from fencepost.harness.cli.options import (
     pools,
@@ -39,11 +40,11 @@ _PARTITIONS_PER_TOPIC = 10
 _NOT_READY = "NOT READY: Kafka refuses to migrate this configuration"
 
 
-def check_files(options: ClusterOptions) -> None:
+def check_files(options: ClusterOptions, description: Description) -> None:
     """Raise InputError for a cluster that is in KRaft mode already."""
     if options.mode not in (None, "migration"):
         raise InputError(f"--mode {options.mode}: leave it out with --migration, which is a mode of its own")
-    nodes = describe_cluster(options).nodes
+    nodes = description.nodes
     if mode_of_nodes(nodes) == "kraft":
         first_file, _ = nodes[0]
         raise InputError(

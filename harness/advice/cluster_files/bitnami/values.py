@@ -30,6 +30,7 @@ from fencepost.harness.advice.cluster_files.described.facts import (
     FactName,
     unread,
 )
+from fencepost.harness.advice.cluster_files.described.identities import NodeIdentity
 from fencepost.harness.advice.cluster_files.described.images import release_in
 from fencepost.harness.advice.cluster_files.described.machines import Disk, Site
 from fencepost.harness.advice.cluster_files.described.scheduling import in_kubernetes, labels_at, one_per_machine
@@ -90,6 +91,10 @@ def cluster_of(chart: Chart, source: str) -> Description:
     if all(member.roles == "controller" for member in members):
         raise PropertyError(f"{source}: these values give no broker; set broker.replicaCount")
     description.nodes = counted_nodes(source, members)
+    if cluster_id := text_at(values, "clusterId") or text_at(values, "kraft", "clusterId"):
+        description.identities.append(
+            NodeIdentity(source, cluster_id=Property("clusterId", str(cluster_id), cluster_id.origin))
+        )
     # Nodes without process.roles are in ZooKeeper mode.
     if not members[0].roles:
         _add_zookeeper(values, source, chart.has_groups, description)

@@ -103,6 +103,7 @@ class Description:
     is_reported: running brokers reported the settings of `nodes`, so they are in effect.
     facts: what the readers found about storage, the ensemble and reassignments.
     identities: those of the nodes, unless a chart or an operator assigns them.
+    volume_sources: each service of Compose -> the volumes and folders that it mounts.
     sites: where the nodes run, unless only their addresses show it.
     unread_zookeeper_file: without those, such a file in a given folder.
     groups: where the files configure the nodes; a report of a running cluster has none.
@@ -130,6 +131,7 @@ class Description:
     platform: Platform = Platform.UNKNOWN
     facts: list[Fact] = field(default_factory=list)
     identities: list[NodeIdentity] = field(default_factory=list)
+    volume_sources: dict[str, frozenset[str]] = field(default_factory=dict)
     sites: list[Site] = field(default_factory=list)
     zookeeper_files: list[list[Property]] = field(default_factory=list)
     unread_zookeeper_file: str | None = None

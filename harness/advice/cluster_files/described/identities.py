@@ -82,7 +82,7 @@ def cluster_facts(nodes: Sequence[NodeIdentity], ensemble: Iterable[str] = ()) -
         _of_ids(nodes),
         _of_cluster_ids(nodes),
         _of_chroots(connects),
-        _of_servers(connects, set(map(_host, ensemble))),
+        _of_servers(connects, set(map(short_host, ensemble))),
         _of_servers(bootstraps, set()),
     )
     return [fact for facts in kinds if (fact := next(facts, None))]
@@ -150,14 +150,14 @@ def _of_chroots(connects: Sequence[tuple[str, Property]]) -> Iterator[Fact]:
             yield refuted(FactName.CLUSTER, finding, other.origin, "use one chroot")
 
 
-def _host(address: str) -> str:
+def short_host(address: str) -> str:
     """Return the host without its domain, so that zk and zk.svc are equal. The parts of an IP address are no domain."""
     return re.sub(r"\.(?!\d).*", "", re.sub(r"(?::\d+)+(?:[:;][^\]]*)?$", "", address.lower()))
 
 
 def _of_servers(lists: Sequence[tuple[str, Property]], ensemble: set[str]) -> Iterator[Fact]:
     """Yield a fact for two lists of servers that no other list connects."""
-    hosts = {item: set(map(_host, zookeeper_servers(item.value))) for _, item in lists}
+    hosts = {item: set(map(short_host, zookeeper_servers(item.value))) for _, item in lists}
     for (first, own), (second, other) in combinations(lists, 2):
         both = hosts[own] | hosts[other]
         if any(servers & hosts[own] and servers & hosts[other] for servers in (ensemble, *hosts.values())):

@@ -96,9 +96,10 @@ def read_compose(files: Sequence[Source], env_files: Sequence[Path], home: Path 
     ]
     for service, properties in members:
         _add_nodes(service, properties, source, description)
-    if not values_of(members[0].properties).get("process.roles"):  # ZooKeeper mode
-        read_ensemble([_zookeeper(service) for service in ensemble], members[0].properties, description)
+    if on_zookeeper := [properties for _, properties in members if not values_of(properties).get("process.roles")]:
+        read_ensemble([_zookeeper(service) for service in ensemble], on_zookeeper[0], description)
     description.facts += missing_voters(description.identities)
+    description.volume_sources = {service.name: service.volume_sources for service in (*started, *ensemble)}
     description.release = oldest_release(service for service, _ in members)
     for service in services:
         scripted = with_scripts(service, description)
@@ -264,13 +265,16 @@ def _is_split(largest: list[_KafkaService], members: list[_KafkaService]) -> boo
 
 
 def _quorum_of(member: _KafkaService) -> set[str]:
-    """Return the hosts of a node's controllers, or those of its ZooKeeper servers with the chroot."""
+    """Return the hosts of a node's controllers, and those of its ZooKeeper servers with the chroot."""
     values = values_of(member.properties)
-    if not values.get("process.roles"):
-        connect = values["zookeeper.connect"]
-        return {host + chroot_of(connect) for host in hosts_of(connect)}
+    connect = values.get("zookeeper.connect", "")
+    zookeepers = {host + chroot_of(connect) for host in hosts_of(connect)}
+    is_migrating = values.get("zookeeper.metadata.migration.enable", "").lower() == "true"
+    if not values.get("process.roles") and not is_migrating:
+        return zookeepers
     voters = values.get("controller.quorum.voters") or values.get("controller.quorum.bootstrap.servers", "")
-    return {member.service.name if host in ("localhost", "127.0.0.1") else host for host in hosts_of(voters)}
+    controllers = {member.service.name if host in ("localhost", "127.0.0.1") else host for host in hosts_of(voters)}
+    return controllers | zookeepers if is_migrating else controllers
 
 
 def _broker_count(members: list[_KafkaService]) -> int:

@@ -65,6 +65,7 @@ def _container(service: Service, project: ComposeProject, is_swarm: bool) -> Com
         slot=yaml_slot(keys, ("environment",), Syntax.MAP),
         memory_limit=limit and replace(limit, value=in_binary_units(limit.value)),
         mounts=project.mounted_files(service),
+        volume_sources=frozenset(str(mount.source) for mount in service.volumes if not _IS_A_FILE.search(mount.target)),
         missing_files=[(file.origin, file.path) for file in service.missing_files],
         inactive_profiles=() if project.is_active(service) else tuple(map(str, service.texts_at("profiles"))),
     )

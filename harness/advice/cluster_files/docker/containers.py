@@ -79,6 +79,7 @@ class ComposeService:
 
     Only Compose has these:
     mounts: path in the container -> path on the host.
+    volume_sources: the volumes and folders that it mounts.
     missing_files: (where it is named, its path) of each env_file that is not there.
     inactive_profiles: it does not start, because it needs one of these.
     """
@@ -95,6 +96,7 @@ class ComposeService:
     slot: Slot | None
     memory_limit: Property | None = None
     mounts: dict[str, Path] = field(default_factory=dict)
+    volume_sources: frozenset[str] = frozenset()
     missing_files: list[tuple[str, Path]] = field(default_factory=list)
     inactive_profiles: tuple[str, ...] = ()
 

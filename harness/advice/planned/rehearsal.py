@@ -1,0 +1,171 @@
+"""Simulates a planned change: as it is, with a crash at each step, and with a return to today's files."""
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field
+from enum import StrEnum
+from typing import NamedTuple
+
+from fencepost.checkers.core.decision import INVALID, UNKNOWN, VALID
+from fencepost.checkers.core.gaps import GapKind
+from fencepost.checkers.kafka.procedures.course import STEP_KEY
+from fencepost.checkers.kafka.procedures.data import KEEPS_DATA, KEEPS_OFFSETS
+from fencepost.checkers.kafka.procedures.outcome import NO_SPLIT, STEP_ENDS, WORKS
+from fencepost.harness.advice.planned.change import PlannedChange
+from fencepost.harness.results.runs.run import run
+from fencepost.harness.runtime.pool import MakePool
+from fencepost.harness.runtime.progress_listener import ProgressListener
+from fencepost.harness.runtime.workers import Workers
+from fencepost.harness.simulation.spec import RunSpec, config_of
+from fencepost.histories.vocabulary import ClusterHealth, Injected
+from fencepost.model.procedures.steps import Action, Condition, Step
+from fencepost.nemesis.core.events import STEP
+from fencepost.nemesis.core.faults import Fault, Trigger
+
+
+class Harm(StrEnum):
+    """What the cluster does at a step, the gravest first."""
+
+    SPLITS = "splits"
+    LOSES_DATA = "loses data"
+    STAYS_DOWN = "stays down"
+    NO_RETURN = "cannot go back"
+
+
+_HARMS = {
+    NO_SPLIT.name: Harm.SPLITS,
+    KEEPS_DATA.name: Harm.LOSES_DATA,
+    KEEPS_OFFSETS.name: Harm.LOSES_DATA,
+    WORKS.name: Harm.STAYS_DOWN,
+    STEP_ENDS.name: Harm.STAYS_DOWN,
+}
+
+
+class StepFailure(NamedTuple):
+    """A run that went wrong. crashed: the node that crashed in it, if any."""
+
+    step: int
+    harm: Harm
+    message: str
+    spec: RunSpec
+    crashed: int | None
+
+
+class _Outcome(NamedTuple):
+    failure: StepFailure | None = None
+    gaps: Sequence[str] = ()
+    has_crashed: bool = False
+    #: Groups of servers that could each elect a leader at some time.
+    rivals: Sequence[Sequence[int]] = ()
+
+
+@dataclass(slots=True)
+class Rehearsal:
+    """The results. Crashes are tried only if the roll itself works, and so is the way back."""
+
+    change: PlannedChange
+    must_roll_back: bool
+    failures: list[StepFailure] = field(default_factory=list)
+    gaps: list[str] = field(default_factory=list)
+    notes: list[str] = field(default_factory=list)
+    #: step -> the number of crashes that were injected at it
+    crashes: dict[int, int] = field(default_factory=dict)
+    runs: int = 0
+
+    @property
+    def decisive(self) -> StepFailure | None:
+        """The first failure that fails the gate."""
+        return next(
+            (failure for failure in self.failures if self.must_roll_back or failure.harm is not Harm.NO_RETURN), None
+        )
+
+    @property
+    def verdict(self) -> str:
+        """Whether the change is safe."""
+        return INVALID if self.decisive or self.change.contradictions else UNKNOWN if self.gaps else VALID
+
+
+def _simulate(spec: RunSpec) -> _Outcome:
+    result = run(spec, is_one_of_many=True)
+    crashed = next((event.nodes[0] for event in result.events if isinstance(event, Injected) and not event.error), None)
+    failures = [
+        StepFailure(
+            int(str(violation.key).removeprefix(STEP_KEY)), _HARMS[violation.rule], violation.message, spec, crashed
+        )
+        for checked in result.results
+        for violation in checked.violations
+    ]
+    if failures:
+        return _Outcome(
+            min(failures, key=lambda failure: (list(Harm).index(failure.harm), failure.step)), (), crashed is not None
+        )
+    gaps = [gap.message for gap in result.gaps if gap.kind is not GapKind.NO_FAULT]
+    rivals = [side for event in result.events if isinstance(event, ClusterHealth) for side in event.rival_majorities]
+    return _Outcome(None, gaps, crashed is not None and not gaps, rivals)
+
+
+def _crashes(change: PlannedChange, whole: RunSpec) -> Iterator[tuple[int, RunSpec]]:
+    """Yield a step and a run for each role that can crash at it. The node is back after three sessions."""
+    config = config_of(whole)
+    session_us = (
+        config.kafka.broker_session_timeout_us if whole.mode == "kraft" else config.zookeeper_session_timeout_us
+    )
+    roles = ["active-controller", "standby-controller" if whole.mode == "kraft" else "zookeeper-leader"]
+    for number, step in change.steps.items():
+        others = [broker for broker in whole.shape.broker_ids() if broker not in tuple(step.nodes)]
+        crashes = [(target, 0) for target in (*roles, *(f"node {broker}" for broker in others[:1]))]
+        # The step's own node crashes as it stops, or just after its start.
+        crashes.append((f"node {step.nodes[0]}", session_us // 9 if step.action in (Action.START, Action.ADD) else 0))
+        for target, delay_us in crashes:
+            trigger = Trigger(f"{STEP}{number}", delay_us=delay_us)
+            yield number, whole.with_schedule([Fault("kill", 3 * session_us, at_point=trigger, target=target, draws=0)])
+
+
+def _returns(change: PlannedChange) -> Iterator[tuple[int, RunSpec]]:
+    """Yield the last step of each move, and a run that goes back from there."""
+    # Once a controller has ended a migration, the old file starts but writes to ZooKeeper no more.
+    wait = [Step(Action.WAIT, until=Condition.DUAL_WRITES)] if change.roll.has_dual_writes_today else []
+    for done in (change.moves[: count + 1] for count in range(len(change.moves))):
+        forward = [step for move in done for step in move.steps]
+        back = [step for move in reversed(done) for step in move.undo]
+        yield list(change.steps)[len(forward) - 1], change.spec_with([*forward, *back, *wait])
+
+
+def rehearse(
+    change: PlannedChange, must_roll_back: bool, jobs: int, make_pool: MakePool, watch: ProgressListener
+) -> Rehearsal:
+    """Simulate the change, in so many processes."""
+    rehearsal = Rehearsal(change, must_roll_back, gaps=list(change.doubts), notes=list(change.notes))
+    if not change.moves:
+        rehearsal.gaps.append("the planned files change no node's settings, so nothing was rehearsed")
+        return rehearsal
+    whole = change.spec_with(list(change.steps.values()))
+
+    def outcomes(doing: str, cases: Sequence[tuple[int, RunSpec]]) -> Iterator[tuple[int, _Outcome]]:
+        watch.begin(doing, "runs", len(cases))
+        for index, result in enumerate(workers.run(spec for _, spec in cases)):
+            outcome = result or _Outcome(gaps=["a worker process died"])
+            rehearsal.runs += 1
+            rehearsal.gaps += [gap for gap in outcome.gaps if gap not in rehearsal.gaps]
+            watch.at(index + 1)
+            yield cases[index][0], outcome
+
+    with Workers(_simulate, jobs, make_pool) as workers:
+        ((_, plain),) = outcomes("rolling", [(0, whole)])
+        if plain.failure or plain.gaps:
+            rehearsal.failures += filter(None, [plain.failure])
+            return rehearsal
+        for step, outcome in outcomes("crashing a node at each step", list(_crashes(change, whole))):
+            rehearsal.crashes[step] = rehearsal.crashes.get(step, 0) + outcome.has_crashed
+            if outcome.failure and all(failure.step != step for failure in rehearsal.failures):
+                rehearsal.failures.append(outcome.failure._replace(step=step))
+        for step, outcome in outcomes("going back from each step", list(_returns(change))):
+            if outcome.failure:
+                rehearsal.failures.append(outcome.failure._replace(step=step, harm=Harm.NO_RETURN))
+    added = {node for step in change.steps.values() if step.action is Action.ADD for node in step.nodes}
+    if not rehearsal.decisive and any(added.issuperset(side) for side in plain.rivals):
+        rehearsal.gaps.append("with another timing the new servers can elect a leader alone; add one at a time")
+    elif plain.rivals and not rehearsal.decisive:
+        rehearsal.notes.append("for a while there are two majorities, which a network partition can split")
+    if not any(rehearsal.crashes.values()):
+        rehearsal.gaps.append("no node could be crashed at any step")
+    return rehearsal

@@ -1,0 +1,207 @@
+"""The steps by which a deployment gets from today's nodes to the planned ones, and back.
+
+- On hosts, new nodes start first. Then the changed ones restart one at a time: ZooKeeper, controllers, brokers.
+- Kubernetes does the same from the highest ordinal down, and first removes the pods that are no longer wanted.
+- Compose recreates all changed containers at once.
+"""
+
+from collections.abc import Collection, Iterator, Sequence
+from dataclasses import replace
+from itertools import groupby
+from typing import NamedTuple
+
+from fencepost.harness.advice.cluster_files.described.description import Platform
+from fencepost.harness.advice.cluster_files.described.storage import DIRECTORY_SETTINGS
+from fencepost.harness.advice.planned.nodes import DeployedNode, Nodes
+from fencepost.harness.simulation.spec import RunSpec
+from fencepost.histories.tiered_storage import STORE_ID
+from fencepost.model.configuration.shape import FIRST_CONTROLLER_ID, FIRST_ZOOKEEPER_ID
+from fencepost.model.procedures.settings import (
+    ALL_ZOOKEEPERS,
+    BOOTSTRAP_SERVERS,
+    CONNECT,
+    MIGRATION,
+    ROLES,
+    VOTERS,
+)
+from fencepost.model.procedures.steps import Action, Changes, Condition, Role, Step
+
+FOLDER_SETTINGS = (*DIRECTORY_SETTINGS, "dataDir", "dataLogDir")
+_ORDER = (Role.ZOOKEEPER, Role.CONTROLLER, Role.COMBINED, Role.BROKER)
+
+
+class Move(NamedTuple):
+    """Steps that the deployment takes without a break, and those that bring today's files back."""
+
+    steps: Sequence[Step]
+    undo: Sequence[Step]
+
+
+class Roll:
+    """Compares the nodes.
+
+    spec: today's cluster.
+    fixed: the settings that options give to all nodes.
+    ids: the name of each node -> its id in the simulation.
+    """
+
+    def __init__(self, today: Nodes, planned: Nodes, spec: RunSpec, fixed: Collection[str]) -> None:
+        self._today, self._planned, self._spec, self._fixed = today, planned, spec, fixed
+        self._all = {**planned, **today}
+        self.ids: dict[str, int] = {}
+        shape = spec.shape
+        controllers = () if spec.mode == "zk" else shape.controller_ids()
+        # The controllers of a migration exist from the start.
+        self._number(self._all if spec.mode == "migration" else today, (Role.CONTROLLER, Role.COMBINED), controllers)
+        self._number(today, (Role.BROKER,), [broker for broker in shape.broker_ids() if broker not in controllers])
+        self._number(today, (Role.ZOOKEEPER,), shape.zookeeper_ids())
+        self._existing = set(self.ids)
+        for name in (*planned, *(name for node in self._all.values() for name in node.lists.get(VOTERS, ()))):
+            self._id(name)
+
+    def _number(self, nodes: Nodes, roles: Sequence[Role], node_ids: Sequence[int]) -> None:
+        names = [name for name, node in nodes.items() if node.role in roles]
+        names.sort(key=lambda name: (nodes[name].node_id is None, nodes[name].node_id))
+        self.ids |= dict(zip(names, node_ids, strict=False))
+
+    def _id(self, name: str) -> int:
+        if name not in self.ids:
+            node = self._all.get(name, DeployedNode(Role.CONTROLLER))
+            first = {Role.ZOOKEEPER: FIRST_ZOOKEEPER_ID, Role.CONTROLLER: FIRST_CONTROLLER_ID}.get(node.role, 1)
+            own = [node.node_id] if node.node_id is not None and node.node_id < STORE_ID else []
+            self.ids[name] = next(free for free in (*own, *range(first, STORE_ID)) if free not in self.ids.values())
+        return self.ids[name]
+
+    def _file(self, node: DeployedNode) -> dict[str, str | None]:
+        """Return a node's settings, with None for each that only others have."""
+        is_zookeeper = node.role is Role.ZOOKEEPER
+        alike = [
+            other
+            for other in (*self._today.values(), *self._planned.values())
+            if (other.role is Role.ZOOKEEPER) == is_zookeeper
+        ]
+        names = {name for other in alike for name in (*other.settings, *other.lists)}
+        names.update(() if is_zookeeper else (VOTERS, BOOTSTRAP_SERVERS, MIGRATION))
+        values = dict(node.settings)
+        for name, servers in node.lists.items():
+            values[name] = ",".join(str(self._id(server)) for server in servers) + (
+                node.chroot if name == CONNECT else ""
+            )
+        return {name: values.get(name) for name in sorted(names) if name not in self._fixed}
+
+    def first_files(self) -> dict[int, Changes]:
+        """Return the files with which the simulation starts: today's, or in a migration those before it."""
+        files = {self.ids[name]: self._file(node) for name, node in self._today.items()}
+        for name, node in self._today.items():
+            if self._spec.mode == "migration" and node.role is not Role.ZOOKEEPER:
+                file = files[self.ids[name]]
+                file |= {ROLES: None, MIGRATION: None} if node.role is Role.BROKER else {MIGRATION: "true"}
+                file[CONNECT] = file.get(CONNECT) or ALL_ZOOKEEPERS
+        return dict(files)
+
+    def steps_until_today(self) -> Iterator[Step]:
+        """Yield the steps of a migration that today's files have taken already."""
+        if self._spec.mode != "migration":
+            return
+        controllers = {self.ids[name]: node for name, node in self._today.items() if node.role is Role.CONTROLLER}
+        brokers = {self.ids[name]: node for name, node in self._today.items() if node.role is Role.BROKER}
+        joined = tuple(broker for broker, node in brokers.items() if node.settings.keys() & {ROLES, MIGRATION})
+        if controllers:
+            yield Step(Action.START, tuple(controllers), until=Condition.LEADER)
+        if joined:
+            yield Step(Action.RESTART, joined, {MIGRATION: "true"})
+        if len(joined) == len(brokers):
+            yield Step(Action.WAIT, until=Condition.DUAL_WRITES)
+        for node_id, node in (brokers | controllers).items():
+            if ROLES in node.settings and (node_id in brokers or MIGRATION not in node.settings):
+                yield Step(Action.RESTART, (node_id,), self._file(node))
+
+    @property
+    def has_dual_writes_today(self) -> bool:
+        """Whether the quorum has taken over, and no controller's file ends the migration."""
+        return any(step.until is Condition.DUAL_WRITES for step in self.steps_until_today()) and all(
+            MIGRATION in node.settings for node in self._today.values() if node.role is Role.CONTROLLER
+        )
+
+    def moves(self, platform: Platform, restarts_all: bool) -> list[Move]:
+        """Return the roll. restarts_all: Kafka's nodes restart even if their settings stay, as for a new image."""
+        today, planned = self._today, self._planned
+        names = sorted(self._all, key=self._id, reverse=platform is Platform.KUBERNETES)
+        names.sort(key=lambda name: _ORDER.index(self._all[name].role))
+        changed = [
+            name
+            for name in names
+            if name in today
+            and name in planned
+            and (self.changed_settings(name) or (restarts_all and today[name].role is not Role.ZOOKEEPER))
+        ]
+        new = groupby(
+            (name for name in names if name not in today), lambda name: (planned[name].role, self._file(planned[name]))
+        )
+        additions = [self._addition(list(alike)) for _, alike in new]
+        leaving = [(self.ids[name],) for name in reversed(names) if name not in planned]
+        removals = [Move([Step(Action.STOP, node)], [Step(Action.START, node)]) for node in leaving]
+        restarts = [Move(self._restart(name, today, planned), self._restart(name, planned, today)) for name in changed]
+        if platform is Platform.COMPOSE:
+            moves, stopped = [*removals, *additions, *restarts], tuple(self.ids[name] for name in changed)
+            steps = _at_once([step for move in moves for step in move.steps], stopped)
+            undo = [step for move in additions for step in move.undo]
+            undo += _at_once([step for move in (*removals, *restarts) for step in move.undo], stopped)
+            return [Move(steps, undo)] if moves else []
+        return (
+            [*removals, *additions, *restarts]
+            if platform is Platform.KUBERNETES
+            else [*additions, *restarts, *removals]
+        )
+
+    def changed_settings(self, name: str) -> list[str]:
+        """Return the names of the settings that change on a node, simulated or not."""
+        if name not in self._today or name not in self._planned:
+            return []
+        old, new = ({**nodes[name].others, **self._file(nodes[name])} for nodes in (self._today, self._planned))
+        return sorted(setting for setting in old.keys() | new.keys() if old.get(setting) != new.get(setting))
+
+    def _addition(self, names: Sequence[str]) -> Move:
+        node, node_ids = self._planned[names[0]], tuple(sorted(self.ids[name] for name in names))
+        file = self._file(node)
+        step = (
+            Step(Action.START, node_ids, file)
+            if names[0] in self._existing
+            else Step(Action.ADD, node_ids, file, node.role)
+        )
+        drain = [Step(Action.DRAIN, node_ids)] if "broker" in node.role else []
+        return Move([step], [*drain, Step(Action.REMOVE, node_ids)])
+
+    def _restart(self, name: str, before: Nodes, after: Nodes) -> list[Step]:
+        old, new = self._file(before[name]), self._file(after[name])
+        restart = Step(
+            Action.RESTART, (self.ids[name],), {key: value for key, value in new.items() if old[key] != value}
+        )
+        if _keeps_folders(self._today[name], self._planned[name]):
+            return [restart]
+        return [replace(restart, action=Action.FORMAT), Step(Action.START, restart.nodes)]
+
+
+def _keeps_folders(today: DeployedNode, planned: DeployedNode) -> bool:
+    old, new = (
+        {
+            folder.strip().rstrip("/")
+            for name in FOLDER_SETTINGS
+            if name in node.others
+            for folder in node.others[name].split(",")
+        }
+        or {"the default"}
+        for node in (today, planned)
+    )
+    return old <= new
+
+
+def _at_once(steps: Sequence[Step], restarted: tuple[int, ...]) -> list[Step]:
+    """Return the steps with one stop of all restarted nodes before them, and without any wait."""
+    hasty = [Step(Action.STOP, restarted)] if restarted else []
+    for step in steps:
+        action = Action.START if step.action is Action.RESTART else step.action
+        hasty.append(
+            replace(step, action=action, until=Condition.STARTED) if action in (Action.START, Action.ADD) else step
+        )
+    return hasty

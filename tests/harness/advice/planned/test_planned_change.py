@@ -1,0 +1,169 @@
+"""`advise --planned`, and the files of a migration in progress."""
+
+import json
+from pathlib import Path
+
+import pytest
+
+SHARED = "log.dirs=/var/lib/kafka\noffsets.topic.replication.factor=1\n"
+ENSEMBLE = "zookeeper.connect=z1:2181,z2:2181,z3:2181/kafka\n"
+ENABLED = "zookeeper.metadata.migration.enable=true\n"
+SLOWER = "replica.lag.time.max.ms=40000\n"
+SOAK = pytest.mark.soak
+
+
+@pytest.fixture(autouse=True)
+def _in_folder(monkeypatch, tmp_path):
+    monkeypatch.chdir(tmp_path)
+
+
+def quorum(*voters: int) -> str:
+    listed = ",".join(f"{voter}@c{voter}:9093" for voter in voters)
+    return f"controller.quorum.voters={listed}\ncontroller.listener.names=CONTROLLER\n"
+
+
+def kraft(node: int, *voters: int) -> str:
+    own = "controller\nlisteners=CONTROLLER://:9093" if node in voters else "broker"
+    return f"{SHARED}node.id={node}\nprocess.roles={own}\n{quorum(*voters)}"
+
+
+def on_zookeeper(node: int) -> str:
+    return f"{SHARED}broker.id={node}\n{ENSEMBLE}"
+
+
+def hybrid(node: int) -> str:
+    return (
+        on_zookeeper(node)
+        + ENABLED
+        + quorum(3000)
+        + "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT\n"
+    )
+
+
+MIGRATING = kraft(3000, 3000) + ENSEMBLE + ENABLED
+SMALL = [kraft(1, 101), kraft(101, 101)]
+GROWN = [kraft(node, 101, 102, 103) for node in (1, 101, 102, 103)]
+
+
+def folder(name: str, files: list[str]) -> str:
+    Path(name).mkdir(exist_ok=True)
+    for index, text in enumerate(files):
+        Path(name, f"{index}.properties" if text.startswith(SHARED) else "values.yaml").write_text(text)
+    return name
+
+
+def rehearsed(command, today: list[str], planned: list[str], *options: str) -> tuple[int, dict]:
+    files = ("--cluster-file", folder("today", today), "--planned", folder("planned", planned))
+    code, printed, error = command("advise", *files, "--json", "--jobs=1", *options)
+    assert printed, error
+    return code, json.loads(printed)
+
+
+def test_a_harmless_change_passes_with_crashes(command):
+    code, answer = rehearsed(command, SMALL, [SMALL[0] + SLOWER, SMALL[1]])
+    assert (code, answer["failures"]) == (0, []), answer
+    assert [(step["action"], step["crashes"] > 1) for step in answer["steps"]] == [
+        ("restart node 1 (replica.lag.time.max.ms)", True)
+    ]
+
+
+def compose(*cluster_ids: str) -> list[str]:
+    def service(node: int, cluster_id: str) -> dict:
+        settings = dict(line.split("=") for line in kraft(node, 1).splitlines())
+        variables = {f"KAFKA_{name.upper().replace('.', '_')}": value for name, value in settings.items()}
+        return {
+            "image": "apache/kafka:4.0.0",
+            "environment": {**variables, "CLUSTER_ID": cluster_id},
+            "volumes": [f"./{node}:/var/lib/kafka"],
+        }
+
+    return [
+        json.dumps({"services": {f"c{node}": service(node, own) for node, own in enumerate(cluster_ids, 1)}}, indent=1)
+    ]
+
+
+def chart(controllers: int) -> list[str]:
+    return [f"image:\n  repository: bitnami/kafka\n  tag: 3.8.0\ncontroller:\n  replicaCount: {controllers}\n"]
+
+
+@pytest.mark.parametrize(
+    ("today", "planned", "step", "harm"),
+    [
+        pytest.param(SMALL, GROWN, 1, "splits", marks=SOAK, id="three static voters"),
+        pytest.param(chart(1), chart(3), 1, "splits", marks=SOAK, id="three pods"),
+        pytest.param(SMALL, [SMALL[0] + "log.dirs=/new\n", SMALL[1]], 1, "loses data", id="new folder"),
+        pytest.param(SMALL, [kraft(7, 101), SMALL[1]], 1, "stays down", id="new node id"),
+        pytest.param(compose("a", "a"), compose("a", "a", "b"), 1, "stays down", id="new cluster id"),
+        pytest.param(
+            [on_zookeeper(1)],
+            [on_zookeeper(1).replace("=z1", "=a,b,c,d,z1")],
+            1,
+            "splits",
+            marks=SOAK,
+            id="four ZooKeepers",
+        ),
+        pytest.param([on_zookeeper(1)], [kraft(1, 3000)], 4, "loses data", marks=SOAK, id="KRaft without a migration"),
+    ],
+)
+def test_a_harmful_change_fails_at_its_step(command, today, planned, step, harm):
+    code, answer = rehearsed(command, today, planned)
+    assert (code, [(failure["step"], failure["harm"]) for failure in answer["failures"][:1]]) == (1, [(step, harm)]), (
+        answer
+    )
+
+
+@SOAK
+def test_compose_recreates_its_containers_at_once(command):
+    today = compose("a", "a")
+    code, answer = rehearsed(
+        command, today, [compose("a", "a", "a")[0].replace('"CLUSTER_ID', '"KAFKA_NUM_PARTITIONS": 2, "CLUSTER_ID')]
+    )
+    assert (code, answer["steps"][0]["action"], answer["failures"]) == (0, "stop node 1 and node 2", []), answer
+
+
+@SOAK
+@pytest.mark.parametrize(("options", "expected"), [((), 0), (("--must-roll-back",), 1)])
+def test_files_alone_cannot_undo_the_take_over(command, options, expected):
+    code, answer = rehearsed(
+        command, [hybrid(1), on_zookeeper(2), MIGRATING], [hybrid(1), hybrid(2), MIGRATING], *options
+    )
+    assert (code, [failure["harm"] for failure in answer["failures"]]) == (expected, ["cannot go back"]), answer
+
+
+@SOAK
+def test_the_end_of_a_migration_cannot_go_back(command):
+    brokers = [kraft(1, 3000), kraft(2, 3000)]
+    code, answer = rehearsed(command, [*brokers, MIGRATING], [*brokers, kraft(3000, 3000)])
+    assert (code, "after step 6 the cluster cannot go back" in answer["headline"]) == (0, True), answer
+
+
+def test_another_volume_does_not_pass(command):
+    code, answer = rehearsed(command, compose("a", "a"), [compose("a", "a")[0].replace("./2:", "./new:")])
+    assert (code, "the change of a volume is not simulated" in answer["doubts"][0]) == (2, True)
+
+
+@pytest.mark.parametrize("added", ["", "ssl.key.password=hunter2\n"])
+def test_a_change_that_is_not_simulated_does_not_pass(command, added):
+    code, answer = rehearsed(command, SMALL, [SMALL[0] + added, SMALL[1]])
+    assert (code, "hunter2" in str(answer)) == (2, False)
+
+
+@pytest.mark.parametrize(
+    ("files", "next_step", "code", "phrase"),
+    [
+        ([on_zookeeper(1), on_zookeeper(2), MIGRATING], 2, 0, "READY"),
+        ([hybrid(1), hybrid(2), MIGRATING], 3, 0, "READY"),
+        ([hybrid(1), kraft(2, 3000), MIGRATING], 4, 0, "READY"),
+        ([kraft(1, 3000), MIGRATING], 5, 0, "READY"),
+        ([hybrid(1), kraft(2, 3000)], 4, 2, "controllers are missing"),
+        ([hybrid(1), on_zookeeper(2)], 3, 1, "restart node 2 with zookeeper.metadata.migration.enable"),
+        ([hybrid(1), MIGRATING.replace("2181/kafka", "2181")], 3, 1, "chroot"),
+        ([hybrid(1), MIGRATING.replace(ENSEMBLE, "")], 3, 1, "zookeeper.connect"),
+        ([hybrid(1), kraft(2, 3000), kraft(3000, 3000)], 4, 1, "refuses the brokers on ZooKeeper"),
+        ([on_zookeeper(1) + "inter.broker.protocol.version=3.3", MIGRATING], 2, 1, "below 3.4"),
+    ],
+    ids=lambda value: value if isinstance(value, str) else "",
+)
+def test_the_files_of_a_migration_show_its_next_step(command, files, next_step, code, phrase):
+    status, printed, _ = command("advise", "--migration", "--json", "--cluster-file", folder("nodes", files))
+    assert (status, json.loads(printed)["next_step"], phrase in printed) == (code, next_step, True), printed
