@@ -11,7 +11,7 @@ from fencepost.checkers.kafka.client_library.reports import Reports
 from fencepost.checkers.kafka.client_library.rules import Role
 from fencepost.histories.vocabulary import Injected
 
-_SHORT_US = 2_500_000
+SHORT_US = 2_500_000
 #: A client may learn this long after a fault what it has cost, such as its session or its transaction.
 AFTERMATH_US = 15_000_000
 #: These break connections or move leaders, and leave no request waiting.
@@ -36,7 +36,7 @@ def short_condition(reports: Reports, role: Role, time_us: int) -> list[Injected
         total_us += max(0, end_us - max(start_us, reached_us))
         reached_us = max(reached_us, end_us)
     faults = [one.event for one in recent]
-    return faults if total_us <= _SHORT_US and all(_is_retriable(reports, one) for one in faults) else []
+    return faults if total_us <= SHORT_US and all(_is_retriable(reports, one) for one in faults) else []
 
 
 def condition_name(fault: Injected) -> str:
@@ -47,7 +47,7 @@ def condition_name(fault: Injected) -> str:
 def _is_retriable(reports: Reports, fault: Injected) -> bool:
     facts = reports.facts
     if fault.answers_with is not None:
-        is_late = fault.delay_us >= _SHORT_US
+        is_late = fault.delay_us >= SHORT_US
         return condition_name(fault) in facts.retriable and not (is_late or facts.documents(condition_name(fault)))
     # Such a fault can lead to any retriable error, also to one that the library documents as fatal.
     is_mild = fault.f in _OTHERS or (fault.f in _OF_SERVERS and fault.node not in reports.wire.facts.hosts)

@@ -45,6 +45,7 @@ class ClientFacts:
     has_unlisted_error: the same, but only once it has reported an error.
     retriable: the retriable errors among the run's faults, each as `REQUEST:ERROR`.
     patient: the instances whose settings and calls leave the library enough time and retries for a short fault.
+    retrying: those that leave it the time for at least one retry.
     documented: the retriable errors that the library documents as fatal, each as `REQUEST` or `REQUEST:ERROR`.
     calls: each `Usage` that the driver knows.
     must_close: the case is about a close during its fault.
@@ -69,6 +70,7 @@ class ClientFacts:
     calls: Sequence[str] = ()
     must_close: bool = False
     has_own_timeouts: bool = False
+    retrying: Sequence[int] = ()
 
     @classmethod
     def of(cls, header: Header) -> Self:

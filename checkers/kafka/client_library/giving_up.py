@@ -5,7 +5,8 @@ An abort is, if it came inside a call of the library or after a fault. So is a p
 traced to the library, even if the work goes on.
 
 After a single retriable error, or a short retriable condition (`conditions`), the library may neither fail a send nor
-report a fatal error.
+report a fatal error. With its defaults or short deadlines it may fail sends. A fatal error just after a retriable one
+is then a violation if one retry would have been enough, and otherwise a gap.
 """
 
 import re
@@ -13,7 +14,8 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from fencepost.checkers.core.details import Details
-from fencepost.checkers.kafka.client_library.conditions import AFTERMATH_US, condition_name, short_condition
+from fencepost.checkers.kafka.application.progress import end_of
+from fencepost.checkers.kafka.client_library.conditions import AFTERMATH_US, SHORT_US, condition_name, short_condition
 from fencepost.checkers.kafka.client_library.facts import GROUPS, REQUEST_TIMEOUT_MS, TRANSACTION_TIMEOUT_MS
 from fencepost.checkers.kafka.client_library.reports import Comparison, Instance, Reports
 from fencepost.checkers.kafka.client_library.rules import RETRIES, SURVIVES, Feature, Role
@@ -25,6 +27,8 @@ from fencepost.histories.vocabulary import DriverError, DriverSendResult, Driver
 _ABORTS = {4: "SIGILL", 6: "SIGABRT", 8: "SIGFPE", 11: "SIGSEGV"}
 #: A shell reports a signal as this plus its number.
 _SHELL_OFFSET = 128
+#: An injected error that has ended within this time has met no retry.
+_ONE_ANSWER_US = 5_000
 
 
 class _Surrender(NamedTuple):
@@ -81,7 +85,10 @@ def _internal_error(reports: Reports, instance: Instance, result: Comparison) ->
 def _compare_retries(reports: Reports, number: int, result: Comparison) -> None:
     instance, single = reports.instances[number], reports.facts.retriable_error
     rule, faults = RETRIES[instance.role], [one.event for one in reports.wire.faults.values()]
-    if not faults or not (single or number in reports.facts.patient):
+    if not faults:
+        return
+    if not (single or number in reports.facts.patient):
+        _compare_fatal_errors(reports, number, result)
         return
     if single or any(short_condition(reports, instance.role, fault.time_us) for fault in faults):
         result.compared[rule] += 1
@@ -100,20 +107,52 @@ def _compare_retries(reports: Reports, number: int, result: Comparison) -> None:
         return
 
 
+def _compare_fatal_errors(reports: Reports, number: int, result: Comparison) -> None:
+    """Check an instance whose job does not demand that the library outlasts each short fault."""
+    instance, wire = reports.instances[number], reports.wire
+    for surrender in _surrenders(reports, instance, 0):
+        error = surrender.error
+        causes = short_condition(reports, instance.role, error.time_us)
+        answers = [
+            window
+            for window in wire.faults.values()
+            if window.event in causes and window.event.answers_with and error.time_us <= end_of(window, wire) + SHORT_US
+        ]
+        if not (answers and isinstance(error, DriverError)) or _has_reason(reports, instance.role, surrender):
+            continue
+        window, rule = answers[-1], RETRIES[instance.role]
+        name = condition_name(window.event)
+        what = f"{instance.role} gave up after a retriable error ({name}): {error.message}"
+        is_single = len(causes) == 1 and end_of(window, wire) - window.event.time_us < _ONE_ANSWER_US
+        if is_single and number in reports.facts.retrying:
+            details = Details(symptom=(error.f, name, error_kind(error.message)))
+            result.compared[rule] += 1
+            result.add_if_on_time(
+                reports, rule, Damage(f"The {what}", NO_BLAME, error, [window.event.index], details=details)
+            )
+        else:
+            result.gaps.append(f"the {what}; its job's limits may allow that, so try --case {window.event.request}")
+        return
+
+
 def _surrenders(reports: Reports, instance: Instance, since: int) -> Iterator[_Surrender]:
-    """Yield the first failed send or fatal error of each process, from the event with the index `since` on.
+    """Yield the first failed send and fatal error of each process, from the event with the index `since` on.
 
     If the library cannot pass group metadata to a transaction, the pipeline's driver itself gives up after a rebalance.
     Its fatal error then counts only if another error came before it.
     """
     may_be_own = instance.role is Role.PIPELINE and Feature.GROUP_METADATA in reports.facts.unsupported
-    start, has_cause = None, False
+    start, has_cause, has_failed_send = None, False, False
     for line in sorted([*instance.errors, *(one for one in instance.reading if isinstance(one, DriverStart))]):
         if isinstance(line, DriverStart):
-            start, has_cause = line, not may_be_own
+            start, has_cause, has_failed_send = line, not may_be_own, False
         elif start is None or line.index < since or line.time_us > reports.facts.checked_us:
             continue
-        elif isinstance(line, DriverSendResult) or (isinstance(line, DriverError) and line.is_fatal and has_cause):
+        elif isinstance(line, DriverSendResult):
+            if not has_failed_send:
+                yield _Surrender(start, line)
+            has_failed_send = True
+        elif isinstance(line, DriverError) and line.is_fatal and has_cause:
             yield _Surrender(start, line)
             start = None
         else:

@@ -37,6 +37,7 @@ class Usage(StrEnum):
     COMMIT_ON_REVOKE = "commit-on-revoke"
     ON_LOST = "on-lost"
     CLOSE = "close"
+    RECORD_COUNTS = "record-counts"
 
 
 class Guarantee(NamedTuple):

@@ -11,6 +11,7 @@ from typing import NamedTuple
 
 from fencepost.checkers.kafka.client_library.facts import ClientFacts
 from fencepost.checkers.kafka.client_library.rules import Role
+from fencepost.harness.application.client.loads import LOADED_STEP, loads_of
 from fencepost.harness.application.client.other_cases import WARM, other_cases
 from fencepost.harness.application.client.protocol import Library
 from fencepost.harness.application.client.target import LONG_US, MOVE, SHORT_US, STALE, STAY_DOWN, RoleTarget
@@ -62,12 +63,14 @@ class _Step(NamedTuple):
 
     suffix: tells it from the first row of its request. Such a row has only `columns`.
     cause: the fault without which the request does not come.
+    is_loaded: its suffix is a `Load`, whose request must be hit.
     """
 
     request: Request
     suffix: str = ""
     cause: Fault | None = None
     columns: tuple[str, ...] = _FEW
+    is_loaded: bool = False
 
 
 def cases_of(watched: ApplicationResult, library: Library) -> list[SweepCase]:
@@ -108,6 +111,9 @@ def _steps(target: RoleTarget, requests: dict[str, Request]) -> Iterator[_Step]:
             yield _Step(request, "start")
             continue
         yield _Step(request)
+        if title == "Produce" and target.role is Role.PRODUCER:
+            for load in loads_of(target.role, target.library.calls):
+                yield _Step(request, load, columns=(_SHORT, _MOVED, "lost", "late"), is_loaded=True)
         if title == "OffsetCommit":
             yield _Step(request, AUTO)
         if title in _AWAITED[target.role] and target.can_close:
@@ -133,13 +139,14 @@ def _occurrence(title: str) -> int:
 
 
 def _cases_of_step(target: RoleTarget, step: _Step) -> Iterator[SweepCase]:
-    request, suffix, cause, columns = step
+    request, suffix, cause, columns, is_loaded = step
+    occurrence = LOADED_STEP if is_loaded else _occurrence(request.title)
     title = f"{request.title}:{suffix}" if suffix else request.title
     for blow in _blows(target, request):
         if suffix and blow.column not in columns:
             continue
         faults = [replace(cause, name="cause")] if cause else []
-        faults.append(blow.aimed(target.hosts, _occurrence(request.title), after="cause" if cause else None))
+        faults.append(blow.aimed(target.hosts, occurrence, after="cause" if cause else None))
         if blow.column in (_MOVED, _ELECTED, _STALE):
             faults[-1] = replace(faults[-1], name="error")
             trigger = Trigger(f"{ANSWERED}:{request.name}", after="error")
@@ -148,7 +155,11 @@ def _cases_of_step(target: RoleTarget, step: _Step) -> Iterator[SweepCase]:
             if blow.column == _STALE:
                 faults.append(triggered(STALE, trigger))
         case = replace(target.case(title, blow, faults), is_required=title in WORK)
-        yield replace(case, likelihood=max(case.likelihood, Likelihood.MEDIUM)) if suffix else case
+        yield (
+            replace(case, likelihood=max(case.likelihood, Likelihood.MEDIUM))
+            if suffix and not (is_loaded and blow.column == _SHORT)
+            else case
+        )
 
 
 def _server_of(target: RoleTarget, request: Request) -> str:

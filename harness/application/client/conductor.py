@@ -152,7 +152,7 @@ class Conductor:
         worked_us = sum(max(0, one.end_us - max(one.start_us, started_us)) for one in found)
         faults = range(len(self._execution.spec.schedule))
         is_waiting = not self._facts.has_faults or not (self._healed_us or self._begun.issuperset(faults))
-        return worked_us >= (WORK_US if is_waiting else _LEAST_WORK_US) and found[-1].end_us >= self._faults_end_us()
+        return worked_us >= (WORK_US if is_waiting else _LEAST_WORK_US) and found[-1].end_us > self._faults_end_us()
 
     def _look_at(self, period: Period, has_worked: bool) -> bool:
         """Go on to the next phase if every role has made progress in this period. Return whether the run is over."""

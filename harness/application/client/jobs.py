@@ -18,10 +18,10 @@ from fencepost.checkers.kafka.client_library.facts import (
     TRANSACTION_TIMEOUT_MS,
 )
 from fencepost.checkers.kafka.client_library.rules import ROLE_NEEDS, Feature, Role, Usage
+from fencepost.harness.application.client.loads import FEWER_RECORDS, SLOW_MS, loads_of, with_load
+from fencepost.harness.application.client.loads import Job as Job
 from fencepost.harness.application.client.variants import READING, Polling, Variant
 from fencepost.model.kernel.randomness import Stream
-
-Job = dict[str, Any]
 
 DESCRIBE = "describe"
 #: Two consumers, two pipelines and a producer.
@@ -98,7 +98,13 @@ def jobs_of(
     if not (is_plain or habits.chance(1, 2)):
         jobs = [_with_habits(habits, job) for job in jobs]
     usage = Stream(seed, "driver calls")
-    return jobs if is_plain or usage.chance(1, 2) else [_with_random_calls(usage, job, calls) for job in jobs]
+    if not (is_plain or usage.chance(1, 2)):
+        jobs = [_with_random_calls(usage, job, calls) for job in jobs]
+    loads = Stream(seed, "driver loads")
+    if not is_plain and jobs and loads.chance(1, 6):
+        index = loads.below(len(jobs))
+        jobs[index] = with_load(jobs[index], loads.choice(loads_of(jobs[index]["role"], calls)), FEWER_RECORDS)
+    return jobs
 
 
 def jobs_of_case(seed: int, properties: Mapping[str, str], variant: Variant, calls: Collection[Usage]) -> list[Job]:
@@ -129,6 +135,8 @@ def jobs_of_case(seed: int, properties: Mapping[str, str], variant: Variant, cal
             job["close_timeout_ms"] = 0
         if variant.starts_unused:
             job |= {"unused_ms": _UNUSED_MS, "close_after_ms": 0}
+    if variant.load is not None:
+        jobs[0] = with_load(jobs[0], variant.load)
     return [_reading_with(job, [usage for usage in variant.calls if usage in calls]) for job in jobs]
 
 
@@ -156,10 +164,15 @@ def _reading_with(job: Job, calls: list[Usage]) -> Job:
 
 def is_patient(job: Job) -> bool:
     """Return whether a job leaves its library enough time and retries to outlast a short fault."""
-    has_own_limits = any(word in name for name in job["properties"] for word in ("timeout", "retr", "block"))
-    is_cut_short = any("deadline_ms" in step or "cancel_ms" in step for step in job["steps"])
+    is_cut_short = any("cancel_ms" in step for step in job["steps"])
     fails_open_sends = job["role"] != Role.CONSUMER and job["close_after_ms"]
-    return not (job["defaults"] or has_own_limits or is_cut_short or fails_open_sends)
+    return can_retry(job) and not (job["defaults"] or is_cut_short or fails_open_sends)
+
+
+def can_retry(job: Job) -> bool:
+    """Return whether a job leaves its library the time for one retry, and gives it no other reason to give up."""
+    has_own_limits = any(word in name for name in job["properties"] for word in ("timeout", "retr", "block"))
+    return not (has_own_limits or any("deadline_ms" in step or step["pause_ms"] == SLOW_MS for step in job["steps"]))
 
 
 def _with_habits(rng: Stream, job: Job) -> Job:

@@ -21,7 +21,7 @@ from fencepost.checkers.kafka.client_library.rules import GUARANTEES, SURVIVES, 
 from fencepost.harness.application.client.conductor import UNTIL_HEALED_US, Conductor
 from fencepost.harness.application.client.driver import environments, hiding_secrets, secrets_in
 from fencepost.harness.application.client.evidence import ViolationSteps
-from fencepost.harness.application.client.jobs import Job, is_patient, jobs_of, jobs_of_case
+from fencepost.harness.application.client.jobs import Job, can_retry, is_patient, jobs_of, jobs_of_case
 from fencepost.harness.application.client.past import PastWriter
 from fencepost.harness.application.client.protocol import Library, Translator
 from fencepost.harness.application.client.sightings import Sightings, sightings_of
@@ -175,6 +175,7 @@ def _facts(library: Library, run: Run, jobs: Sequence[Job]) -> ClientFacts:
         has_unlisted_error=is_case and None in classes.values(),
         retriable=retriable,
         patient=[instance for instance, job in enumerate(jobs) if is_patient(job)],
+        retrying=[instance for instance, job in enumerate(jobs) if can_retry(job)],
         documented=library.documented,
         calls=[usage.value for usage in library.calls],
         must_close=Usage.CLOSE in library.calls and variant is not None and variant.closes_under_fault,

@@ -10,7 +10,9 @@ from functools import partial
 from typing import Any
 
 from fencepost.checkers.core.gaps import Gap, GapKind
+from fencepost.checkers.kafka.client_library.rules import Role, Usage
 from fencepost.harness.application.client.cases import cases_of
+from fencepost.harness.application.client.loads import Load
 from fencepost.harness.application.client.perform import ClientPlan
 from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.application.running.campaign import ApplicationSubject, run_in_worker
@@ -111,7 +113,10 @@ def grid_of(campaign: Campaign) -> Grid:
     subject = campaign.config.subject
     if not isinstance(subject, SweepingSubject):
         return Grid()
-    return Grid([Cell(case, campaign.named.get(case.name)) for case in subject.cases])
+    assert isinstance(subject.plan, ClientPlan)
+    lacks_counts = Role.PRODUCER in subject.plan.roles and Usage.RECORD_COUNTS not in subject.plan.library.calls
+    limits = [f"{Load.MANY_RECORDS} (the driver does not list {Usage.RECORD_COUNTS})"] if lacks_counts else []
+    return Grid([Cell(case, campaign.named.get(case.name)) for case in subject.cases], None, limits)
 
 
 def cases_data(grid: Grid) -> list[dict[str, Any]]:
@@ -128,6 +133,7 @@ def add_sweep(screen: Screen, grid: Grid) -> None:
         screen.listed("sweep", ["none; --sweep fails each request in each way"], Rank.HINT)
         return
     screen.listed("sweep", [f"{count(len(grid.cells), 'case')}: {grid.totals_words()}"])
+    screen.listed("sweep", [f"not applicable: {limit}" for limit in grid.limits], Rank.NOTE)
     if left := Counter(cell.case.row.service for cell in grid.having(State.NOT_RUN)):
         shares = ", ".join(f"{number} {role}" for role, number in left.items())
         screen.caveats("not run", [f"the least likely cases ({shares}); --case '*' runs all"])

@@ -1,4 +1,4 @@
-"""The cases that vary how a library is called: other ways to read and commit, and a close in each state."""
+"""The cases that vary how a library is called: other ways to read and commit, a slow pace, and each close."""
 
 from collections.abc import Collection, Iterator
 from dataclasses import replace
@@ -6,6 +6,7 @@ from functools import partial
 
 from fencepost.checkers.kafka.client_library.closing import UNTIMED_CONSUMER_US
 from fencepost.checkers.kafka.client_library.rules import Role, Usage
+from fencepost.harness.application.client.loads import Load
 from fencepost.harness.application.client.other_cases import WARM, at_work
 from fencepost.harness.application.client.target import LONG_US, PAUSE, SHORT_US, SILENCE, STALE, RoleTarget
 from fencepost.harness.application.client.variants import (
@@ -21,19 +22,23 @@ from fencepost.harness.application.client.variants import (
     UNTIMED,
     UNUSED,
 )
-from fencepost.harness.application.sweep.cases import SweepCase
+from fencepost.harness.application.sweep.cases import Area, SweepCase
+from fencepost.harness.application.sweep.target import Blow
 from fencepost.nemesis.core.events import ANSWERED, SENDING
 from fencepost.nemesis.core.faults import Fault, Trigger, triggered
 from fencepost.nemesis.kinds.protocol import Throttle
 
 #: The member returns shortly before its old session ends, so the other one waits in a rebalance for a few seconds.
 _AWAY_US = 2_500_000
+_AFTER_SLOW_STEP_US = 20_000_000
 
 
 def usage_cases(target: RoleTarget, requests: Collection[str]) -> Iterator[SweepCase]:
     """Yield the cases of a role that sends these requests."""
     if target.role is Role.CONSUMER:
         yield from _of_reading(target)
+    if target.role is not Role.PRODUCER:
+        yield from _of_slow_caller(target)
     if target.can_close:
         yield from _of_closing(target)
     if target.can_close and target.role is Role.PRODUCER and "InitProducerId" in requests:
@@ -53,6 +58,14 @@ def _of_reading(target: RoleTarget) -> Iterator[SweepCase]:
         if target.facts.can_fail_over:
             elections = target.elections(Trigger(target.work_point, WARM))
             yield case(f"{title}/elected", "its partitions get other leaders", *elections)
+
+
+def _of_slow_caller(target: RoleTarget) -> Iterator[SweepCase]:
+    """The reset comes after the slow step has begun, and the role must go on after both."""
+    reset = Fault("reset", at_us=_AFTER_SLOW_STEP_US, target=target.servers["leader"], others="clients")
+    blow = Blow("reset", "its caller exceeds max.poll.interval.ms, and a connection breaks", Area.REBALANCE, reset, "")
+    for suffix in ("", f":{EAGER}", f":{COOPERATIVE}") if target.role is Role.CONSUMER else ("",):
+        yield target.case(f"calls:{Load.SLOW_CALLER}{suffix}", blow, [reset])
 
 
 def _of_rebalances(target: RoleTarget, title: str, is_likely: bool) -> Iterator[SweepCase]:

@@ -4,6 +4,7 @@ from enum import StrEnum
 from typing import NamedTuple
 
 from fencepost.checkers.kafka.client_library.rules import Role, Usage
+from fencepost.harness.application.client.loads import Load
 from fencepost.harness.application.running.plan import Run
 from fencepost.harness.application.sweep.cases import SLOW_COLUMNS
 from fencepost.harness.results.report.writing import SHRUNK
@@ -62,6 +63,7 @@ class Variant(NamedTuple):
     commits_often: bool
     starts_unused: bool
     has_close_timeout: bool
+    load: Load | None
 
 
 def variant_of(run: Run) -> Variant | None:
@@ -85,4 +87,5 @@ def variant_of(run: Run) -> Variant | None:
         commits_often=column == REJOINED,
         has_close_timeout=UNTIMED not in parts,
         starts_unused=UNUSED in parts,
+        load=next((load for load in Load if load in parts), None),
     )

@@ -67,7 +67,7 @@ def main() -> None:
         oldest_version="0.8.0",
         unsupported=["group_metadata"],
         polling=POLLING,
-        calls=["single-reads", "auto-store", "commit-on-revoke", "close"],
+        calls=["single-reads", "auto-store", "commit-on-revoke", "close", "record-counts"],
         methods=_methods() if job.role == "describe" else [],
     )
     if job.role != "describe":

@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 import sys
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from functools import partial
 from typing import Any
 
@@ -51,7 +51,7 @@ def main() -> None:
         version=version,
         oldest_version="2.0.2",
         polling=POLLING,
-        calls=["batch-reads", "auto-store", "end-events", "commit-on-revoke", "on-lost", "close"],
+        calls=["batch-reads", "auto-store", "end-events", "commit-on-revoke", "on-lost", "close", "record-counts"],
         methods=_methods() if job.role == "describe" else [],
     )
     if job.role != "describe":
@@ -114,15 +114,22 @@ def _send(job: Job, producer: Any) -> None:
             except (*_ERRORS, BufferError) as error:
                 _answered(key, error, None)
         if step["wait"]:
-            with contextlib.suppress(*_ERRORS), calling("flush"):
+            with _reporting_errors(), calling("flush"):
                 producer.flush(limit_s(step, "deadline_ms") or -1)
         time.sleep(step["pause_ms"] / 1000)
-        try:
+        with _reporting_errors():
             producer.poll(0)
-        except _ERRORS as error:
-            cause = error.__cause__ or error
-            is_fatal = isinstance(cause, KafkaException) and cause.args[0].fatal()
-            say("fatal_error" if is_fatal else "error", message=repr(cause))
+
+
+@contextlib.contextmanager
+def _reporting_errors() -> Iterator[None]:
+    """A fatal error is raised only once, by whichever call serves the producer's queue."""
+    try:
+        yield
+    except _ERRORS as error:
+        cause = error.__cause__ or error
+        is_fatal = isinstance(cause, KafkaException) and cause.args[0].fatal()
+        say("fatal_error" if is_fatal else "error", message=repr(cause))
 
 
 def _answered(key: str, error: object, record: Any) -> None:

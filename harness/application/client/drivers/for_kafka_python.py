@@ -69,7 +69,7 @@ def main() -> None:
         "group_metadata": _HAS_GROUP_METADATA,
     }
     unsupported = [name for name, is_offered in offers.items() if not is_offered]
-    calls = ["single-reads", "auto-store", "commit-on-revoke", "close"]
+    calls = ["single-reads", "auto-store", "commit-on-revoke", "close", "record-counts"]
     if hasattr(kafka.ConsumerRebalanceListener, "on_partitions_lost"):
         calls.append("on-lost")
     say(

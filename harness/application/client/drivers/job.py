@@ -196,7 +196,7 @@ class Job:
 
     def new_records(self, step: Mapping[str, Any]) -> Iterator[tuple[str, bytes, int]]:
         """Yield the key, the value and the partition of each record of a step, and report that it is sent."""
-        for record in step["records"]:
+        for record in (entry for entry in step["records"] for _ in range(entry.get("count", 1))):
             key = next(self._names)
             value = key + "." * record["size"]
             say("producer_send", key=key, value=value, partition=record["partition"])

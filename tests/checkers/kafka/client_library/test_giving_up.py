@@ -108,3 +108,18 @@ def test_after_an_unlisted_error_a_consumer_may_stop_only_if_it_says_so() -> Non
 
     facts = {"is_case": True, "has_unlisted_error": True}
     assert (broken(stalled(), **facts), broken(fatal(stalled()), **facts)) == (["ConsumerRecovers"], [])
+
+
+@pytest.mark.parametrize(
+    ("error_s", "waited_s", "retrying", "verdict"),
+    [(0, 1, [0], "invalid"), (0, 1, [], "unknown"), (2, 1, [0], "unknown"), (0, 3, [0], None)],
+)
+def test_a_fatal_error_after_a_retriable_one_in_a_hurried_job(
+    error_s: int, waited_s: int, retrying: list[int], verdict: str | None
+) -> None:
+    run = working()
+    fields = {"fault": 0, "nodes": [1], "duration_us": error_s * 10**6, "request": "EndTxn", "error": "BUSY"}
+    run.recorder.fault(run.now_us, "fail", 1, fields)
+    result = fatal(run.wait(waited_s)).result(retriable=["EndTxn:BUSY"], retrying=retrying)
+    assert list(result.counts) == ["PipelineRetries"] * (verdict == "invalid")
+    assert any("gave up" in str(gap) for gap in result.gaps) == (verdict == "unknown")

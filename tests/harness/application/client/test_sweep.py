@@ -11,7 +11,9 @@ import pytest
 from command_line import Command, in_process
 from sweep_cases import assert_can_be_shrunk
 
+from fencepost.checkers.kafka.client_library.rules import Usage
 from fencepost.harness.application.client import driver
+from fencepost.harness.application.client.jobs import jobs_of
 from fencepost.harness.application.client.protocol import Library
 from fencepost.harness.application.client.target import RoleTarget
 from fencepost.harness.application.sweep.cases import SweepCase
@@ -178,3 +180,10 @@ def test_a_producer_is_closed_only_if_its_driver_lists_that(fencepost: Command) 
     source.write_text(source.read_text().replace(" calls=[", " ignored=["))
     code, _, err = fencepost(*PRODUCER, *case, "--", sys.executable, "drivers/run.py", "aiokafka")
     assert (code, "--case" in err) == (254, True)
+
+
+@pytest.mark.parametrize("calls", [(), (Usage.RECORD_COUNTS,)])
+def test_only_a_driver_that_lists_record_counts_gets_them(calls: tuple[Usage, ...]) -> None:
+    texts = [json.dumps(job) for seed in range(100) for job in jobs_of(seed, (), {}, calls=calls)]
+    assert any('"count"' in text for text in texts) == bool(calls)
+    assert max(map(len, texts)) < 128 << 10  # the limit of a variable on Linux
