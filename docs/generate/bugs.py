@@ -21,8 +21,8 @@ _FLAWS = """\
 These are all known ways in which the repaired model is safer than Kafka 3.9 to 4.4 and its ZooKeeper, and the few flaws
 that it keeps. [`--as-released`](releases.md#as-released-or-repaired) switches on those of one release, except for the
 ones marked "not simulated". Without a known fix, a flaw is assumed for the releases that its evidence does not name.
-The readings of source code are model-labelled. [Flaws found in Kafka](../findings/flaws-found-in-kafka.md) has the
-steps on real servers."""
+The readings of source code are model-labelled, and most workarounds follow from the cause and were not tried.
+[Flaws found in Kafka](../findings/flaws-found-in-kafka.md) has the steps on real servers."""
 _COLUMNS = ("Flaw", "Harm", "Releases", "Evidence", "Workaround")
 
 

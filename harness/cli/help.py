@@ -18,7 +18,7 @@ _PURPOSES = {
     "What is checked": "effects pipeline dead-letters key schema-registry "
     "expect input-ids output-ids verify allow recover-within strict user-rules permanent not-a-store "
     "must-survive must-stay-writable assume migration topics partitions model models level initial option engine",
-    "Faults": "schedule sweep case never accept faults seed duration bug flaw control",
+    "Faults": "schedule sweep case never accept faults seed duration bug as-released repaired flaw control",
     "Many runs": "runs until-failure jobs dask branches resume keep shrink",
     "Limits": "timeout time-limit budget memory",
     "The cluster": "mode brokers controllers zookeepers combined first-broker-id profile kafka-version "

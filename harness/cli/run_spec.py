@@ -13,6 +13,7 @@ from fencepost.harness.advice.cluster_files.described.description import Descrip
 from fencepost.harness.advice.cluster_files.described.fitted import real_racks
 from fencepost.harness.advice.cluster_files.described.placement import WeakPartitions, weak_partitions
 from fencepost.harness.advice.cluster_files.described.topics import MIN_ISR, DescribedTopic, weakest, with_topic
+from fencepost.harness.cli.chosen_model import is_written, with_model
 from fencepost.harness.cli.configuration_files import (
     Configuration,
     consumer_options,
@@ -22,12 +23,11 @@ from fencepost.harness.cli.configuration_files import (
     shape_of,
     simulated_release,
 )
-from fencepost.harness.cli.given import ModelOptions, SimulationOptions
+from fencepost.harness.cli.given import SimulationOptions
 from fencepost.harness.cli.option_effects import bug_notes, check_effects
 from fencepost.harness.cli.options import DEFAULT_CLIENTS, remark
 from fencepost.harness.cli.procedure_spec import with_cluster_of, with_procedure
 from fencepost.harness.results.runs.cluster_under_test import ClusterUnderTest
-from fencepost.harness.simulation.as_released import as_released, exact_release, repaired
 from fencepost.harness.simulation.procedures.faults import kinds_around_steps
 from fencepost.harness.simulation.schedules.schedule_file import (
     GivenSchedule,
@@ -44,7 +44,6 @@ from fencepost.harness.simulation.schedules.stored_schedule import (
     with_stored_run,
 )
 from fencepost.harness.simulation.spec import RunSpec, config_of
-from fencepost.harness.simulation.spec_reading import spec_from_data
 from fencepost.harness.simulation.spec_validation import check_duration, check_spec
 from fencepost.harness.simulation.step_reading import is_procedure
 from fencepost.histories.errors import InputError
@@ -172,8 +171,8 @@ def build_spec(
         spec, differences = spec.with_release(release), [*differences, *remarks]
         spec = with_release_timeouts(spec, version_of(description.release))
         is_named = options.kafka_version is not None or listed_release(configuration.description.release) is not None
-        is_implied = is_single_run and is_named and release is not None and _is_written(schedule) and not spec.bugs
-        spec, changes = _with_model(spec, options, schedule, is_implied)
+        is_implied = is_single_run and is_named and release is not None and is_written(schedule) and not spec.bugs
+        spec, changes = with_model(spec, options, schedule, is_implied)
         differences += changes
     answer = _run_options(spec, configuration, options)
     if spec.mode == "migration":
@@ -188,39 +187,6 @@ def build_spec(
     notes = (*answer.notes, *differences, *check_effects(spec, options, source), *bug_notes(spec))
     remark(*notes if prints_notes else ())
     return answer._replace(notes=notes)
-
-
-def with_chosen_model(spec: RunSpec, options: ModelOptions) -> RunSpec:
-    """Return the spec as --as-released or --repaired asks. Raises InputError if both are given."""
-    if options.as_released and options.repaired:
-        raise InputError("--as-released: cannot be used with --repaired; give one of them")
-    if options.as_released:
-        return as_released(spec)
-    return repaired(spec) if options.repaired else spec
-
-
-def _is_written(schedule: GivenSchedule | None) -> bool:
-    """Return whether it is an example or hand-written, and not taken from a run."""
-    if schedule is None or is_spec(schedule.data):
-        return False
-    return not any(fault.is_generated for fault in schedule.faults)
-
-
-def _with_model(
-    spec: RunSpec, options: ModelOptions, schedule: GivenSchedule | None, is_implied: bool
-) -> tuple[RunSpec, list[str]]:
-    """Return the spec with its flaws, and a note if they are not those of its stored run."""
-    if schedule is None or not is_spec(schedule.data) or "target" in schedule.data:
-        return with_chosen_model(as_released(spec, doubts_model=True) if is_implied else spec, options), []
-    if spec.flaws is not None:
-        stored = spec_from_data(schedule.data, schedule.source)
-        if spec.release is None and stored.release is not None and spec.mode in stored.release.modes:
-            spec = spec.with_release(exact_release(stored))
-        if (exact_release(spec), spec.mode) != (exact_release(stored), stored.mode):
-            spec = as_released(spec, doubts_model=bool(stored.doubted_flaws))
-    chosen = with_chosen_model(spec, options)
-    option = "--repaired" if options.repaired else "--as-released"
-    return chosen, [] if chosen.flaws == spec.flaws else [another_run(schedule.source, option)]
 
 
 def _spec(

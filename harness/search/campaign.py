@@ -342,7 +342,8 @@ def run_seed(item: Item) -> SeedOutcome:
     from fencepost.harness.search.seed import simulate_seed
 
     config, seed, _ = item
-    set_deadline(_SEED_S + _SLOWDOWN * (1 + config.branches) * config.spec.duration_us / 1_000_000)
+    simulated_s = (1 + config.branches) * config.spec.duration_us / 1_000_000
+    set_deadline(_SEED_S + _SLOWDOWN * simulated_s + config.subject.about.overtime_s)
     return _guarded(seed, lambda: for_parent(config, simulate_seed(*item)))
 
 

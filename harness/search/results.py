@@ -34,6 +34,8 @@ from fencepost.nemesis.generators.selection import named_kinds
 KEPT = 100
 #: As a number of seeds: as many as the time limit allows.
 UNLIMITED = 10**12
+#: As released, a seed that fails gets this much more time, to name its flaws.
+_ATTRIBUTION_S = 3600
 TIME_IS_UP = "the time limit was reached"
 
 
@@ -89,7 +91,9 @@ class Simulation(Subject):
     @property
     def about(self) -> About:
         spec = self.spec
-        return About(spec.mode, spec.mode, spec.bugs, spec.draw_from if spec.faults is None else None, is_exact=True)
+        draw_from = spec.draw_from if spec.faults is None else None
+        overtime_s = 0 if spec.flaws is None else _ATTRIBUTION_S
+        return About(spec.mode, spec.mode, spec.bugs, draw_from, is_exact=True, overtime_s=overtime_s)
 
     def identity(self) -> object:
         return {name: value for name, value in self.spec.to_data().items() if name != "seed"}

@@ -3,7 +3,8 @@
 from dataclasses import dataclass, replace
 
 from fencepost.harness.simulation.generated_cluster import release_of
-from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.spec import SHARE, RunSpec
+from fencepost.histories.errors import InputError
 from fencepost.histories.plurals import count
 from fencepost.model.bugs.affected import Evidence
 from fencepost.model.bugs.released import flaws_of
@@ -18,7 +19,10 @@ def as_released(spec: RunSpec, doubts_model: bool = False) -> RunSpec:
     """Return the spec with all flaws of its release switched on. No setting changes.
 
     doubts_model: a failure is UNKNOWN if it needs a flaw that only the model shows.
+    Raises InputError if the workload needs a later release than the default one.
     """
+    if spec.release is None and spec.workload_kind == SHARE:
+        raise InputError("--as-released: share groups need Kafka 4.1 or later; name the release with --kafka-version")
     release = exact_release(replace(spec, flaws=()))
     flaws = [flaw for flaw in flaws_of(release, spec.mode) if flaw.is_repaired and flaw.is_simulated]
     doubted = [flaw.bug.bug_id for flaw in flaws if doubts_model and flaw.affected.evidence is Evidence.MODEL]

@@ -143,7 +143,7 @@ BUGS: tuple[KnownBug, ...] = (
         (RemovedReplicaIsEligible,),
         also=("EventuallyReadable", "LeaderCandidateCompleteness", "LeaderCompleteness", "NoAckedRecordLost"),
         kafka_config=_ELR,
-        releases=Affected(first="4.0", seen=("4.4.0",)),
+        releases=Affected(first="4.0", seen=("4.4.0",), read=("4.3.0",)),
         condition=Condition.ELIGIBLE_LEADERS,
         harm="a partition that is reassigned to fewer replicas than min.insync.replicas stays offline after a crash, "
         "and loses its records if a removed replica is added again",

@@ -384,6 +384,7 @@ BUGS: tuple[KnownBug, ...] = (
         "TransactionStateManager.loadTransactionsForTxnTopicPartition in 4.3.1; no JIRA found",
         ("DecisionIsFinal", _ATOMICITY),
         (ServesUnreplicatedState,),
+        also=("TxnResponseIsTrue",),
         releases=Affected(first="0.11", seen=("4.4.0",), read=("3.9", "4.3.1")),
         condition=Condition.REPLICATED_TRANSACTIONS,
         harm="two coordinator failovers commit only a part of a transaction",

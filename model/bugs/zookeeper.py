@@ -108,6 +108,7 @@ BUGS: tuple[KnownBug, ...] = (
         "ZooKeeperServer.loadData and ZKDatabase.truncateLog",
         ("ZkLogMatching", "ZkTotalOrder"),
         (SnapshotsUncommitted,),
+        also=("ControllerAvailability", "ControllerBoundedTime"),
         releases=Affected(first="3.4", seen=("3.8.4", "3.9.4"), product=Product.ZOOKEEPER),
         condition=Condition.ENSEMBLE,
         harm="a ZooKeeper server has other znodes than the rest, for good",

@@ -43,7 +43,10 @@ class Replica:
     def fail(self, reason: str) -> None:
         """Record a fatal error and kill the process, as ZooKeeper does. A supervisor restarts it."""
         self.node.observe("zk-fatal", value={"reason": reason}, current_epoch=self.storage.current_epoch)
-        self.node.schedule(0, self.node.kill)
+        self.node.schedule(0, self._exit)
+
+    def _exit(self) -> None:
+        self.node.kill()
         self.node.restart_in(self.config.sync_limit_ticks * self.config.tick_time_us)
 
     def recover_tree(self) -> None:

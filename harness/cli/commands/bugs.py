@@ -35,7 +35,7 @@ class BugListOptions(Options):
 @shared.JSON
 @reads(BugListOptions)
 def bugs(options: BugListOptions) -> int:
-    """List the known bugs that --bug can switch on, or the flaws of one release."""
+    """List the known bugs of --bug, or the flaws of a release."""
     context = click.get_current_context()
     if context.invoked_subcommand is not None:
         given = {"--json": options.as_json, "--mode": options.mode, "--kafka-version": options.kafka_version}

@@ -9,7 +9,6 @@ A campaign with a subject tests a user's program or real servers instead of the 
 """
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import asdict
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -34,15 +33,12 @@ from fencepost.harness.results.terminal.layout import Rank
 from fencepost.harness.results.terminal.screen import Screen
 from fencepost.harness.results.terminal.violations import add_details, rules
 from fencepost.harness.runtime.progress_listener import ProgressListener
-from fencepost.harness.runtime.text.printer import Printer
 from fencepost.harness.runtime.text.words import joined, shape_words, workers_words
 from fencepost.harness.search.outcome import ReasonKind, SeedOutcome
 from fencepost.harness.search.results import TIME_IS_UP, UNLIMITED, Campaign, CampaignConfig
 from fencepost.harness.search.shrinking.shrinker import Shrunk
-from fencepost.harness.search.soak import SeedRange, Total
 from fencepost.harness.search.subject import Round
 from fencepost.harness.search.untested import possible_faults, untested
-from fencepost.harness.simulation.as_released import model_of
 from fencepost.harness.simulation.generated_cluster import BROKERS_WORDS
 from fencepost.harness.simulation.spec import SHARE, TIERED, TRANSACTIONS
 from fencepost.histories.durations import clock, duration
@@ -481,27 +477,3 @@ def junit_cases(
         yield junit.JunitCase(
             f"{count(campaign.seeds - campaign.done, 'seed')} not run", junit.SKIPPED, why, (why,), notes=(why,)
         )
-
-
-def print_soak(campaign: Campaign, unlogged: SeedRange | None, totals: Sequence[Total], as_json: bool) -> None:
-    """Print the campaign unless all is well, then the totals of the log.
-
-    unlogged: the seeds that the log lacks.
-    """
-    config, page = campaign.config, Printer()
-    logged = campaign.done - (0 if unlogged is None else unlogged.seeds)
-    if as_json:
-        ended = {"done": logged, "interrupted": unlogged and asdict(unlogged), "unstored": campaign.unstored}
-        tested = {"model": asdict(model_of(config.spec)), "flaws": flaw_rows(campaign, partial(replay_of, campaign))}
-        ledger = [total.to_data() for total in totals]
-        output.print_json({"mode": config.spec.mode, "first": config.first, **ended, **tested, "ledger": ledger})
-        return
-    if campaign.done and (unlogged is not None or campaign.verdict != "valid"):
-        print_campaign(campaign)
-    elif config.spec.release is not None:
-        page.line(model_of(config.spec).words())
-    for total in totals:
-        page.line(total.words(), hang=7)
-    if logged < config.seeds:
-        why = "ended early" if campaign.unstored else "interrupted"
-        page.line(f"{why}: {logged} of {config.seeds} seeds are in the log; the next soak continues from there")

@@ -225,8 +225,8 @@ def soak(options: SoakOptions) -> int:
     \b
     fencepost soak --mode zk --runs 500
     """
-    from fencepost.harness.cli.commands import campaign_output
-    from fencepost.harness.cli.run_spec import with_chosen_model
+    from fencepost.harness.cli.chosen_model import with_chosen_model
+    from fencepost.harness.cli.commands import campaign_output, soak_output
     from fencepost.harness.results.terminal import output
     from fencepost.harness.results.terminal.progress import Progress
     from fencepost.harness.search import soak as soaks
@@ -253,6 +253,6 @@ def soak(options: SoakOptions) -> int:
     with pools(options.dask, options.jobs) as make_pool, Progress() as watch:
         show = campaign_output.progress_callback(watch, f"soak {options.mode}", config)
         done, unlogged = soaks.soak(options.ledger, config, show, make_pool)
-    campaign_output.print_soak(done, unlogged, soaks.totals(soaks.read_ledger(options.ledger).batches), options.as_json)
+    soak_output.print_soak(done, unlogged, soaks.totals(soaks.read_ledger(options.ledger).batches), options.as_json)
     output.warn_unstored(done.unstored)
     return EXIT_CODES[done.verdict]

@@ -30,7 +30,7 @@ _SHRINKING_RUNS = (15, 40, 100)
 _MOST_FLAWS = 3
 #: Of one run, at most so many rules are traced.
 _MOST_RULES = 3
-#: A flaw less shifts all latencies, so the last attempt tries so many seeds.
+#: A flaw less shifts all latencies, so a shrunk run is tried with so many seeds.
 _SEEDS = 4
 #: The flaw that checkers recognise, and that the repaired model has too (see `known_flaws`).
 _LATE_END_TXN = "KAFKA-17754"
@@ -52,7 +52,7 @@ def name_flaws(result: RunResult, rule: str | None = None, watch: ProgressListen
         traced = unexplained.pop(0)
         watch.begin(f"finding the flaw behind {traced}")
         flaws = (_LATE_END_TXN,) if traced in recognised else whole.known_cause(traced)
-        flaws = flaws or _flaws_behind(result.spec, traced)
+        flaws = flaws or _flaws_behind(whole, traced)
         result.flaws_by_rule[traced] = flaws
         if not flaws:
             return
@@ -70,8 +70,12 @@ def _is_known_for(flaw: str, rule: str) -> bool:
     return rule in bug.rules + bug.also
 
 
-def _flaws_behind(spec: RunSpec, rule: str) -> tuple[str, ...]:
+def _flaws_behind(trials: "_Trials", rule: str) -> tuple[str, ...]:
     """Return the flaws with which alone the shrunk run breaks the rule; none if it needs none, or too many."""
+    if trials.breaks(rule, []):
+        return ()
+    # Each flaw less makes the later trials fewer, and the failure less sensitive to timing.
+    spec = replace(trials.spec, flaws=trials.fewest(rule))
     with CandidateRunner() as runner:
         try:
             shrinker = begin(spec, rule, math.inf, lambda _: None, runner)
@@ -80,33 +84,37 @@ def _flaws_behind(spec: RunSpec, rule: str) -> tuple[str, ...]:
         for most_runs in _SHRINKING_RUNS:
             shrinker.most_runs = most_runs
             shrink(shrinker)
-            trials = _Trials(shrinker.spec, shrinker.best.end_us)
-            if flaws := trials.known_cause(rule):
+            if shrinker.spec != trials.spec:
+                trials = _Trials(shrinker.spec, shrinker.best.end_us)
+            if flaws := trials.known_cause(rule, _SEEDS):
                 return flaws
-    return trials.known_cause(rule, _SEEDS) or trials.fewest(rule)
+    if trials.breaks(rule, [], _SEEDS):
+        return ()
+    flaws = trials.fewest(rule, _SEEDS)
+    return flaws if len(flaws) <= _MOST_FLAWS else ()
 
 
 class _Trials:
     """Repeats a failing run with some of the flaws that act in it until `end_us`."""
 
     def __init__(self, spec: RunSpec, end_us: int) -> None:
-        self._spec, self._end_us = spec, end_us
+        self.spec, self._end_us = spec, end_us
         self._broken: dict[tuple[frozenset[str], int], list[str]] = {}
 
     @cached_property
     def _acted(self) -> list[str]:
-        execution = _CountingActs(self._spec)
+        execution = _CountingActs(self.spec)
         drive(execution, self._end_us + 1)
-        patches = {flaw: all_entries()[flaw].patches for flaw in self._spec.flaws or ()}
+        patches = {flaw: all_entries()[flaw].patches for flaw in self.spec.flaws or ()}
         # A flaw that includes the patch of another is named only if that one is not enough.
         flaws = sorted(patches, key=lambda flaw: len(patches[flaw]))
         return [flaw for flaw in flaws if any(execution.acts[patch] for patch in patches[flaw])]
 
     def breaks(self, rule: str, flaws: Sequence[str], seeds: int = 1) -> bool:
         """Return whether the rule breaks with only these flaws, in any of so many seeds."""
-        for seed in range(self._spec.seed, self._spec.seed + seeds):
+        for seed in range(self.spec.seed, self.spec.seed + seeds):
             if (key := (frozenset(flaws), seed)) not in self._broken:
-                spec = replace(self._spec, seed=seed, flaws=tuple(flaws), doubted_flaws=())
+                spec = replace(self.spec, seed=seed, flaws=tuple(flaws), doubted_flaws=())
                 self._broken[key] = _broken_rules(run(spec, is_one_of_many=True))
             if rule in self._broken[key]:
                 return True
@@ -118,17 +126,14 @@ class _Trials:
         cause = next((flaw for flaw in suspects if self.breaks(rule, [flaw], seeds)), None)
         return () if cause is None or self.breaks(rule, [], seeds) else (cause,)
 
-    def fewest(self, rule: str) -> tuple[str, ...]:
-        """Return flaws that break the rule together, and of which none can be left out."""
-        needed = self._acted
-        if self.breaks(rule, [], _SEEDS) or not self.breaks(rule, needed):
-            return ()
-        for seeds in (1, _SEEDS):
-            for flaw in reversed(needed):
-                others = [other for other in needed if other != flaw]
-                if self.breaks(rule, others, seeds):
-                    needed = others
-        return tuple(needed) if len(needed) <= _MOST_FLAWS else ()
+    def fewest(self, rule: str, seeds: int = 1) -> tuple[str, ...]:
+        """Leave out one flaw after the other while the rule still breaks, and return the rest."""
+        needed = self._acted if self.breaks(rule, self._acted) else list(self.spec.flaws or ())
+        for flaw in reversed(needed):
+            others = [other for other in needed if other != flaw]
+            if self.breaks(rule, others, seeds):
+                needed = others
+        return tuple(needed)
 
 
 class _CountingActs(Execution):

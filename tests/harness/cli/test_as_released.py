@@ -158,6 +158,7 @@ def test_bugs_lists_the_flaws_of_a_release(fencepost: Command) -> None:
     "arguments",
     [
         "run --as-released --repaired",
+        "run --as-released --workload share",
         "run --bug GROUP-KEPT-CACHE",
         "bugs replay GROUP-KEPT-CACHE",
         "bugs --kafka-version newest",

@@ -1,0 +1,47 @@
+"""Decides from the options and the schedule whether a run tests its release as released, or repaired."""
+
+from fencepost.harness.cli.given import ModelOptions
+from fencepost.harness.simulation.as_released import as_released, exact_release, repaired
+from fencepost.harness.simulation.schedules.schedule_file import (
+    GivenSchedule,
+    is_spec,
+)
+from fencepost.harness.simulation.schedules.stored_schedule import (
+    another_run,
+)
+from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.spec_reading import spec_from_data
+from fencepost.histories.errors import InputError
+
+
+def with_chosen_model(spec: RunSpec, options: ModelOptions) -> RunSpec:
+    """Return the spec as --as-released or --repaired asks. Raises InputError if both are given."""
+    if options.as_released and options.repaired:
+        raise InputError("--as-released: cannot be used with --repaired; give one of them")
+    if options.as_released:
+        return as_released(spec)
+    return repaired(spec) if options.repaired else spec
+
+
+def is_written(schedule: GivenSchedule | None) -> bool:
+    """Return whether it is an example or hand-written, and not taken from a run."""
+    if schedule is None or is_spec(schedule.data):
+        return False
+    return not any(fault.is_generated for fault in schedule.faults)
+
+
+def with_model(
+    spec: RunSpec, options: ModelOptions, schedule: GivenSchedule | None, is_implied: bool
+) -> tuple[RunSpec, list[str]]:
+    """Return the spec with its flaws, and a note if they are not those of its stored run."""
+    if schedule is None or not is_spec(schedule.data) or "target" in schedule.data:
+        return with_chosen_model(as_released(spec, doubts_model=True) if is_implied else spec, options), []
+    if spec.flaws is not None:
+        stored = spec_from_data(schedule.data, schedule.source)
+        if spec.release is None and stored.release is not None and spec.mode in stored.release.modes:
+            spec = spec.with_release(exact_release(stored))
+        if (exact_release(spec), spec.mode) != (exact_release(stored), stored.mode):
+            spec = as_released(spec, doubts_model=bool(stored.doubted_flaws))
+    chosen = with_chosen_model(spec, options)
+    option = "--repaired" if options.repaired else "--as-released"
+    return chosen, [] if chosen.flaws == spec.flaws else [another_run(schedule.source, option)]
