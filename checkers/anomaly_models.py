@@ -15,7 +15,7 @@ _HOMES = {
     "list-append": "transactions:LIST_APPEND",
     "rw-register": "transactions:RW_REGISTER",
     **dict.fromkeys((*_SESSIONS, "bounded-staleness"), "weak_consistency:WEAK_MODELS"),
-    **dict.fromkeys((*_WORKLOADS, "pn-counter", "echo"), "workloads:WORKLOADS"),
+    **dict.fromkeys((*_WORKLOADS, "monotonic", "pn-counter", "echo"), "workloads:WORKLOADS"),
 }
 
 

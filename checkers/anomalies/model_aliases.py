@@ -56,6 +56,7 @@ MODEL_ALIASES = (
     ModelAlias("elle-cli", "sequential", "subkeys", "`--model sequential` is sequential consistency of registers"),
     ModelAlias("Jepsen", "causal", "register", "with `--initial 0`; one process per key must read its own writes"),
     ModelAlias("Jepsen", "adya-g2", "g2", "jepsen.tests.adya"),
+    ModelAlias("TiDB's Jepsen tests", "monotonic", "monotonic", "also reports lost increments"),
     ModelAlias("Maelstrom", "lin-kv", "cas-register", "reads keys from the values; also checks the errors 20 and 22"),
     ModelAlias("Maelstrom", "broadcast", "set-full", "allows duplicates; also reports unsent and failed messages"),
     ModelAlias("Maelstrom", "g-set", "set-full", _STRICTER_SET),

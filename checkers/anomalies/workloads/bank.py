@@ -3,7 +3,8 @@
     read() -> {0: 10, 1: 10}, transfer(from 0 to 1: 4), read() -> {0: 6, 1: 14}        allowed
     read() -> {0: 10, 1: 10}, transfer(from 0 to 1: 4), read() -> {0: 6, 1: 15}        wrong-total: 21, not 20
 
-A value is a map of accounts to balances. Snapshot isolation keeps the sum; read committed does not.
+A value is a map of accounts to balances, or a vector with the balances of the accounts 0, 1 and so on.
+Snapshot isolation keeps the sum; read committed does not.
 """
 
 from collections import Counter
@@ -17,6 +18,7 @@ from fencepost.checkers.anomalies.workloads.findings import (
     EMPTY_READS,
     NO_READ,
     Check,
+    as_map,
     group_by_key,
     listed,
     named,
@@ -46,7 +48,7 @@ def analyse(
     total_amount: the sum of all balances. If None, the first read sets it, and a second read is needed.
     allow_negative_balances: whether an account may be overdrawn.
 
-    Raises HistoryError if a read is not a map of accounts to integers.
+    Raises HistoryError if a read is not a map or a vector of integers.
     """
     return run_rule(partial(_findings, total_amount, allow_negative_balances), _FUNCTIONS, calls, budget)
 
@@ -79,9 +81,11 @@ def _findings(total: int | None, overdrawn: bool, calls: list[Call], check: Chec
 
 
 def _balances(call: Call) -> _Balances:
-    found = {} if call.result is None else call.result
-    if not isinstance(found, dict) or not all(balance is None or type(balance) is int for balance in found.values()):
-        raise wrong_shape(call, "give a map of accounts to balances, whole numbers", found)
+    found = as_map(call.result)
+    if found is None or not all(balance is None or type(balance) is int for balance in found.values()):
+        raise wrong_shape(
+            call, "give a map of accounts to balances, or a vector of balances, in whole numbers", call.result
+        )
     return found
 
 
@@ -119,6 +123,9 @@ def _wrong(
             (call.index,),
             {**data, "total": total, "expected": due},
         )
+    elif isinstance(call.result, list | tuple) and len(found) < len(accounts):
+        message = f"{named(call)} read only {len(found)} of {len(accounts)} balances"
+        yield Anomaly("nil-balance", message, (call.index,), data)
     elif negative and not overdrawn:
         yield Anomaly(
             "negative-value",
@@ -139,7 +146,7 @@ MODEL = AnomalyModel(
     kinds={
         "wrong-total": "A read of all accounts shows a different sum.",
         "negative-value": "An account is overdrawn.",
-        "nil-balance": "An account's balance is null.",
+        "nil-balance": "An account's balance is null, or is missing from a vector of balances.",
         "unexpected-key": "A read shows an account that the first read did not.",
     },
     functions=_FUNCTIONS,

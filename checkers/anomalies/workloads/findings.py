@@ -81,6 +81,18 @@ def elements(call: Call) -> tuple[Any, ...]:
     return found
 
 
+def as_map(value: Any) -> dict[Hashable, Any] | None:
+    """Read a map, a list of [key, value], or a list whose positions are the keys. Return None for any other value."""
+    if value is None or isinstance(value, dict):
+        return value or {}
+    if not isinstance(value, list | tuple):
+        return None
+    if not all(isinstance(item, list | tuple) and len(item) == 2 for item in value):
+        return dict(enumerate(value))
+    entries = {hashable(key): item for key, item in value}
+    return entries if len(entries) == len(value) else None
+
+
 def element_of(call: Call) -> Hashable:
     """The element that an operation inserts. Raises HistoryError if it has none."""
     element: Hashable = hashable(done(call))

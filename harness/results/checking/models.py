@@ -40,6 +40,7 @@ MODEL_SYNONYMS = {
 SESSION_MODELS = ("sequential", "monotonic-reads", "read-your-writes", "monotonic-writes", "writes-follow-reads")
 #: An anomaly model -> the fields of an operation that it reads besides the standard ones.
 _FIELDS = {
+    "monotonic": ("txn-info",),
     "kafka": ("seek-to-beginning?", "rebalance-log"),
     **dict.fromkeys((*SESSION_MODELS, "bounded-staleness"), ("version", "expected_version")),
     **dict.fromkeys(("pn-counter", "set-full"), ("final?", "final")),
@@ -160,7 +161,7 @@ def needs_real_time(model: str, options: dict[str, Any]) -> bool:
     """Return whether the verdict of an anomaly model with these options depends on when operations began."""
     # The default level is strict serializability, which uses real time. So does the option `linearizable_keys`.
     if not options.get("consistency_models") or options.get("linearizable_keys"):
-        return model not in _TIMELESS
+        return model not in _TIMELESS and bool(options.get("real_time", True))
     from fencepost.checkers.anomalies.transactions import consistency
 
     # A level uses real time if it forbids a cycle with a real-time edge, such as G-single-realtime.

@@ -61,6 +61,10 @@ CASES: list[tuple[str, dict[str, Any], list[Step], list[str]]] = [
     ("bank", {}, [read({0: 10, 1: 10}), read(None)], ["wrong-total"]),
     ("bank", {}, [read({0: 10, 1: 10}), transfer(0, 1), read({0: 10, 1: 10})], ["unknown"]),
     ("bank", {}, [read({0: 10, 1: 10}), transfer(0, 1), transfer(1, 0), read({0: 10, 1: 10})], []),
+    ("monotonic", {}, [("inc", 0, {0: 6}), ("inc", 0, {0: 6}), ("read", None, {0: 6})], ["lost-increment"]),
+    ("monotonic", {}, [("inc", 0, {0: 6}), ("read", None, {0: 5})], ["nonmonotonic-cycle"]),
+    ("monotonic", {}, [("read", None, {0: -1}), ("inc", 0, {}), ("read", None, {0: 1})], ["excess-increment"]),
+    ("monotonic", {}, [("read", None, {0: -1}), ("inc", 0, {}), ("read", None, {0: 0})], []),
     ("long-fork", {}, [*WROTE, asked(1, None), asked(1, 1), asked(None, None)], []),
     ("long-fork", {}, [*WROTE, asked(1, None), asked(None, 1)], ["long-fork"]),
     ("long-fork", {}, [*WROTE, asked(1, None), asked(None, 1, None)], ["long-fork"]),
@@ -168,7 +172,7 @@ def test_every_kind_has_a_case() -> None:
 @pytest.mark.parametrize(
     ("model", "step", "says"),
     [
-        ("bank", read([1]), "should give a map of accounts"),
+        ("bank", ("read", None, 20), "should give a map of accounts"),
         ("bank", ("boil", 1, 1), "has no operation 'boil'"),
         ("long-fork", ("write", 3, 3), "should be one write"),
         ("set-full", read(3), "should give a list of elements"),
