@@ -1,6 +1,8 @@
 """Loads the C extension (`native/`) that reads ordinary lines of a history, and holds them compactly.
 
-It is optional, and changes no result. With `FENCEPOST_PURE=1` in the environment it is not used.
+With a C compiler, EDN and JSON Lines are read [several times faster](figures.md#the-whole-command), with the same
+results. `FENCEPOST_PURE=1` in the environment turns that off. It gains most if each event is one line with only
+Jepsen's fields, the lines are in the order of time, and commands complete with their own value or nil.
 """
 
 import importlib

@@ -3,6 +3,9 @@
 Any other exception that reaches the command line is a crash, with exit code 255.
 """
 
+import os
+import traceback
+
 #: The exit codes of commands, as in Jepsen.
 EXIT_VALID, EXIT_INVALID, EXIT_UNKNOWN, EXIT_BAD_ARGUMENTS, EXIT_CRASH = 0, 1, 2, 254, 255
 #: The output pipe was closed early. This is the code of a process that SIGPIPE ended; it is not a verdict.
@@ -36,3 +39,12 @@ class LineError(HistoryError):
 
 class StoreError(FencepostError):
     """The store cannot be written or read, for example because the disk is full or a permission is missing."""
+
+
+def error_words(error: BaseException, file: str) -> str:
+    """Describe an exception in one line, with the last line of the user's file that it has passed."""
+    frames = traceback.extract_tb(error.__traceback__)
+    lines = [frame.lineno for frame in frames if os.path.realpath(frame.filename) == os.path.realpath(file)]
+    place = f" at {file}:{lines[-1]}" if lines else ""
+    text = str(error).partition("\n")[0]
+    return f"{type(error).__name__}{place}: {text:.200}".removesuffix(": ")

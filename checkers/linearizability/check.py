@@ -66,12 +66,9 @@ def linearizable(
     if not per_key and hasattr(model, "as_whole"):
         model, per_key = model.as_whole(), True
     given = operations if isinstance(operations, Sequence) else list(operations)
-    is_compiled = engine == "compiled" or (engine == "auto" and compiled.is_wanted())
-    if is_compiled and not compiled.is_available():
-        raise ValueError("the compiled engine was not built here: install with a C compiler, or pass engine='pure'")
-    chosen = compiled.ENGINE if is_compiled else _pure_engine()
+    chosen = search_engine(engine)
     left: list[SearchablePart] = []
-    probes_all = is_compiled and len(given) > _LONG_HISTORY and getattr(model, "has_small_states", False)
+    probes_all = chosen is compiled.ENGINE and len(given) > _LONG_HISTORY and getattr(model, "has_small_states", False)
     try:
         parts = chosen.parts(given, model, per_key, budget.spend)
         for place, part in enumerate(paced(parts, budget.spend)):
@@ -99,6 +96,14 @@ def linearizable(
         evidence.gap(*(given.gaps if isinstance(given, Recorded) else ()))
         findings.untested = "\n".join(evidence.gaps)
     return Analysis(decide(bool(findings.deaths), evidence), len(given), findings)
+
+
+def search_engine(engine: Engine) -> SearchEngine:
+    """Return the searches in C or in Python. Raises ValueError if `compiled` is asked for, but was not built."""
+    is_compiled = engine == "compiled" or (engine == "auto" and compiled.is_wanted())
+    if is_compiled and not compiled.is_available():
+        raise ValueError("the compiled engine was not built here: install with a C compiler, or pass engine='pure'")
+    return compiled.ENGINE if is_compiled else _pure_engine()
 
 
 @cache

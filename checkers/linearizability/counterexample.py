@@ -12,7 +12,23 @@ from fencepost.checkers.linearizability.operation import Operation
 from fencepost.histories.notation import literal
 
 #: The text lists at most this many operations of a linearization, and this many attempts. The data has all of them.
-_MAX_PRINTED = 5
+MAX_PRINTED = 5
+
+
+class LocatedOperation(Operation):
+    """An operation with what its history says about it.
+
+    indexes: those of its invocation and of its completion.
+    is_query: a result of nil is an answer.
+    has_times: otherwise its times are only positions.
+    """
+
+    indexes: tuple[int, int | None] | None = None
+    is_query = False
+    has_times = True
+
+    def words(self, is_query: bool = False) -> str:
+        return super().words(is_query or self.is_query)
 
 
 @dataclass(frozen=True, slots=True)
@@ -98,10 +114,10 @@ class Counterexample:
                 *(f"    {_describe(operation)}" for operation in self.related),
             ]
         lines = ["  the earlier operations are linearizable, for example in this order:"]
-        left_out = len(self.linearization) - _MAX_PRINTED
+        left_out = len(self.linearization) - MAX_PRINTED
         if left_out > 0:
             lines.append(f"    ... {count_operations(left_out)}, then")
-        lines += [f"    {_describe(operation)}" for operation in self.linearization[-_MAX_PRINTED:]]
+        lines += [f"    {_describe(operation)}" for operation in self.linearization[-MAX_PRINTED:]]
         for frontier in self.frontiers:
             lines += _frontier_lines(frontier)
         if self.more:
@@ -122,7 +138,18 @@ def part_prefix(part: Hashable) -> str:
 def _describe(operation: Operation) -> str:
     process = "" if operation.process is None else f" by process {operation.process}"
     end = "never returned" if operation.ret is None else f"returned at {operation.ret}"
-    return f"{operation.words()}{process} (called at {operation.call}, {end})"
+    when = f"called at {operation.call}, {end}"
+    if isinstance(operation, LocatedOperation) and operation.indexes is not None:
+        invocation, completion = operation.indexes
+        if not operation.has_times:
+            when = end if operation.crashed else "returned"
+        when = f":index {invocation}, {when}" + ("" if operation.crashed else f" as :index {completion}")
+    return f"{operation.words()}{process} ({when})"
+
+
+def _with_index(operation: Operation) -> str:
+    indexes = operation.indexes if isinstance(operation, LocatedOperation) else None
+    return operation.words() + ("" if indexes is None else f" (:index {indexes[0]})")
 
 
 def _frontier_lines(frontier: Frontier) -> list[str]:
@@ -132,9 +159,9 @@ def _frontier_lines(frontier: Frontier) -> list[str]:
         ("crashed and took effect", frontier.crashed_used),
     ):
         if operations:
-            more = f" and {len(operations) - _MAX_PRINTED} more" if len(operations) > _MAX_PRINTED else ""
-            lines.append(f"    {words}: {', '.join(one.words() for one in operations[:_MAX_PRINTED])}{more}")
-    lines += [f"    with {first.words()} first: {reason}" for first, reason in frontier.attempts[:_MAX_PRINTED]]
+            more = f" and {len(operations) - MAX_PRINTED} more" if len(operations) > MAX_PRINTED else ""
+            lines.append(f"    {words}: {', '.join(map(_with_index, operations[:MAX_PRINTED]))}{more}")
+    lines += [f"    with {_with_index(first)} first: {reason}" for first, reason in frontier.attempts[:MAX_PRINTED]]
     return lines
 
 
@@ -156,7 +183,10 @@ def _plain_frontier(frontier: Frontier) -> dict[str, Any]:
 
 def plain(operation: Operation) -> dict[str, Any]:
     """Return the operation as JSON data."""
-    return {name: plain_value(value) for name, value in operation._asdict().items()}
+    data = {name: plain_value(value) for name, value in operation._asdict().items()}
+    if isinstance(operation, LocatedOperation) and operation.indexes is not None:
+        data["index"], data["completion_index"] = operation.indexes
+    return data
 
 
 def plain_value(value: Any) -> Any:

@@ -26,7 +26,11 @@ from collections.abc import Hashable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any, NamedTuple, Protocol, overload
 
+from fencepost.histories.foreign.outcomes import QUERIES
 from fencepost.histories.notation import literal
+
+#: The functions that are queries in every model.
+_QUERIES = QUERIES | {"sync-read", "get-and-write", "get-and-put", "get-and-append", "get-and-delete"}
 
 
 class Operation(NamedTuple):
@@ -52,10 +56,11 @@ class Operation(NamedTuple):
         """Whether it never returned."""
         return self.ret is None
 
-    def words(self) -> str:
-        """Return a text such as `write(3)` or `read() -> 5`."""
+    def words(self, is_query: bool = False) -> str:
+        """Return a text such as `write(3)` or `read() -> 5`. A query shows a result of nil too."""
+        has_result = self.result is not None or (self.ret is not None and (is_query or self.f in _QUERIES))
         argument = "" if self.argument is None else literal(self.argument)
-        return f"{self.f}({argument})" + ("" if self.result is None else f" -> {literal(self.result)}")
+        return f"{self.f}({argument})" + (f" -> {literal(self.result)}" if has_result else "")
 
 
 class Recorded(list[Operation]):

@@ -4,10 +4,8 @@ The claim stays open if the rule's code is missing, raises, or compares nothing.
 know which losses the user expects.
 """
 
-import os
 import pickle
 import sys
-import traceback
 from collections.abc import Callable, Iterable
 from contextlib import redirect_stdout
 from functools import cached_property
@@ -16,6 +14,7 @@ from typing import Any
 from fencepost.checkers.core.claims import Claim, ClaimKind
 from fencepost.checkers.core.findings import KEPT_PER_RULE, Result, Violation
 from fencepost.checkers.core.gaps import Gap, GapKind
+from fencepost.histories.errors import error_words
 from fencepost.histories.event import Event
 from fencepost.histories.user_rule import ON_END, UserRule
 from fencepost.histories.vocabulary import QuietEnd
@@ -105,12 +104,3 @@ class UserChecker:
 def _copy(events: Event | list[Event]) -> Any:
     """A rule that sorts a list in place must not change the history."""
     return pickle.loads(pickle.dumps(events))
-
-
-def error_words(error: BaseException, file: str) -> str:
-    """Describe an exception in one line, with the last line of the user's file that it has passed."""
-    frames = traceback.extract_tb(error.__traceback__)
-    lines = [frame.lineno for frame in frames if os.path.realpath(frame.filename) == os.path.realpath(file)]
-    place = f" at {file}:{lines[-1]}" if lines else ""
-    text = str(error).partition("\n")[0]
-    return f"{type(error).__name__}{place}: {text:.200}".removesuffix(": ")

@@ -5,6 +5,7 @@ from fencepost.histories.formats import FORMATS
 
 _SECTIONS = {
     "Limits": ("formats.source",),
+    "Speed": ("compiled",),
     "edn": ("formats.edn_history",),
     "jsonl": ("formats.json_lines", "formats.renamed"),
     "intervals": ("formats.intervals", "formats.outputs"),
@@ -16,8 +17,15 @@ _SECTIONS = {
     "dbcop-bincode and cobra": ("formats.transactions.binary",),
     "s2": ("formats.s2_events",),
     "fencepost": ("formats.run_history",),
+    "Recordings": ("foreign.recordings",),
     "Lines that are not operations": ("formats.markers",),
-    "Times": ("foreign.time_values", "foreign.time_names", "formats.times", "formats.interval_times"),
+    "Times": (
+        "foreign.time_values",
+        "foreign.time_names",
+        "formats.times",
+        "formats.interval_times",
+        "foreign.time_units",
+    ),
     "Times that are not used": ("interpretation.order_fields",),
     "Order of events": ("pairing", "interpretation.invocations"),
     "Completions": ("interpretation.completions",),

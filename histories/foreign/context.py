@@ -67,6 +67,9 @@ class ReadContext:
     time_like_fields, probable_process: the unread fields that look like a time, and the one that looks like a process.
     watch_events: those of a report of etcd.
     shares_values: equal lists and maps may be one object, because nobody will change them.
+    is_recording: the history is one of `exercise`. counts_steps: its times are the steps of an interleaving.
+    is_verbatim: the model is the user's, and gets the inputs and outputs of Porcupine's format as they are written.
+    is_edn, time_unit_ns: what the file says about the unit of its times.
     """
 
     names: NameMapping = field(default_factory=NameMapping)
@@ -86,6 +89,16 @@ class ReadContext:
     watch_events: list[WatchEvent] = field(default_factory=list)
     doubts: list[Doubt] = field(default_factory=list)
     shares_values: bool = False
+    is_recording: bool = False
+    counts_steps: bool = False
+    is_verbatim: bool = False
+    is_edn: bool = False
+    time_unit_ns: int | None = None
+
+    def begin_recording(self, unit: str) -> None:
+        """Note that the history is a recording, whose times are in "ns" or in "steps"."""
+        self.is_recording, self.counts_steps = True, unit == "steps"
+        self.time_unit_ns = 1
 
     @property
     def gaps(self) -> tuple[str, ...]:

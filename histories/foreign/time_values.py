@@ -46,7 +46,7 @@ _PART = re.compile(rf"([0-9]{{1,20}}(?:\.[0-9]{{1,20}})?) ?({'|'.join(_UNITS_NS)
 _PARTS = re.compile(f"(?:{_PART.pattern})+")
 #: The fields for seconds and nanoseconds in Rust's SystemTime and Duration, and in Protocol Buffers.
 _PAIRS = (("secs_since_epoch", "nanos_since_epoch"), ("secs", "nanos"), ("seconds", "nanos"))
-_UNIX_UNITS = {"seconds": 1, "milliseconds": 10**3, "microseconds": 10**6, "nanoseconds": SECOND_NS}
+UNIX_UNITS = {"seconds": 1, "milliseconds": 10**3, "microseconds": 10**6, "nanoseconds": SECOND_NS}
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 _SECOND = timedelta(seconds=1)
 
@@ -83,7 +83,7 @@ def parse_time(value: Any) -> Time | None:
 
 def unix_unit(amount: int | Decimal) -> str | None:
     """Return the unit in which this is a time since 1970, between the years 2001 and 2096, if there is one."""
-    for unit, per_second in _UNIX_UNITS.items():
+    for unit, per_second in UNIX_UNITS.items():
         if 10**9 * per_second < amount < 4 * 10**9 * per_second:
             return unit
     return None
@@ -127,6 +127,12 @@ class WrittenTime(int):
         else:
             layout = "%H:%M:%S" if notation == TIME_OF_DAY else "%Y-%m-%dT%H:%M:%S"
             written._text = f"{_EPOCH + whole * _SECOND:{layout}}{fraction}{'Z' if notation == DATE else ''}"
+        return written
+
+    @classmethod
+    def with_text(cls, time: int, text: str) -> Self:
+        written = cls(time)
+        written._text = text
         return written
 
     def __str__(self) -> str:

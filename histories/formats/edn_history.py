@@ -29,6 +29,7 @@ from fencepost.histories.formats.source import Lines
 
 def read_edn(lines: Lines) -> Iterator[HistoryOp]:
     """Yield the operations. Raises HistoryError."""
+    lines.reading.is_edn = True
     return scanned_operations(lines, partial(read_forms, lines), EDN_NOTATION)
 
 

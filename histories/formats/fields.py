@@ -12,6 +12,7 @@ from fencepost.histories.event import COMPLETIONS, INFO, INVOKE
 from fencepost.histories.foreign.names import normalize_name
 from fencepost.histories.foreign.operations import NEMESIS, REAL_TIME, HistoryOp, SessionOp
 from fencepost.histories.foreign.outcomes import CLIENT_FUNCTIONS
+from fencepost.histories.foreign.recordings import RECORDING_FORMAT, is_recording_header
 from fencepost.histories.foreign.time_values import parse_time
 from fencepost.histories.formats.markers import holds_operation, is_marker
 from fencepost.histories.formats.renamed import renamed
@@ -135,6 +136,12 @@ class _Reader:
                 f"an operation is expected, a map with type, process, f and value, not {literal(str(written)[:60])}",
                 number,
             )
+        if is_recording_header(written):
+            if position or written["recording"] > RECORDING_FORMAT:
+                advice = "check each recording by itself" if position else "it needs a newer Fencepost"
+                raise lines.error(f"this recording cannot be read; {advice}", number)
+            lines.reading.begin_recording(written["unit"])
+            return None
         data = renamed(written, lines.reading)
         given = data.get("type")
         type_ = _TYPES.get(given.strip().lower()) if isinstance(given, str) else None

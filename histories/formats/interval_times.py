@@ -111,7 +111,7 @@ class IntervalTimes:
         time, unit_ns = time_of(self._lines, number, name, value), _unit_ns(name)
         if time is None or unit_ns is None or self._lines.reading.time_notation != NUMBER:
             return time
-        self._unit_ns = self._unit_ns or unit_ns
+        self._lines.reading.time_unit_ns = self._unit_ns = self._unit_ns or unit_ns
         return time if unit_ns == self._unit_ns else self._converted(name, time, unit_ns, self._unit_ns, number)
 
     def _after(self, called: Any, name: str, value: Any, number: int) -> Any:

@@ -97,6 +97,8 @@ class _Reader:
         self._times = IntervalTimes(lines)
         #: Our name -> the file's name, for the fields of the current line.
         self._written: dict[str, str] = {}
+        #: The same for the fields of its input.
+        self._input_names: dict[str, str] = {}
         #: The fields that could be the return, as long as no line has one. None before the first operation.
         self._like_returns: list[str] | None = None
         #: If other lines have a return, a line without one never returned, and its duration is only a timeout.
@@ -182,6 +184,8 @@ class _Reader:
         plan = cached[0]
         if not side:
             self._written = cached[1]
+        elif side == INPUT:
+            self._input_names = cached[1]
         fields = dict(zip(plan, data.values(), strict=True))
         if IGNORE in fields:
             del fields[IGNORE]
@@ -319,6 +323,12 @@ class _Reader:
             if request is not None:  # etcd's: {"Type": "txn", "Txn": {...}, "Range": null}
                 fields = {"value": fields[request]}
         f = self._function(f, fields)
+        if self._lines.reading.is_verbatim:
+            key = fields.pop("key", None)
+            inner = {written: fields.pop(ours) for ours, written in self._input_names.items() if ours in fields}
+            value = _unwrapped(inner) if inner else fields.pop("value", None)
+            self._input_names = {}
+            return HistoryOp(self._position, time, INVOKE, client, f, key, value, None, fields, self._number)
         value = fields.pop("value", None)
         if normalize_name(f) in ATTEMPTS:
             if "expected" in fields and not (isinstance(value, list) and not fields["expected"]):
@@ -339,7 +349,7 @@ class _Reader:
         mapped = self._lines.reading.names.function(f)
         if mapped is not None or isinstance(f, str):
             return mapped or str(f).lower()
-        if type(f) is not int or not 0 <= f < len(_NUMBERED[0]):
+        if type(f) is not int or not 0 <= f < len(_NUMBERED[0]) or self._lines.reading.is_verbatim:
             raise self._error(
                 f"the function is {str(f).lower()}; give it a name, such as --function {str(f).lower()}=write"
             )
@@ -349,7 +359,18 @@ class _Reader:
         if (response := etcd_output(given)) is not None:
             return response
         fields = self._named(given, OUTPUT) if isinstance(given, dict) else {"value": given}
+        if self._lines.reading.is_verbatim:
+            # As in Porcupine, the model decides what an output means, unless it says that there was no answer.
+            if (stated := output_of(f, fields, self._lines)).type == INFO:
+                return stated
+            result = _unwrapped(given) if isinstance(given, dict) else given
+            return output_of(f, beside, self._lines)._replace(result=result)
         return output_of(f, self._merged(fields, beside) if beside else fields, self._lines)
+
+
+def _unwrapped(struct: dict[str, Any]) -> Any:
+    """Return the value of a struct that has only the field `value`, None for an empty one, and else the struct."""
+    return next(iter(struct.values()), None) if all(str(name).lower() == "value" for name in struct) else struct
 
 
 def _says_ok(fields: dict[str, Any]) -> bool:

@@ -15,6 +15,7 @@ from fencepost.histories.history import event_of, read_header, read_object
 def read_run_history(lines: Lines) -> Iterator[HistoryOp]:
     """Yield the client operations of a run. `extra` holds each event's epochs. Raises HistoryError."""
     read_header(lines.name, ((lines.number, line) for line in lines))
+    lines.reading.time_unit_ns = 1_000
     for line in lines:
         data = read_object(lines.name, lines.number, line)
         if "end" in data:

@@ -92,6 +92,7 @@ def with_time_field(ops: Iterator[HistoryOp], lines: Lines) -> Iterator[HistoryO
     used = " and ".join(f'"{name}"' for name in dict.fromkeys(names))
     lines.remark(f'lines have no field "time": {used} {"is" if names[0] == names[1] else "are"} used instead')
     lines.reading.time_field = names[0]
+    lines.reading.time_unit_ns = of_calls[names[0]].unit_ns
     return (_with_time(op, names[op.type != INVOKE], lines) for op in chain(ahead, ops))
 
 

@@ -4,11 +4,20 @@ from collections.abc import Iterable, Sequence
 from typing import Any
 
 from fencepost.histories.errors import LineError
+from fencepost.histories.foreign.context import ReadContext
 from fencepost.histories.notation import literal
 from fencepost.histories.pairing import OK, Call
 
 #: The functions that read one object and take no argument.
 _READS = ("read", "sync-read", "dequeue", "pop")
+
+
+def with_keys(calls: Sequence[Call], reading: ReadContext, per_key: bool | None) -> Sequence[Call]:
+    """Split off the keys if `per_key` says so, or if it is None and the values show it. Raises HistoryError."""
+    if per_key is None and has_keys_in_values(calls):
+        reading.note("values are taken as [key, value] and checked key by key, as with --per-key")
+        per_key = True
+    return split_keys(calls) if per_key else calls
 
 
 def split_keys(calls: Iterable[Call]) -> list[Call]:

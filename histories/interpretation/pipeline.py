@@ -5,7 +5,7 @@ from collections.abc import Collection, Sequence
 from fencepost.histories.foreign.context import ReadContext
 from fencepost.histories.interpretation.answers import Checkable, read_answers
 from fencepost.histories.interpretation.completions import REPEATING, check_completions
-from fencepost.histories.interpretation.keys import has_keys_in_values, split_keys
+from fencepost.histories.interpretation.keys import with_keys
 from fencepost.histories.interpretation.unread_fields import account_for_fields
 from fencepost.histories.pairing import Call
 
@@ -25,11 +25,7 @@ def interpret_calls(
     checkable: the answers of commands that the model can check.
     Raises HistoryError, with a message that begins with the line number.
     """
-    if per_key is None and has_keys_in_values(calls):
-        reading.note("values are taken as [key, value] and checked key by key, as with --per-key")
-        per_key = True
-    if per_key:
-        calls = split_keys(calls)
+    calls = with_keys(calls, reading, per_key)
     calls = read_answers(calls, checkable or {}, reading)
     account_for_fields(calls, fields, reading)
     return check_completions(calls, repeating, reading)

@@ -29,7 +29,7 @@ if TYPE_CHECKING:
     from fencepost.histories.user_rule import Check, user_rule
     from fencepost.harness.results.debugger.cluster_state import ClusterState, PartitionState
     from fencepost.harness.results.debugger.stored_run import StoredRun, open_run
-    from fencepost.harness.results.checking.history_check import HistoryResult, check_history
+    from fencepost.harness.results.history_check import HistoryResult, check_history
     from fencepost.harness.results.runs.run import RunResult, run, store_run
     from fencepost.harness.simulation.spec import RunSpec
     from fencepost.harness.simulation.spec_reading import spec_from_data
@@ -52,7 +52,7 @@ _HOMES = {
     "PartitionState": "harness.results.debugger.cluster_state", "RunResult": "harness.results.runs.run", "RunSpec": "harness.simulation.spec",
     "Shape": "model.configuration.shape", "StoredRun": "harness.results.debugger.stored_run", "open_run": "harness.results.debugger.stored_run",
     "read_history": "histories.history", "run": "harness.results.runs.run", "spec_from_data": "harness.simulation.spec_reading",
-    "store_run": "harness.results.runs.run", "HistoryResult": "harness.results.checking.history_check", "check_history": "harness.results.checking.history_check",
+    "store_run": "harness.results.runs.run", "HistoryResult": "harness.results.history_check", "check_history": "harness.results.history_check",
 }
 
 

@@ -174,7 +174,7 @@ def compare_checks(folder: Path, seed: int) -> str:
     options = random.choice([{}, random.choice(choices)])
 
     def check() -> dict[str, Any]:
-        with mock.patch("fencepost.harness.results.checking.check.linearizable", wraps=linearizable) as search:
+        with mock.patch("fencepost.harness.results.checking.objects.linearizable", wraps=linearizable) as search:
             data = check_history(path, model, explain=True, **options).data
         return data | {"elapsed_s": 0, "searched": [repr(list(call.args[0])) for call in search.call_args_list]}
 

@@ -157,6 +157,13 @@ def _counter(random: Random, rounds: int) -> Iterator[Step]:
     yield from (Step(process, "read", None, total, role="final", extra=extra) for process in range(3))
 
 
+def _monotonic(random: Random, rounds: int) -> Iterator[Step]:
+    yield Step(0, "read", None, {0: -1})
+    for value in range(rounds):
+        yield Step(random.randrange(3), "inc", 0, random.choice([{}, {0: value}]))
+        yield Step(random.randrange(3), "read", None, {0: value}, role="read")
+
+
 def _long_fork(random: Random, rounds: int) -> Iterator[Step]:
     for group in range(rounds):
         keys = random.sample([2 * group, 2 * group + 1], 2)
@@ -307,6 +314,14 @@ WORKLOADS: dict[str, Workload] = {
             "lose everything": lambda _, steps: [
                 step._replace(result={}) if step.f == "read" and at else step for at, step in enumerate(steps)
             ],
+        },
+    ),
+    "monotonic": Workload(
+        _monotonic,
+        {
+            "lose": _one("read", lambda _, values: {0: values[0] - 1}),
+            "invent": _one("read", lambda _, values: {0: INVENTED}),
+            "lose everything": _every("read", lambda _: {0: -1}),
         },
     ),
     "long-fork": Workload(

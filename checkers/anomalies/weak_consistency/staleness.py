@@ -136,8 +136,9 @@ def _anomalies(analysis: Analysis, calls: Sequence[Call], staleness: int | None)
         )
         reasons = "; ".join(counterexample.reasons)
         returned = None if culprit.ret is None else calls[0].clock.time(culprit.ret)
-        message = f"{where}{culprit.words()} by process {culprit.process}, returned at {returned}, {words}: {reasons}"
         found = indexes.get((culprit.process, culprit.ret), ())
+        who = f"process {culprit.process}" + "".join(f" (:index {index})" for index in found[:1])
+        message = f"{where}{culprit.words()} by {who}, returned at {returned}, {words}: {reasons}"
         anomalies.append(Anomaly(NAME, message, tuple(found), {"key": plain_value(key)}).in_one_line())
     return anomalies
 

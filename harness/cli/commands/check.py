@@ -22,7 +22,7 @@ from fencepost.harness.cli.options import (
 from fencepost.harness.cli.values import FLAG, PATH, SIZE, TIME, Choice, FileOrName, Name, Text
 from fencepost.harness.runtime.text.plain import say
 from fencepost.histories.errors import EXIT_CODES, EXIT_VALID, InputError
-from fencepost.histories.foreign.names import NameMapping, mapping_of
+from fencepost.histories.foreign.names import mapping_of
 
 _LEVEL = Name("level", completion.levels, "serializable")
 _MODEL_OPTION = Name("name=value", completion.contract_options, "x=yes")
@@ -56,7 +56,7 @@ class CheckOptions(VerdictOptions):
 @Option(
     "--model",
     Name("name", completion.contracts, "register"),
-    "What the system should behave like, such as cas-register or list-append (see --models).",
+    "What the system should behave like: a name such as cas-register (see --models), or your FILE.py:Class.",
 )
 @Option("--models", FLAG, "List the models.")
 @Option("--level", _LEVEL, "The isolation level of transactions; by default strict-serializable.", multiple=True)
@@ -85,6 +85,7 @@ def check(options: CheckOptions) -> int:
     fencepost check store/kraft-7
     fencepost check history.edn --model cas-register --initial 0
     fencepost check history.edn --model list-append --level serializable
+    fencepost check history.edn --model account.py:Account --report why.html
     zcat history.jsonl.gz | fencepost check - --model kv --time-limit 5m
 
     Without --model, all of Fencepost's checkers check a stored run (by default the latest). With --model, the history
@@ -143,13 +144,10 @@ def _recheck(history: Path, options: CheckOptions) -> int:
 
 def _check_against_model(history: Path, model: str, options: CheckOptions) -> int:
     from fencepost.harness.cli.commands import check_output
-    from fencepost.harness.results.checking import history_check
+    from fencepost.harness.results import history_check
     from fencepost.harness.results.terminal.progress import Progress
     from fencepost.harness.runtime.text.results import print_json
 
-    report = options.report
-    if report is not None and str(history) == "-":
-        raise InputError("--report: standard input is read only once; save the history in a file first")
     fields = mapping_of("--field", options.field)
     functions = mapping_of("--function", options.function)
     timeout_s = history_check.TIMEOUT_S if options.timeout is None else options.timeout / 1_000_000
@@ -169,19 +167,16 @@ def _check_against_model(history: Path, model: str, options: CheckOptions) -> in
             timeout_s=timeout_s,
             explain=options.explain,
             watch=watch,
+            report=options.report,
+            orders=options.as_json,
             memory_bytes=history_check.MEMORY_BYTES if options.memory is None else options.memory,
         ).data
-    if report is not None and data["engine"] == "none":
-        data["notes"].append("no report was written, because the check did not finish")
-        report = None
-    if report is not None:
-        _write_report(report, history, options, NameMapping(fields, functions), data)
     if options.as_json:
         print_json(data)
     else:
         check_output.print_result(data, options.explain)
-    if report is not None and not options.as_json:
-        say(f"report   {report}")
+    if options.report is not None and data["engine"] != "none" and not options.as_json:
+        say(f"report   {options.report}")
     if options.junit is not None:
         _write_junit(options.junit, history, data)
     return EXIT_CODES[data["verdict"]]
@@ -203,18 +198,6 @@ def _write_junit(junit: Path, history: Path, data: dict[str, Any]) -> None:
         "check",
         lambda: [JunitCase(str(history), data["verdict"], lines[0], lines, data["elapsed_s"], tuple(data["notes"]))],
     )
-
-
-def _write_report(report: Path, history: Path, options: CheckOptions, names: NameMapping, data: dict[str, Any]) -> None:
-    from fencepost.harness.results.checking.check import lines_as_checked
-    from fencepost.harness.results.checking.request import CheckRequest
-    from fencepost.harness.results.report.history_report import write_history_report
-    from fencepost.harness.results.terminal.progress import Progress
-
-    with Progress() as watch:
-        watch.begin(f"writing the report of {history}")
-        request = CheckRequest(history, data["model"], options.format, initial=_initial(options.initial), names=names)
-        write_history_report(report, lines_as_checked(request), data)
 
 
 def _initial(text: str | None) -> Any:

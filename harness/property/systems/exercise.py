@@ -9,14 +9,16 @@ controls that too.
 import inspect
 import threading
 import time
-from collections.abc import Iterable
+from collections.abc import Awaitable, Iterable, Iterator
+from contextlib import ExitStack
 from dataclasses import dataclass, field
 from typing import Any
 
 from hypothesis import currently_in_test_context
 
-from fencepost.harness.property.systems.interleaving import Interleaving, Turns
-from fencepost.harness.property.systems.system import Call, CallOutcome, Recording, System, outcome_of
+from fencepost.harness.property.systems.event_loop import SystemLoop
+from fencepost.harness.property.systems.interleaving import Interleaving, Turns, without_loop
+from fencepost.harness.property.systems.system import Call, CallOutcome, Recording, System, answered, outcome_of
 from fencepost.histories.durations import as_seconds
 from fencepost.histories.errors import InputError
 
@@ -31,20 +33,23 @@ def exercise(system: System, plan: Plan, timeout_s: float | str = DEFAULT_TIMEOU
     plan: rounds of calls, or an Interleaving.
     timeout_s: the limit for one round. A slower call is indeterminate: its thread is abandoned, and its client makes no
     more calls. An Interleaving has no timeout.
-    Raises InputError if a round has two calls of one client. Unexpected exceptions from `invoke` are raised again.
+    Raises InputError if a round has two calls of one client, or if a system awaits the event loop in an Interleaving.
+    Unexpected exceptions from `invoke` are raised again.
     """
     if isinstance(system.faults, str):
         raise InputError(f"{type(system).__qualname__}.faults is a text; write faults = ({system.faults!r},)")
     steps = plan if isinstance(plan, Interleaving) else _rounds(plan)
-    try:
-        system.start()
+    loop, timeout_s = SystemLoop(), as_seconds(timeout_s)
+    finish = without_loop if isinstance(steps, Interleaving) else loop.result_of
+    with ExitStack() as cleanup:
+        cleanup.callback(loop.close, timeout_s)
+        cleanup.callback(lambda: finish(system.stop()))
+        finish(system.start())
         recording = (
             Turns(system, steps).run()
             if isinstance(steps, Interleaving)
-            else _run_rounds(system, steps, as_seconds(timeout_s))
+            else _run_rounds(system, steps, timeout_s, loop)
         )
-    finally:
-        system.stop()
     recording.faults = dict.fromkeys(system.faults, False) | recording.faults
     recording.no_overlap = _no_overlap(system, steps)
     return recording
@@ -81,17 +86,13 @@ def _rounds(plan: Iterable[Iterable[Call | tuple[Any, ...]]]) -> list[list[Call]
     return rounds
 
 
-def _run_rounds(system: System, rounds: list[list[Call]], timeout_s: float) -> Recording:
+def _run_rounds(system: System, rounds: list[list[Call]], timeout_s: float, loop: SystemLoop) -> Recording:
     recording, timed_out, begin_ns = Recording(system=type(system).__qualname__), set[int](), time.monotonic_ns()
     for calls in rounds:
-        _round(system, [call for call in calls if call.client not in timed_out], timeout_s, recording, timed_out)
-    recording.operations = sorted(
-        (
-            operation._replace(call=operation.call - begin_ns, ret=operation.ret and operation.ret - begin_ns)
-            for operation in recording.operations
-        ),
-        key=lambda operation: operation.call,
-    )
+        attempts = [_Attempt(call, loop) for call in calls if call.client not in timed_out]
+        for call, called_ns, ended_ns, outcome in _round(system, attempts, timeout_s, timed_out):
+            recording.keep(system, call, called_ns - begin_ns, ended_ns - begin_ns, outcome)
+    recording.operations.sort(key=lambda operation: operation.call)
     return recording
 
 
@@ -100,6 +101,7 @@ class _Attempt:
     """A running call. Once `returned` is set, it has an outcome or an error. Times are in nanoseconds."""
 
     call: Call
+    loop: SystemLoop
     called: int = 0
     ended: int = 0
     outcome: CallOutcome | None = None
@@ -120,14 +122,21 @@ class _Attempt:
     def _invoke(self, system: System) -> CallOutcome:
         try:
             made = system.invoke(*self.call)
-            yields = inspect.isgenerator(made) or inspect.iscoroutine(made)
-            return CallOutcome(known=True, kept=True, result=_run_to_end(made) if yields else made)
+            if inspect.isawaitable(made):
+                outcome: CallOutcome = self.loop.result_of(_answer_of(made))
+                return outcome
+            return answered(_run_to_end(made) if inspect.isgenerator(made) else made)
         except Exception as error:
             return outcome_of(system, error)
 
 
+async def _answer_of(running: Awaitable[Any]) -> CallOutcome:
+    """Take the result inside the loop, before another call can change it."""
+    return answered(await running)
+
+
 def _run_to_end(running: Any) -> Any:
-    """Run a generator or coroutine to its end and return its result. In a thread, its yields are not needed."""
+    """Run a generator to its end and return its result. In a thread, its yields are not needed."""
     while True:
         try:
             running.send(None)
@@ -135,8 +144,10 @@ def _run_to_end(running: Any) -> Any:
             return end.value
 
 
-def _round(system: System, calls: list[Call], timeout_s: float, recording: Recording, timed_out: set[int]) -> None:
-    attempts = [_Attempt(call) for call in calls]
+def _round(
+    system: System, attempts: list[_Attempt], timeout_s: float, timed_out: set[int]
+) -> Iterator[tuple[Call, int, int, CallOutcome]]:
+    """Yield each call with the times of its start and its end, and its outcome."""
     together = threading.Barrier(len(attempts) + 1)
     for attempt in attempts:
         threading.Thread(target=attempt.run, args=(system, together), daemon=True).start()
@@ -153,4 +164,4 @@ def _round(system: System, calls: list[Call], timeout_s: float, recording: Recor
             outcome = CallOutcome(known=False, kept=True, why=f"no answer within {timeout_s:g} s")
             called, ended = attempt.called or began, 0
         assert outcome is not None
-        recording.keep(system, call, called, ended, outcome)
+        yield call, called, ended, outcome

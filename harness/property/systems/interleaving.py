@@ -9,18 +9,26 @@ history for the linearizability checker, with turns as its unit of time. An outc
 indeterminate, and `kept` if it belongs in that history.
 """
 
+import asyncio
+import traceback
 from collections.abc import Generator, Iterator, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
 from itertools import zip_longest
 from types import CoroutineType, GeneratorType
 from typing import Any
 
-from fencepost.harness.property.systems.system import Call, CallOutcome, Recording, System, outcome_of
+from fencepost.harness.property.systems.system import Call, CallOutcome, Recording, System, answered, outcome_of
+from fencepost.histories.errors import InputError
 
 #: A call that has yielded this many times in a row is assumed to wait for another client, which runs next.
 _MAX_CONSECUTIVE_TURNS = 100
 #: A call that has yielded this many times is abandoned as indeterminate.
 _MAX_TURNS = 10_000
+_NO_LOOP = (
+    "an interleaving has no event loop, so the system may await only `pause()`, `asyncio.sleep(0)` and coroutines that "
+    "do the same; use `plans` for asyncio's timers, locks, tasks and sockets"
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -83,11 +91,13 @@ class _Task:
             if self.running is None:
                 made = system.invoke(*self.call)
                 if not isinstance(made, (GeneratorType, CoroutineType)):
-                    return CallOutcome(known=True, kept=True, result=made)
+                    return answered(made)
                 self.running = made
             _advance(self.running)
         except StopIteration as end:
-            return CallOutcome(known=True, kept=True, result=end.value)
+            return answered(end.value)
+        except InputError:
+            raise
         except Exception as error:
             return outcome_of(system, error)
         self.yields += 1
@@ -99,9 +109,33 @@ class _Task:
 
 def _advance(running: Any) -> None:
     """Run to the next `yield`."""
-    given = running.send(None)
+    try:
+        given = running.send(None)
+    except (RuntimeError, AttributeError) as error:
+        if _has_missed_the_loop(error):
+            raise InputError(_NO_LOOP) from None
+        raise
+    if asyncio.isfuture(given):
+        raise InputError(_NO_LOOP)
     if given is not None:
         raise TypeError(f"invoke yielded {given!r}; use a plain `yield`, or `await pause()`")
+
+
+def _has_missed_the_loop(error: Exception) -> bool:
+    """Whether asyncio raised the error, or a function that asks for the running loop. That call has no frame."""
+    *_, (frame, _) = traceback.walk_tb(error.__traceback__)
+    asks_for_loop = not {"get_running_loop", "get_event_loop", "current_task", "_get_loop"}.isdisjoint(
+        frame.f_code.co_names
+    )
+    return asks_for_loop or frame.f_globals.get("__name__") in ("asyncio.events", "asyncio.mixins")
+
+
+def without_loop(returned: Any) -> None:
+    """Run an `async` `start` or `stop` to its end. Raises InputError if it needs an event loop."""
+    if isinstance(returned, CoroutineType):
+        with suppress(StopIteration):
+            while True:
+                _advance(returned)
 
 
 class Turns:

@@ -19,26 +19,29 @@ few are left. `desire` only warns. A `crashed` operation is an indeterminate one
 """
 
 from collections.abc import Sequence
+from copy import deepcopy
 from dataclasses import dataclass, field
 from itertools import pairwise
+from pathlib import Path
 from typing import Any, NamedTuple
 
 from hypothesis import currently_in_test_context
 
-from fencepost.checkers.core.decision import VALID, Evidence, decide
+from fencepost.checkers.core.decision import INVALID
 from fencepost.checkers.linearizability import (
     Analysis,
-    Findings,
     Model,
     Operation,
-    Undecided,
-    evidence_of,
-    linearizable,
 )
-from fencepost.checkers.linearizability.models import make_model
+from fencepost.checkers.linearizability.models import MODELS, make_model
 from fencepost.harness.property.examples import defer, desire, note_tested, warn_of
+from fencepost.harness.property.systems.recorded_events import in_order_of_time, save_recording, time_of
 from fencepost.harness.property.untraced import untraced
+from fencepost.harness.results.checking.recordings import gap_of_faults
+from fencepost.harness.results.history_check import HistoryResult, analysis_of, check_history
 from fencepost.histories.escaping import printable
+from fencepost.histories.event import FAIL, INFO, INVOKE, OK
+from fencepost.histories.foreign.operations import NEMESIS, HistoryOp
 
 #: The maximum number of operations in an error message.
 _SHOWN = 60
@@ -55,7 +58,7 @@ class Unclear(Exception):
 
 
 class NotLinearizable(AssertionError):
-    """The history is not linearizable, or it tests nothing. The message has the reason and the history."""
+    """The history violates the model, or it tests nothing. The message has the reason and the history."""
 
 
 class System:
@@ -69,17 +72,18 @@ class System:
     unclear: tuple[type[Exception], ...] = (OSError,)
     faults: Sequence[str] = ()
 
-    def start(self) -> None:
+    def start(self) -> Any:
         """Start the system in its initial state. Called before each plan."""
 
-    def stop(self) -> None:
+    def stop(self) -> Any:
         """Stop the system. Called after each plan, even after an exception or a failed `start`."""
 
     def invoke(self, client: int, f: str, argument: Any) -> Any:
-        """Perform one operation for a client and return its result, which must be hashable.
+        """Perform one operation for a client and return its result, which must be plain data or hashable.
 
         This may be a generator function. Other clients can then run at each `yield` (see `Interleaving`). In a plan of
-        rounds, each call runs in its own thread.
+        rounds, each call runs in its own thread. If this is `async`, the calls of a plan of rounds share one event
+        loop, as do an `async` `start` and `stop`.
         """
         raise NotImplementedError
 
@@ -127,6 +131,10 @@ class Recording:
     faults: dict[str, bool] = field(default_factory=dict)
     no_overlap: str = ""
     _has_passed: bool = field(default=False, init=False, repr=False, compare=False)
+    #: What `operations` lacks: the faults, the two events of each refused call, and why a call is indeterminate.
+    _nemesis: list[HistoryOp] = field(default_factory=list, init=False, repr=False, compare=False)
+    _failures: list[tuple[HistoryOp, HistoryOp]] = field(default_factory=list, init=False, repr=False, compare=False)
+    _reasons: dict[tuple[Any, int], str] = field(default_factory=dict, init=False, repr=False, compare=False)
 
     def __bool__(self) -> bool:
         """Raise TypeError unless `assert_linearizable` has passed, because `assert exercise(...)` checks nothing."""
@@ -141,54 +149,85 @@ class Recording:
 
     def keep(self, system: "System", call: "Call", called: int, returned: int, outcome: "CallOutcome") -> None:
         """Record how a call ended."""
+        invocation = HistoryOp(0, called, INVOKE, call.client, call.f, None, call.argument)
         if call.f in system.faults and not (outcome.kept and outcome.reached):
             self.refused_faults.append(call)
             self.fault_refusal = outcome.why
+            self._nemesis.append(invocation._replace(type=FAIL, process=NEMESIS, error=outcome.why))
         elif not outcome.kept:
             self.refused.append(call)
             self.refusal = outcome.why
+            self._failures.append((invocation, invocation._replace(time=returned, type=FAIL, error=outcome.why)))
         elif call.f in system.faults:
             self.disturbed = self.faults[call.f] = True
+            self._nemesis.append(invocation._replace(type=INFO, process=NEMESIS))
         else:
             self.operations.append(operation_of(call, called, returned, outcome))
             self.unclear = outcome.why or self.unclear
+            self._reasons[call.client, called] = outcome.why
 
-    def check(self, model: str | Model, initial: Any = None) -> Analysis:
-        """Check the operations against a model, or against a built-in one by name (`fencepost check --models`).
+    def events(self) -> list[HistoryOp]:
+        """Return the history with Jepsen's fields, in the order of time. Faults are events of the nemesis."""
+        pairs = list(self._failures)
+        for call, ret, f, argument, result, client, key in self.operations:
+            invocation = HistoryOp(0, call, INVOKE, client, f, key, argument)
+            if ret is None:
+                pairs.append((invocation, invocation._replace(type=INFO, error=self._reasons.get((client, call)))))
+            else:
+                pairs.append((invocation, invocation._replace(time=ret, type=OK, value=result)))
+        return in_order_of_time(pairs, self._nemesis)
 
-        initial: the initial value for a built-in model. Raises InputError for an unknown name.
-        The verdict is `unknown` if nothing was tested. For a register, None is an ordinary value.
+    def save(self, path: Path | str) -> Path:
+        """Write the history for `fencepost check`: as EDN if the name ends in `.edn`, and else as JSON Lines.
+
+        Only EDN keeps sets, and keys of maps that are no strings. Returns the path.
+        Raises InputError if a value is not plain data or another file has this name, and StoreError if writing fails.
         """
-        with untraced():
-            made = _model(model, initial)
-            analysis = linearizable(self.operations, made)
-            if analysis.counterexamples or analysis.undecided:
-                return analysis
-            evidence = self._evidence(made)
-            evidence.gap(*self._fault_evidence().gaps)
-            undecided = [
-                Undecided(None, len(self.operations), 0, 0, f"the plan, because {reason}")
-                for reason in evidence.reasons
-            ]
-            findings = Findings([], undecided, analysis.explored, analysis.engine)
-            return Analysis(decide(False, evidence), len(self.operations), findings)
+        return save_recording(self, Path(path))
 
-    def assert_linearizable(self, model: str | Model, initial: Any = None) -> "Recording":
-        """Raise NotLinearizable, with the counterexample or the reason, unless the verdict of `check` is `valid`.
+    def report(self, path: Path | str, model: str | Model, initial: Any = None, **options: Any) -> Path:
+        """Check the history as `check` does, write the HTML page that draws it, and return the path."""
+        self._checked(model, initial, options | {"report": path})
+        return Path(path)
+
+    def check(self, model: str | Model, initial: Any = None, **options: Any) -> Analysis:
+        """Check the history with `check_history`, against your model or one that `fencepost check --models` lists.
+
+        initial: the initial value for a built-in model. options: those of `check_history`, such as `level`.
+        The verdict is `unknown` if nothing was tested. For a register, None is an ordinary value. A model of anomalies
+        has no `counterexamples`; `words()` and `to_json()` give its anomalies. Raises InputError for an unknown name.
+        """
+        return analysis_of(self._checked(model, initial, options))
+
+    def assert_valid(self, model: str | Model, initial: Any = None, **options: Any) -> "Recording":
+        """Raise NotLinearizable, with the violation or the reason, unless the verdict of `check` is `valid`.
 
         A Hypothesis example that tests nothing is left out. The test fails if all its examples are.
         """
         __tracebackhide__ = True
-        with untraced():
-            made = _model(model, initial)
-            analysis = linearizable(self.operations, made)
-            failure = analysis.explain() if analysis.counterexamples or analysis.undecided else self._untested(made)
-        if failure:
-            note_tested((self.system, made.name))
+        result = self._checked(model, initial, {"explain": True} | options)
+        has_failed = result.verdict == INVALID or result.data.get("undecided")
+        if failure := result.data["words"] if has_failed else self._untested(result, model):
+            note_tested((self.system, result.data["model"]))
             raise NotLinearizable(f"{failure}\nwhat the clients saw:\n{self.words()}")
         self._note_untested()
         self._has_passed = True
         return self
+
+    def assert_linearizable(self, model: str | Model, initial: Any = None, **options: Any) -> "Recording":
+        """The same as `assert_valid`."""
+        __tracebackhide__ = True
+        return self.assert_valid(model, initial, **options)
+
+    def _checked(self, model: str | Model, initial: Any, options: dict[str, Any]) -> HistoryResult:
+        # Without limits, the verdict of an example does not depend on the machine's load.
+        defaults: dict[str, Any] = {
+            "timeout_s": None,
+            "memory_bytes": None,
+            "initial": initial if isinstance(model, str) else None,
+        }
+        with untraced():
+            return check_history(self, model, **defaults | options)
 
     def _note_untested(self) -> None:
         """Warn if calls never overlapped, or if no example of a Hypothesis test injects one of the faults."""
@@ -208,70 +247,40 @@ class Recording:
                 f"{self.system} declares the fault {f}, but no example injected it; add it to the plan's functions",
             )
 
-    def _untested(self, model: Model) -> str:
+    def _untested(self, result: HistoryResult, model: str | Model) -> str:
         """Return why this recording tests nothing. Empty if it tests something, or if other examples still can."""
         # A plan with only reads, or without faults, is a valid test. But it does not compensate for other examples in
         # which every update or every fault was refused.
-        has_updates = not all(map(model.readonly, self.operations))
-        for subject, evidence, counts in (
-            ((self.system, model.name), self._evidence(model), has_updates),
-            ((self.system, model.name, "faults"), self._fault_evidence(), self.disturbed),
+        made = make_model(model) if isinstance(model, str) and model in MODELS else model
+        has_updates = isinstance(made, str | type) or not all(map(made.readonly, self.operations))
+        name, refusal = result.data["model"], gap_of_faults(sorted(self._nemesis, key=time_of))
+        for subject, gaps, counts in (
+            ((self.system, name), [gap for gap in result.evidence.gaps if gap != refusal], has_updates),
+            ((self.system, name, "faults"), [refusal] if refusal else [], self.disturbed),
         ):
-            if decide(False, evidence) != VALID:
-                reason = printable("; ".join(evidence.reasons))
+            if gaps:
+                reason = printable("; ".join(gaps))
                 if not defer(subject, reason):
                     return reason
             elif counts:
                 note_tested(subject)
         return ""
 
-    def _evidence(self, model: Model) -> Evidence:
-        """Return the evidence: the operations that could have contradicted the model."""
-        evidence = evidence_of(self.operations, model, [call.f for call in self.refused])
-        if self.is_dead:
-            why = f" ({self.unclear})" if self.unclear else ""
-            evidence.gaps = [
-                f"the system never answered{why}, though no fault was invoked: nothing was tested. Did it start?"
-            ]
-        elif self.refused and not self.operations:
-            evidence.gaps = [f"nothing was tested: the system refused every call ({self.refusal})"]
-        elif not evidence.gaps and (functions := self._updates_without_effect(model)):
-            evidence.gap(f"nothing was tested: no {' and no '.join(functions)} succeeded, so the system never changed")
-        return evidence
-
-    def _updates_without_effect(self, model: Model) -> list[str]:
-        """Return the updating functions that were called, if none of these calls is known to have taken effect."""
-        returned = [one for one in self.operations if not one.crashed]
-        others = [
-            *(one for one in self.operations if one.crashed),
-            *(Operation(0, None, call.f, call.argument) for call in self.refused),
-        ]
-        functions = sorted({one.f for one in others if not model.readonly(one)})
-        if not functions or not all(map(model.readonly, returned)):
-            return []
-        # An indeterminate update took effect if the answers cannot be explained without it.
-        return [] if linearizable(returned, model).counterexamples else functions
-
-    def _fault_evidence(self) -> Evidence:
-        evidence = Evidence({"plans": 1})
-        if self.refused_faults and not self.disturbed:
-            functions = ", ".join(sorted({call.f for call in self.refused_faults}))
-            evidence.gap(f"no fault was injected: the system refused {functions} ({self.fault_refusal})")
-        return evidence
-
     def words(self) -> str:
-        """Return the operations, one on each line."""
-        lines = [self._line(operation) for operation in self.operations[:_SHOWN]]
-        more = len(self.operations) - len(lines)
+        """Return the operations, the refused calls and the faults, one on each line."""
+        timed = [(operation.call, self._line(operation)) for operation in self.operations]
+        for event in (*self._nemesis, *(completion for _, completion in self._failures)):
+            who = "fault   " if event.process == NEMESIS else f"client {event.process}"
+            what = Operation(0, None, event.f, event.value).words()
+            refusal = f"  refused: {event.error}" if event.type == FAIL else ""
+            timed.append((time_of(event), f"{who}  at {event.time} {self.unit}  {what}{refusal}"))
+        lines = [f"  {printable(line)}" for _, line in sorted(timed)[:_SHOWN]]
+        more = len(timed) - len(lines)
         return "\n".join([*lines, *([f"  ... and {more} more"] if more else [])])
 
     def _line(self, operation: Operation) -> str:
         end = "outcome unknown" if operation.ret is None else f"to {operation.ret} {self.unit}"
-        return printable(f"  client {operation.process}  {operation.call} {end}  {operation.words()}")
-
-
-def _model(model: str | Model, initial: Any) -> Model:
-    return make_model(model, initial) if isinstance(model, str) else model
+        return f"client {operation.process}  {operation.call} {end}  {operation.words()}"
 
 
 class CallOutcome(NamedTuple):
@@ -288,6 +297,15 @@ class CallOutcome(NamedTuple):
     result: Any = None
     why: str = ""
     reached: bool = True
+
+
+def answered(result: Any) -> CallOutcome:
+    """Return the outcome of a call that returned. Lists and maps are copied, because the system may change them."""
+    try:
+        hash(result)
+    except TypeError:
+        result = deepcopy(result)
+    return CallOutcome(known=True, kept=True, result=result)
 
 
 def outcome_of(system: System, error: Exception) -> CallOutcome:

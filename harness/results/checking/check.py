@@ -12,26 +12,22 @@ clients also record them when they got no answer. So a history that fails with t
 the report says if that passes.
 """
 
-import gc
 import os
 from collections import Counter
-from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager, suppress
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from copy import copy
-from dataclasses import dataclass, field, fields, replace
+from dataclasses import replace
 from functools import partial
 from itertools import islice
+from operator import attrgetter
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from fencepost.checkers.core.budget import Budget, Exhausted, paced
 from fencepost.checkers.core.claims import ClaimId, ClaimKind
-from fencepost.checkers.core.decision import INVALID, Evidence, verdict_of
-from fencepost.checkers.linearizability.check import linearizable
-from fencepost.checkers.linearizability.counterexample import Counterexample, Frontier
-from fencepost.checkers.linearizability.evidence import EvidenceTally
-from fencepost.checkers.linearizability.models import MODELS, make_model
-from fencepost.checkers.linearizability.operation import GrowingColumns, Operation
+from fencepost.checkers.core.decision import Evidence, verdict_of
+from fencepost.checkers.linearizability.models.verbatim import VerbatimReader
 from fencepost.harness.results.checking.doubts import disagreement, unread_values
 from fencepost.harness.results.checking.initial_values import (
     COMMON_INITIAL,
@@ -42,24 +38,28 @@ from fencepost.harness.results.checking.initial_values import (
 from fencepost.harness.results.checking.models import (
     anomaly_models,
     fields_read,
-    model_name,
     needs_real_time,
 )
+from fencepost.harness.results.checking.objects import check_object
+from fencepost.harness.results.checking.outcome import CheckOutcome, gc_disabled
+from fencepost.harness.results.checking.own_models import as_users_code
+from fencepost.harness.results.checking.recordings import as_in_a_file, gap_of_answers, gap_of_faults
 from fencepost.harness.results.checking.request import CheckRequest, model_options, without_answers_option
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.histories.errors import FencepostError, HistoryError, InputError, LineError
 from fencepost.histories.escaping import printable
 from fencepost.histories.foreign.context import IGNORE_ANSWERS, ReadContext, ReadGapKind
 from fencepost.histories.foreign.operations import NEMESIS, HistoryOp
-from fencepost.histories.foreign.time_values import NUMBER, WrittenTime
+from fencepost.histories.foreign.recordings import RecordedHistory
 from fencepost.histories.formats import read_operations
+from fencepost.histories.formats.renamed import with_functions
 from fencepost.histories.interpretation.initial import InitialByKey
 from fencepost.histories.interpretation.invocations import with_invocations
 from fencepost.histories.interpretation.negative_answers import OPTION as ANSWERS_OPTION
 from fencepost.histories.interpretation.order_fields import account_for_order, is_order_evident
 from fencepost.histories.interpretation.pipeline import interpret_calls
-from fencepost.histories.pairing import FAIL, Call, Clock, has_only_session_order, pair
-from fencepost.histories.tables import CallTable, EventTable
+from fencepost.histories.pairing import FAIL, Call, has_only_session_order, pair
+from fencepost.histories.tables import EventTable
 
 if TYPE_CHECKING:
     from fencepost.checkers.anomalies.report import AnomalyReport
@@ -96,23 +96,12 @@ class _ReportingBudget:
             self._watch.at(self._explored)
 
 
-@dataclass(slots=True)
-class _PartialReport:
-    """The results so far. They are kept even if the check ends early."""
+def run_check(request: CheckRequest, budget: Budget, watch: ProgressListener = NO_PROGRESS) -> CheckOutcome:
+    """Check the history and return the outcome, whose `data` is the report as JSON data.
 
-    data: dict[str, Any]
-    evidence: Evidence = field(default_factory=Evidence)
-    violated: bool = False
-    is_read: bool = False
-
-
-def run_check(request: CheckRequest, budget: Budget, watch: ProgressListener = NO_PROGRESS) -> dict[str, Any]:
-    """Check the history and return the report as JSON data.
-
-    It has `verdict`, `evidence`, `model`, `operations`, `engine`, `violations`, and fields specific to the model.
+    That has `verdict`, `evidence`, `model`, `operations`, `engine`, `violations`, and fields specific to the model.
     Raises InputError or HistoryError if the request or the history cannot be used.
     """
-    request = replace(request, model=model_name(request.model))
     request, negative_answers = without_answers_option(request)
     options = model_options(request)
     watched = _ReportingBudget(budget, watch)
@@ -123,11 +112,12 @@ def run_check(request: CheckRequest, budget: Budget, watch: ProgressListener = N
         initial=request.initial,
         negative_answers=negative_answers,
         shares_values=True,
+        is_verbatim=isinstance(request.reader, VerbatimReader),
     )
     reading = new_reading()
-    outcome = _PartialReport(
+    outcome = CheckOutcome(
         {
-            "model": request.model,
+            "model": request.model if request.own is None else str(request.own.name),
             "history": request.name,
             "operations": 0,
             "engine": "none",
@@ -146,22 +136,27 @@ def run_check(request: CheckRequest, budget: Budget, watch: ProgressListener = N
     except MemoryError:
         ended = "the system has no more memory for this process"
     except HistoryError as error:
-        if outcome.is_read and reading.usual_model not in (None, request.model):
+        if outcome.is_read and request.own is None and reading.usual_model not in (None, request.model):
             raise HistoryError(
                 f"{request.name}: this format does not fit the model {request.model}; use --model {reading.usual_model}"
             ) from None
         raise HistoryError(f"{request.name} {error}" if isinstance(error, LineError) else str(error)) from None
     except Exception as error:
-        if isinstance(error, FencepostError) or os.environ.get("FENCEPOST_TRACEBACK"):
+        if (
+            isinstance(error, FencepostError)
+            or isinstance(request.source, RecordedHistory)
+            or os.environ.get("FENCEPOST_TRACEBACK")
+        ):
             raise
         ended = (
             f"the checker raised {type(error).__name__}: {str(error)[:200]} (FENCEPOST_TRACEBACK=1 shows where; "
             "please report it)"
         )
-    return _report(request, reading, outcome, ended)
+    outcome.data = _report(reading, outcome, ended)
+    return outcome
 
 
-def _report(request: CheckRequest, reading: ReadContext, outcome: _PartialReport, ended: str) -> dict[str, Any]:
+def _report(reading: ReadContext, outcome: CheckOutcome, ended: str) -> dict[str, Any]:
     """Combine the evidence of reading and checking into the verdict. `words` is the main text, and `notes` follow it.
 
     ended: why the check ended early; empty if it finished.
@@ -179,7 +174,7 @@ def _report(request: CheckRequest, reading: ReadContext, outcome: _PartialReport
     printed = data["words"].splitlines()
     notes = [note for note in reasons if ended or printable(note) not in printed] + reading.notes + data["notes"]
     violations = max(1, len(data["violations"])) if outcome.violated else 0
-    claim = evidence.as_claim(ClaimId(ClaimKind.CONSISTENCY, request.model), violations)
+    claim = evidence.as_claim(ClaimId(ClaimKind.CONSISTENCY, data["model"]), violations)
     return {
         "verdict": verdict_of([claim]),
         **data,
@@ -190,18 +185,23 @@ def _report(request: CheckRequest, reading: ReadContext, outcome: _PartialReport
 
 
 def lines_as_checked(request: CheckRequest) -> list[HistoryOp]:
-    """Return the history's lines with the model's names for functions. Raises the errors of `read_operations`."""
+    """Return the history's lines for the report of an anomaly model. Raises the errors of `read_operations`."""
     lines = list(_lines(request, ReadContext(request.names, initial=request.initial)))
     if has_only_session_order(lines):  # drawn in file order, because they would all overlap
         lines = [HistoryOp._make(line) for line in lines]
-    if request.model not in MODELS:
-        return lines
-    ours = MODELS[request.model].read.name_of
-    return [line if line.process == NEMESIS else line._replace(f=ours(line.f) or line.f) for line in lines]
+    return lines
 
 
 def _lines(request: CheckRequest, reading: ReadContext) -> Iterator[HistoryOp]:
-    return with_invocations(read_operations(request.source, request.format, reading=reading), reading)
+    if not isinstance(request.source, RecordedHistory):
+        return with_invocations(read_operations(request.source, request.format, reading=reading), reading)
+    if request.format or request.names.fields:
+        raise InputError("a recording has no format and no other names of fields; remove `format` and `fields`")
+    reading.begin_recording(request.source.unit)
+    events = request.source.events()
+    if request.reader is None:
+        events = [event._replace(value=as_in_a_file(event.value)) for event in events]
+    return with_functions(iter(events), reading, rename=True)
 
 
 def _check_in_columns(
@@ -210,7 +210,7 @@ def _check_in_columns(
     reading: ReadContext,
     budget: Budget,
     watch: ProgressListener,
-    outcome: _PartialReport,
+    outcome: CheckOutcome,
 ) -> bool:
     """Try the fast way for weak isolation levels. It needs a file, which can be read again if it returns False."""
     given = {name for name, value in options.items() if value} - {"exact", "implied_keys"}
@@ -224,9 +224,9 @@ def _check_in_columns(
 
     try:
         check = KernelCheck(options["consistency_models"], request.initial, request.engine, budget)
-        with _gc_disabled():
+        with gc_disabled():
             watch.begin("reading", "lines")
-            read_columns(Path(request.source), request.format, check.columns, reading, watch)
+            read_columns(Path(str(request.source)), request.format, check.columns, reading, watch)
         watch.begin("checking", "steps")
         counts = check.finish()
     except NotCoveredError:
@@ -243,24 +243,30 @@ def _check(
     reading: ReadContext,
     budget: Budget,
     watch: ProgressListener,
-    outcome: _PartialReport,
+    outcome: CheckOutcome,
 ) -> None:
-    with _gc_disabled():
+    with gc_disabled():
         watch.begin("reading", "lines")
-        calls = _calls(request, options, reading, watch)
+        calls = _calls(request, options, reading, watch, outcome.nemesis)
     outcome.data["operations"], outcome.is_read = len(calls), True
     watch.begin("searching", "configurations")
     reading.initial = initial_for(request.model, calls, request.per_key, reading)
     for name, meaning in request.names.result_meanings.items():
         if not any(request.names.result_meaning(f) == meaning for f in {call.f for call in calls}):
             reading.gap(f"--field {name}.result={meaning}: the history has no such function; correct the option")
+    outcome.is_recording, faults = reading.is_recording, list(outcome.nemesis.values())
+    silence = gap_of_answers(calls, faults) if reading.is_recording else None
     _check_calls(request, calls, options, reading, budget, outcome)
+    if silence is not None:
+        outcome.evidence.gaps = [silence]
+    if reading.is_recording and (refusal := gap_of_faults(faults)):
+        outcome.evidence.gap(refusal)
 
     def is_violated(**changes: Any) -> bool:
         """Check again with another reading. Raises Exhausted if that is not decided."""
         other, again = (
             replace(reading, notes=[], left_out=Counter(), kinds_and_gaps=[], doubts=[], **changes),
-            _PartialReport({}),
+            CheckOutcome({}),
         )
         _check_calls(request, calls, options, other, budget, again)
         budget.spend(0)
@@ -293,10 +299,13 @@ def _check_calls(
     options: dict[str, Any],
     reading: ReadContext,
     budget: Budget,
-    outcome: _PartialReport,
+    outcome: CheckOutcome,
 ) -> None:
-    if request.model in MODELS:
-        _linearizability(request, calls, reading, budget, outcome)
+    if request.own is not None and not isinstance(request.source, RecordedHistory):  # a test wants the traceback
+        with as_users_code(request.own):
+            check_object(request, calls, reading, budget, outcome)
+    elif request.reader is not None:
+        check_object(request, calls, reading, budget, outcome)
     else:
         _anomalies(request, calls, options, reading, budget, outcome)
 
@@ -322,11 +331,16 @@ def _paired(events: EventTable, name: str, used_fields: Sequence[str], reading: 
 
 
 def _calls(
-    request: CheckRequest, options: dict[str, Any], reading: ReadContext, watch: ProgressListener
+    request: CheckRequest,
+    options: dict[str, Any],
+    reading: ReadContext,
+    watch: ProgressListener,
+    nemesis: dict[int, HistoryOp],
 ) -> Sequence[Call]:
-    events = _watched(_lines(request, reading), reading, watch)
-    calls = _paired(events, request.name, fields_read(request.model, options), reading)
-    if request.model not in MODELS:
+    events = _watched(_lines(request, reading), reading, watch, nemesis)
+    used_fields = fields_read(request.model, options) if request.reader is None else request.reader.fields
+    calls = _paired(events, request.name, used_fields, reading)
+    if request.reader is None:
         calls = list(paced(calls, reading.spend))
     reading.spend()
     if not request.only:
@@ -340,82 +354,21 @@ def _calls(
     return kept
 
 
-@contextmanager
-def _gc_disabled() -> Iterator[None]:
-    """Disable garbage collection. The history and its analysis stay alive, and scanning them takes half of the time."""
-    was_enabled = gc.isenabled()
-    gc.disable()
-    try:
-        yield
-    finally:
-        if was_enabled:
-            gc.freeze()
-            gc.enable()
-
-
-def _watched(ops: Iterator[HistoryOp], reading: ReadContext, watch: ProgressListener) -> EventTable:
+def _watched(
+    ops: Iterator[HistoryOp], reading: ReadContext, watch: ProgressListener, nemesis: dict[int, HistoryOp]
+) -> EventTable:
+    """Read all events with a check of the limits. `nemesis` receives its lines by their positions."""
     lines, count = EventTable(), 0
     while piece := [*islice(ops, _LINES_PER_CHECK)]:
         lines.extend(piece)
+        if NEMESIS in map(attrgetter("process"), piece):
+            of_nemesis = {position: op for position, op in enumerate(piece, count) if op.process == NEMESIS}
+            reading.left_out["lines of the nemesis"] += len(of_nemesis)
+            nemesis |= of_nemesis
         count += len(piece)
         reading.spend()
         watch.at(count)
-        if of_nemesis := [op.process for op in piece].count(NEMESIS):
-            reading.left_out["lines of the nemesis"] += of_nemesis
     return lines
-
-
-def _linearizability(
-    request: CheckRequest, calls: Sequence[Call], reading: ReadContext, budget: Budget, outcome: _PartialReport
-) -> None:
-    whole = request.per_key is False
-    model = make_model(request.model, reading.initial, whole)
-    with _gc_disabled():
-        operations: GrowingColumns | list[Operation] = GrowingColumns() if isinstance(calls, CallTable) else []
-        tally = EvidenceTally(model)
-        for batch in MODELS[request.model].read.batches(calls, reading, request.per_key):
-            operations.extend(batch)
-            tally.add(batch, batch.failed)
-    outcome.evidence = tally.evidence(operations)
-    analysis = linearizable(
-        operations, model, per_key=not whole, budget=budget, engine=request.engine, require_evidence=False
-    )
-    outcome.violated = analysis.verdict == INVALID
-    if outcome.violated:
-        suggest_initial(request.model, operations, reading)
-    # The search uses scaled integer times (moments). Counterexamples must show the times as the file has them.
-    if calls and (calls[0].clock.unit > 1 or reading.time_scale != 1):
-        written = partial(_written_time, calls[0].clock, reading)
-        analysis.counterexamples[:] = [
-            (part, _with_history_times(counterexample, written)) for part, counterexample in analysis.counterexamples
-        ]
-    outcome.evidence.gap(*(f"undecided within {undecided.reason}" for undecided in analysis.undecided))
-    data = analysis.to_json()
-    del data["verdict"]
-    outcome.data |= {
-        **data,
-        "words": analysis.explain() if request.explain else analysis.words(),
-        "operations": len(calls),
-        "judged": analysis.operations,
-    }
-
-
-def _written_time(clock: Clock, reading: ReadContext, moment: int) -> int:
-    time, scale = clock.time(moment), reading.time_scale or 1
-    return time if scale == 1 else WrittenTime.of(time, reading.time_notation or NUMBER, scale)
-
-
-def _with_history_times(value: Any, written: Callable[[int], int]) -> Any:
-    """Return a counterexample, or a piece of one, with moments converted to the history's own times."""
-    if isinstance(value, Operation):
-        return value._replace(call=written(value.call), ret=None if value.ret is None else written(value.ret))
-    if isinstance(value, tuple):
-        return tuple([_with_history_times(part, written) for part in value])
-    if isinstance(value, Counterexample | Frontier):
-        return replace(
-            value, **{one.name: _with_history_times(getattr(value, one.name), written) for one in fields(value)}
-        )
-    return value
 
 
 def _anomalies(
@@ -424,9 +377,9 @@ def _anomalies(
     options: dict[str, Any],
     reading: ReadContext,
     budget: Budget,
-    outcome: _PartialReport,
+    outcome: CheckOutcome,
 ) -> None:
-    with _gc_disabled():
+    with gc_disabled():
         interpreted = interpret_calls(calls, reading, request.per_key, fields_read(request.model, options))
         if request.model in ("list-append", "rw-register") and not reading.doubts and isinstance(calls, list):
             calls.clear()  # the analysis can reuse the memory of the values that were dropped
@@ -457,7 +410,7 @@ def _anomalies(
     _take(report, outcome)
 
 
-def _take(report: "AnomalyReport", outcome: _PartialReport) -> None:
+def _take(report: "AnomalyReport", outcome: CheckOutcome) -> None:
     outcome.violated, outcome.evidence = bool(report.kinds), report.evidence
     data = report.to_json()
     del data["verdict"]

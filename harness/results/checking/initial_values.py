@@ -3,6 +3,7 @@
 from collections.abc import Iterator, Sequence
 from typing import Any
 
+from fencepost.checkers.linearizability.models.reading import hashable
 from fencepost.checkers.linearizability.operation import Operation
 from fencepost.harness.results.checking.models import SESSION_MODELS
 from fencepost.histories.foreign.context import ReadContext
@@ -42,13 +43,15 @@ def suggest_initial(model: str, operations: Sequence[Operation] | Sequence[Call]
     """Add a note to an invalid history of registers if one initial value would explain its reads of unknown values."""
     if reading.initial is not None or model not in _REGISTERS:
         return
-    written = set()
+    written: set[tuple[Any, Any]] = set()
+    reads: dict[tuple[Any, Any], None] = {}
     for operation in operations:
         if operation.f != "read":
             is_swap = operation.f == "cas" and isinstance(operation.argument, list | tuple)
-            written.add(literal([operation.key, operation.argument[-1] if is_swap else operation.argument]))
-    reads = [read for read in operations if read.f == "read" and read.result is not None]
-    if advice := initial_advice(read.result for read in reads if literal([read.key, read.result]) not in written):
+            written.add((hashable(operation.key), hashable(operation.argument[-1] if is_swap else operation.argument)))
+        elif operation.result is not None:
+            reads[hashable(operation.key), hashable(operation.result)] = None
+    if advice := initial_advice(value for key, value in reads if (key, value) not in written):
         reading.note(f"a value was read but never written; {advice}")
 
 

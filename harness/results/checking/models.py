@@ -138,9 +138,7 @@ def _level(name: str) -> str | None:
 
 
 def fields_read(model: str, options: dict[str, Any]) -> tuple[str, ...]:
-    """Return the extra fields that the model reads with these options."""
-    if model in MODELS:
-        return MODELS[model].read.fields
+    """Return the extra fields that an anomaly model reads with these options."""
     # The option `transaction_order` names fields, such as a commit timestamp, that order the transactions.
     return (*_FIELDS.get(model, ()), *options.get("transaction_order", ()))
 

@@ -9,14 +9,19 @@ from typing import Any
 from fencepost.checkers.linearizability import compiled
 from fencepost.checkers.linearizability.check import Engine
 from fencepost.checkers.linearizability.models import MODELS, make_model
+from fencepost.checkers.linearizability.models.reading import Reader
+from fencepost.checkers.linearizability.models.verbatim import VerbatimReader
+from fencepost.checkers.linearizability.operation import Model
 from fencepost.harness.results.checking.initial_values import MAPS
 from fencepost.harness.results.checking.models import (
     anomaly_models,
     negative_answers_of,
 )
+from fencepost.harness.results.checking.own_models import reader_for
 from fencepost.histories.errors import InputError
 from fencepost.histories.foreign.context import CHECK_ANSWERS, IGNORE_ANSWERS
 from fencepost.histories.foreign.names import NameMapping
+from fencepost.histories.foreign.recordings import RecordedHistory
 from fencepost.histories.interpretation.negative_answers import OPTION as ANSWERS_OPTION
 
 _FRACTIONAL_STALENESS = re.compile(r"\s*staleness\s*=\s*([0-9]{0,20}\.[0-9]{1,20})\s*")
@@ -26,9 +31,9 @@ _FRACTIONAL_STALENESS = re.compile(r"\s*staleness\s*=\s*([0-9]{0,20}\.[0-9]{1,20
 class CheckRequest:
     """A history, and how to check it.
 
-    source: a path, or "-" for standard input.
+    source: a path, "-" for standard input, or a recording.
     format: a format's name, or None to detect it.
-    model: the model's name.
+    model: the name of a built-in model; empty if `own` has the user's.
     per_key: True if values are [key value] where there is no key field. False checks all keys as one object. None uses
         the model's default, or True if every read is invoked with [key nil].
     initial: the object's initial value as plain data, or None for the model's default.
@@ -37,9 +42,10 @@ class CheckRequest:
     options: "name=value" for `negative_answers`, and for each option of an anomaly model (see `AnomalyModel`).
     explain: put the full counterexample into the report's `words`.
     names: the `--field` and `--function` options.
+    orders: list the legal orders of each counterexample, which may be as long as the history.
     """
 
-    source: Path | str
+    source: Path | str | RecordedHistory
     model: str
     format: str | None = None
     per_key: bool | None = None
@@ -49,10 +55,21 @@ class CheckRequest:
     options: tuple[str, ...] = ()
     explain: bool = False
     names: NameMapping = field(default_factory=NameMapping)
+    own: Model | None = None
+    orders: bool = True
+
+    @property
+    def reader(self) -> Reader | VerbatimReader | None:
+        """What converts the calls for a check of linearizability; None for an anomaly model."""
+        if self.own is not None:
+            return reader_for(self.own)
+        return MODELS[self.model].read if self.model in MODELS else None
 
     @property
     def name(self) -> str:
         """The source's name in messages."""
+        if isinstance(self.source, RecordedHistory):
+            return f"the recording of {self.source.system or 'a system'}"
         return "standard input" if str(self.source) == "-" else str(self.source)
 
 
@@ -63,7 +80,7 @@ def without_answers_option(request: CheckRequest) -> tuple[CheckRequest, str | N
         name, _, value = text.partition("=")
         if name.strip().replace("-", "_") != ANSWERS_OPTION:
             others.append(text)
-        elif negative_answers_of(request.model) is None:
+        elif request.own is None and negative_answers_of(request.model) is None:
             raise InputError(f"--option {text}: {request.model} does not have this option; remove it")
         elif chosen not in (None, value.strip().lower()):
             raise InputError(f"--option {text}: {ANSWERS_OPTION} has another value already; give it once")
@@ -78,6 +95,13 @@ def model_options(request: CheckRequest) -> dict[str, Any]:
     """Validate the request before a long history is read, and return the anomaly model's options."""
     if request.engine == "compiled" and not compiled.is_available():
         raise InputError("--engine compiled: it was not built here; install with a C compiler, or remove --engine")
+    if request.own is not None:
+        if request.initial is not None:
+            raise InputError("--initial: your model's `init` gives the initial state; remove --initial")
+        if request.options or request.names.result_meanings:
+            given = f"--option {request.options[0]}" if request.options else "--field FUNCTION.result"
+            raise InputError(f"{given}: this is for built-in models; remove it")
+        return {}
     if request.model not in MODELS:
         model = anomaly_models()[request.model]
         # A staleness such as 0.5 is read here. The check makes it a whole number when the scale of the times is

@@ -1,7 +1,7 @@
 """The report for a history of any system: its processes, operations and nemesis, and the counterexample.
 
-For a non-linearizable history it shows the first operation that cannot be linearized, and the possible orders of the
-earlier ones. For an anomaly it shows the operations involved, in the order of the cycle.
+A check for linearizability has its own page (`linearization_report`). For an anomaly, this one shows the operations
+involved, in the order of the cycle.
 
 The data has the format of `picture.py`. In addition, each violation has `orders`: a list of {reason, positions, points:
 [time, ...], closed: whether the order is a cycle}.
@@ -12,34 +12,50 @@ invocation and its completion are two rows of the page's table, and are referred
 
 import json
 from collections.abc import Iterable, Sequence
+from contextlib import nullcontext
 from itertools import accumulate
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from fencepost.harness.results.checking.check import lines_as_checked
+from fencepost.harness.results.checking.outcome import CheckOutcome, gc_disabled
+from fencepost.harness.results.checking.own_models import as_users_code
+from fencepost.harness.results.checking.request import CheckRequest
+from fencepost.harness.results.report.linearization_report import linearization_page
+from fencepost.harness.results.report.nemesis_spans import fault_spans
 from fencepost.harness.results.report.page import packed, page
-from fencepost.harness.results.report.writing import MAX_BYTES, write_page
+from fencepost.harness.results.report.writing import MAX_BYTES, check_report, write_page
+from fencepost.histories.errors import InputError
 from fencepost.histories.event import INVOKE
 from fencepost.histories.foreign.operations import NEMESIS, HistoryOp
-from fencepost.histories.notation import literal
 from fencepost.histories.pairing import Call, pair
 from fencepost.histories.plurals import count
 
 #: A history with larger times is assumed to use nanoseconds, as Jepsen does. Other times are shown unchanged.
 _NANOSECONDS = 10_000_000
-#: The nemesis function that starts a fault -> the one that ends it. The pairs start-x and stop-x are also known.
-_ENDS = {"kill": "start", "pause": "resume", "start": "stop"}
 #: The maximum number of violations, and of orders for each.
 _SHOWN, _ORDERS = 20, 10
 
 
-def write_history_report(path: Path, operations: Iterable[HistoryOp], checked: dict[str, Any]) -> Path:
-    """Write the report for a history that was checked against a model. Return the file.
+def check_request(path: Path, request: CheckRequest) -> None:
+    """Raise InputError or StoreError before a long check, if its report cannot be written."""
+    check_report(path)
+    if request.reader is None and isinstance(request.source, str | Path) and str(request.source) == "-":
+        raise InputError("--report: standard input is read only once; save the history in a file first")
 
-    operations: all lines of the history.
-    checked: the result of the check, as `fencepost check --json` prints it.
-    Raises HistoryError or StoreError.
-    """
-    lines = list(operations)
+
+def write_history_report(path: Path, request: CheckRequest, outcome: CheckOutcome) -> None:
+    """Write the report of a check that has finished. Raises InputError or StoreError."""
+    with gc_disabled(), nullcontext() if request.own is None else as_users_code(request.own):
+        if outcome.searched is not None:
+            text = linearization_page(outcome.searched, outcome)
+        else:
+            text = _anomaly_page(lines_as_checked(request), outcome)
+    write_page(path, text)
+
+
+def _anomaly_page(lines: list[HistoryOp], outcome: CheckOutcome) -> str:
+    checked = outcome.data
     calls = pair(lines, checked["history"])
     nemesis = [
         (place if line.time is None else line.time, line) for place, line in enumerate(lines) if line.process == NEMESIS
@@ -49,7 +65,7 @@ def write_history_report(path: Path, operations: Iterable[HistoryOp], checked: d
     around = _time_of(violations[0], calls) if violations else 0
     # While the page is too large, drop the third of the calls that is furthest from the first violation.
     kept = calls
-    while len(table := packed(_picture(kept, nemesis, checked))) > MAX_BYTES and len(kept) > 1:
+    while len(table := packed(_picture(kept, nemesis, outcome))) > MAX_BYTES and len(kept) > 1:
         nearest = sorted(kept, key=lambda call: (call.index not in involved, abs(call.clock.time(call.call) - around)))
         kept = sorted(nearest[: len(kept) * 2 // 3], key=lambda call: call.call)
     name = Path(checked["history"]).name
@@ -60,19 +76,15 @@ def write_history_report(path: Path, operations: Iterable[HistoryOp], checked: d
     title = f"{name}: {checked['model']}"
     pictures = [{"name": "History", "packed": table, "facts": facts, "notes": notes}]
     data = {"title": title, "verdict": checked["verdict"], "pictures": pictures}
-    return write_page(path, page(f"{title} - Fencepost", data))
+    return page(f"{title} - Fencepost", data)
 
 
 def _time_of(violation: dict[str, Any], calls: Sequence[Call]) -> int:
-    if operation := violation.get("operation"):
-        return int(operation["ret"] or operation["call"])
     involved = set(violation["operations"])
     return max((call.clock.time(call.call) for call in calls if call.index in involved), default=0)
 
 
-def _picture(
-    calls: Sequence[Call], nemesis: Sequence[tuple[int, HistoryOp]], checked: dict[str, Any]
-) -> dict[str, Any]:
+def _picture(calls: Sequence[Call], nemesis: Sequence[tuple[int, HistoryOp]], outcome: CheckOutcome) -> dict[str, Any]:
     scale = _Scale(calls, nemesis)
     table = _Rows(calls, nemesis, scale)
     end = max((event.time for event in table.events), default=0)
@@ -85,12 +97,12 @@ def _picture(
         "partitions": [],
         "arrows": [],
         "means": {},
-        "faults": _faults(table, end),
+        "faults": _faults(table, end, outcome.is_recording),
         "clients": [[name, name if " " in name else f"process {name}"] for name in names],
         "operations": [
             [str(call.process), table.invoked[place], table.completed.get(place)] for place, call in enumerate(calls)
         ],
-        "violations": [_violation(one, table) for one in checked["violations"][:_SHOWN]],
+        "violations": [_violation(one, table) for one in outcome.data["violations"][:_SHOWN]],
     }
 
 
@@ -167,14 +179,7 @@ class _Rows:
             if call_place is not None:
                 positions = self.invoked if row.type == INVOKE else self.completed
                 positions[call_place] = position
-        self._by_call = {
-            (str(call.process), call.clock.time(call.call), call.f): place for place, call in enumerate(calls)
-        }
         self._by_index = {call.index: place for place, call in enumerate(calls)}
-
-    def of(self, operation: dict[str, Any]) -> int | None:
-        """Find the call for an operation in the checker's result, by process, invocation time and function."""
-        return self._by_call.get((str(operation["process"]), operation["call"], operation["f"]))
 
     def at(self, index: int) -> int | None:
         """Find the call that was invoked at this index of the history."""
@@ -198,31 +203,9 @@ class _Rows:
 
 
 def _violation(violation: dict[str, Any], table: _Rows) -> dict[str, Any]:
-    own = _not_linearizable(violation, table) if "operation" in violation else _anomaly(violation, table)
+    own = _anomaly(violation, table)
     marked = own["events"]
     return {**own, "time_us": table.events[marked[0]].time if marked else 0, "node": None, "key": None}
-
-
-def _not_linearizable(violation: dict[str, Any], table: _Rows) -> dict[str, Any]:
-    failing = table.of(violation["operation"])
-    related = [call for call in map(table.of, violation["related"]) if call is not None]
-    orders = []
-    for dead_end in violation["frontier"][:_ORDERS]:
-        # Each order is stored as the length of what it shares with the main one, and its own rest.
-        stored = dead_end["linearization"]
-        operations = [*violation["linearization"][: stored["shared"]], *stored["then"]]
-        reason = f"{dead_end['reason']} (state {literal(dead_end['state'])})"
-        orders.append(table.order(map(table.of, operations), reason, closed=False))
-    return {
-        "rule": "not linearizable",
-        "message": violation["words"],
-        "means": "Each operation takes effect at one moment between its invocation and its completion.",
-        "events": [] if failing is None else table.positions(failing),
-        "orders": orders,
-        "steps": [_step(table, call) for call in related],
-        "headings": ["The first operation that cannot be linearized", "Conflicting operations"],
-        "span": table.span(related if failing is None else [*related, failing]),
-    }
 
 
 def _anomaly(anomaly: dict[str, Any], table: _Rows) -> dict[str, Any]:
@@ -265,24 +248,15 @@ def _step(table: _Rows, call: int) -> dict[str, Any]:
     return {"time_us": invocation.time, "kind": "event", "words": words, "remarks": [], "events": [table.invoked[call]]}
 
 
-def _faults(table: _Rows, end: float) -> list[list[Any]]:
+def _faults(table: _Rows, end: float, is_recording: bool) -> list[list[Any]]:
     """Return the nemesis' faults as [from, to, text, position]. A fault that is never stopped lasts to the end."""
-    faults: list[list[Any]] = []
-    pending: dict[str, list[Any]] = {}
-    for position, event in enumerate(table.events):
-        if event.process != NEMESIS:
-            continue
-        f, time = str(event.f), event.time
-        begun = pending.pop(f, None)
-        if begun is not None:
-            begun[1] = time
-            continue
-        ends = f"stop{f.removeprefix('start')}" if f.startswith("start-") else _ENDS.get(f)
-        if ends is not None and ends in pending:
-            continue  # the completion of a fault that has already started
-        fault = [time, end if ends else time, f"{f} {event.value or ''}".strip(), position]
-        if ends is not None:
-            pending[ends] = fault
-        if ends is not None or not f.startswith(("stop", "resume")):
-            faults.append(fault)
-    return faults
+    rows = table.events
+    lines = [
+        (position, HistoryOp(row.number, None, row.type, NEMESIS, row.f, value=row.value))
+        for position, row in enumerate(rows)
+        if row.process == NEMESIS
+    ]
+    return [
+        [rows[span.start].time, end if span.end is None else rows[span.end].time, span.text, span.start]
+        for span in fault_spans(lines, is_recording)
+    ]

@@ -44,13 +44,14 @@ def page(
     body: str = "report.html",
     scripts: Sequence[str] = _SCRIPTS,
     may_fetch: bool = False,
+    styles: Sequence[str] = ("panels.css",),
 ) -> str:
     """Return the HTML of a page.
 
     data: JSON data in the format that the last script documents.
     may_fetch: allow requests to the page's own server.
     """
-    style = _file("report.css") + _file("panels.css")
+    style = "".join(map(_file, ("report.css", *styles)))
     texts = [_file(name) for name in scripts]
     policy = f"default-src 'none'; style-src {_hash(style)}; script-src {' '.join(map(_hash, texts))}; img-src data:"
     if may_fetch:

@@ -1,21 +1,16 @@
 """Loads the rules in a user's Python files. Only a file that the user names is loaded, never one that a run names."""
 
 import hashlib
-import sys
 from collections.abc import Iterable
-from contextlib import redirect_stdout
 from dataclasses import dataclass, replace
 from functools import cache
 from pathlib import Path
-from types import ModuleType
 from typing import Any
 
 from fencepost.checkers.suite.registry import RULES
-from fencepost.checkers.suite.user_checker import error_words
-from fencepost.histories.errors import InputError
+from fencepost.harness.runtime.user_code import execute, read_source
+from fencepost.histories.errors import InputError, error_words
 from fencepost.histories.user_rule import UserRule
-
-MAX_BYTES = 1024 * 1024
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,13 +55,7 @@ def load_rules(given: Iterable[UserRule | Path], where: str) -> tuple[UserRule, 
 
 
 def _load(path: Path, where: str) -> list[UserRule]:
-    try:
-        with path.open("rb") as stream:
-            file = _RuleFile(path.absolute(), stream.read(MAX_BYTES + 1))
-    except OSError as error:
-        raise InputError(f"{where}: {path}: {error.strerror}; name a Python file with your rules") from None
-    if len(file.source) > MAX_BYTES:
-        raise InputError(f"{where}: {path}: it is larger than 1 MiB; name a Python file with your rules")
+    file = _RuleFile(path.absolute(), read_source(path, where, "your rules"))
     try:
         rules = _defined_in(file)
     except (Exception, SystemExit) as error:
@@ -81,12 +70,6 @@ def _load(path: Path, where: str) -> list[UserRule]:
 
 @cache
 def _defined_in(file: _RuleFile) -> list[UserRule]:
-    """Execute the file once in each process. Like a script, it can import the modules beside it."""
-    module = ModuleType(f"fencepost_rules_{file.digest}")
-    module.__file__ = str(file.path)
-    sys.modules[module.__name__] = module  # `dataclass` looks it up
-    if str(file.path.parent) not in sys.path:
-        sys.path.append(str(file.path.parent))
-    with redirect_stdout(sys.stderr):
-        exec(compile(file.source, file.path, "exec"), vars(module))
+    """Execute the file once in each process."""
+    module = execute(file.source, file.path, f"fencepost_rules_{file.digest}")
     return list({value.code: value for value in vars(module).values() if isinstance(value, UserRule)}.values())

@@ -369,7 +369,7 @@ def test_a_read_must_be_within_the_bound() -> None:
     report = stale(history, initial=0, staleness=4)
     assert report.verdict == "invalid"
     assert report.anomalies[0].operations == (2,)
-    assert "read() -> 1 by process p, returned at 25, is older than 4: read 1 but the reg" in report.words()
+    assert "read() -> 1 by process p (:index 2), returned at 25, is older than 4: read 1 but" in report.words()
 
 
 def test_without_a_bound_the_oldest_read_is_measured() -> None:

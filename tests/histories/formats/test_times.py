@@ -232,8 +232,8 @@ def test_the_most_exact_time_is_used_and_a_note_names_one_that_disagrees(check):
 @pytest.mark.parametrize(
     ("notation", "shown"),
     [
-        ("seconds", "called at 1772359200.625, returned at 1772359200.75)"),
-        ("iso", "called at 2026-03-01T10:00:01.25Z, returned at 2026-03-01T10:00:01.5Z)"),
+        ("seconds", "called at 1772359200.625 s, returned at 1772359200.75 s "),
+        ("iso", "called at 2026-03-01T10:00:01.25Z, returned at 2026-03-01T10:00:01.5Z "),
     ],
 )
 def test_a_counterexample_shows_times_as_they_were_written(check, notation, shown):

@@ -1,6 +1,5 @@
 "use strict";
-/* An order of operations: either a partial linearization, or a cycle in which each operation must come before the
-   next. */
+/* An order of operations: those of an anomaly, or a cycle in which each must come before the next. */
 
 /** Draw a point where each operation can have taken effect, and connect the points in order. */
 function drawOrder(timeline, view, order) {
@@ -18,10 +17,9 @@ function drawOrder(timeline, view, order) {
     if (Math.max(x, toX) >= view.left && Math.min(x, toX) <= view.right) arrow(context, x, y, toX, toY);
 }
 
-/** List the orders that were tried, each with the reason why it fails. A click draws the order. */
+/** List the cases of a proof. A click draws the cycle of one. */
 function orderWords(orders) {
   if (!orders.some(order => order.reason)) return [];
-  const inOrder = number => `${number} operation${number === 1 ? "" : "s"} in order`;
   const items = orders.map((order, place) =>
     element(
       "li",
@@ -35,10 +33,9 @@ function orderWords(orders) {
             timeline.ask();
           },
         },
-        order.closed ? order.reason : `${inOrder(order.positions.length)}, then: ${order.reason}`,
+        order.reason,
       ),
     ),
   );
-  const heading = orders[0].closed ? "The cycle of each case" : "Possible orders of the earlier operations";
-  return [element("h2", {}, heading), element("ol", {}, ...items)];
+  return [element("h2", {}, "The cycle of each case"), element("ol", {}, ...items)];
 }

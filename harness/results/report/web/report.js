@@ -15,11 +15,6 @@ let timeline = null,
   shown = 0,
   violation = 0;
 
-async function unpack(text) {
-  const bytes = Uint8Array.from(atob(text), letter => letter.charCodeAt(0));
-  return new Response(new Blob([bytes]).stream().pipeThrough(new DecompressionStream("gzip"))).json();
-}
-
 /** Parse the URL's fragment: picture, violation, event, from, to. */
 function address() {
   return Object.fromEntries(

@@ -1,10 +1,6 @@
 "use strict";
 /* The toolbar (run, violation, zoom, filters, search) and the keyboard shortcuts. */
 
-function button(words, pressed, attributes = {}) {
-  return element("button", {type: "button", onclick: pressed, ...attributes}, words);
-}
-
 /** The choice between the shrunk and the original run, and between the violations. */
 function choices(picture) {
   const runs = report.pictures.map((each, number) =>

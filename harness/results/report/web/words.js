@@ -24,9 +24,19 @@ function element(tag, attributes = {}, ...content) {
   return made;
 }
 
+function button(words, pressed, attributes = {}) {
+  return element("button", {type: "button", onclick: pressed, ...attributes}, words);
+}
+
 /** Replace an element's content. Nulls are ignored. */
 function fill(place, ...content) {
   place.replaceChildren(...content.filter(each => each !== null));
+}
+
+/** Decode the data that `packed` in page.py has written. */
+async function unpack(text) {
+  const bytes = Uint8Array.from(atob(text), letter => letter.charCodeAt(0));
+  return new Response(new Blob([bytes]).stream().pipeThrough(new DecompressionStream("gzip"))).json();
 }
 
 /** own: the history's times have an unknown unit, and are shown unchanged. */

@@ -174,7 +174,7 @@ def test_a_process_that_ends_at_once_fails() -> None:
 
 
 def test_an_unknown_model_gives_a_one_line_error() -> None:
-    with pytest.raises(InputError, match="there is no model 'regster': did you mean 'register'"):
+    with pytest.raises(InputError, match="regster: there is no such model; did you mean register"):
         exercise(Register(), []).assert_linearizable("regster")
 
 

@@ -115,7 +115,7 @@ def test_explain_prints_the_counterexample(fencepost: Command, history: Path) ->
     outputs = {
         explain: fencepost("check", history, "--model", "cas-register", *explain)[1] for explain in ((), ("--explain",))
     }
-    prefix = "write(3) by process 0 (called at 0, returned at 1)"
+    prefix = "write(3) by process 0 (:index 0, returned as :index 1)"
     assert [prefix in out for out in outputs.values()] == [False, True]
 
 
@@ -237,7 +237,7 @@ def test_per_key_takes_the_key_out_of_the_value(fencepost: Command, tmp_path: Pa
 
 def test_a_time_limit_gives_unknown(monkeypatch: pytest.MonkeyPatch, history: Path) -> None:
     history.write_text(GOOD * 1000)
-    data = run_check(CheckRequest(history, "register"), WallBudget(0.0))
+    data = run_check(CheckRequest(history, "register"), WallBudget(0.0)).data
     assert (data["verdict"], data["violations"]) == ("unknown", [])
     assert "the time limit of 0 s" in " ".join(data["notes"])
 

@@ -11,9 +11,10 @@ import pytest
 from browser import opened
 from command_line import Command, in_process
 from locations import FORMAT_1
-from matplotlib.image import imread
 
-from fencepost.harness.results.report import history_report
+from fencepost.harness.results.report import history_report, linearization_report
+from fencepost.harness.results.report.nemesis_spans import FaultSpan, fault_spans
+from fencepost.histories.foreign.operations import HistoryOp
 
 LINES = [
     ("invoke", 0, "write", 1, 1),
@@ -54,15 +55,57 @@ def test_the_counterexample_and_the_order_before_it_are_shown(command: Command, 
     code, out, _ = command("check", history, "--model", "register", "--report", page)
     assert (code, out.splitlines()[-1]) == (1, f"report   {page}")
     data = _picture(page)
-    (violation,) = data["violations"]
-    assert violation["events"] == [9, 8]
-    (order,) = violation["orders"]
-    assert (order["positions"], order["points"], order["closed"]) == ([1, 0, 5], [3, 3, 9], False)
-    assert "read 2 but the register holds 1" in order["reason"]
-    assert data["faults"] == [[4, 11, "start-partition n1", 2]]
-    document, console = opened(page.as_uri(), tmp_path / "profile")
+    (key,) = map(linearization_report._Key._make, data["keys"])
+    assert key.orders == [[0, [[1, "2"], [0, "1"], [2, "1"]], [[3, "read 2 but the register holds 1"]]]]
+    assert data["faults"] == [[2, 7, "start-partition n1"]]
+    drawing = _drawing(page)
+    assert (drawing.count('class="point"'), drawing.count(">process ")) == (3, 3)
+    assert "✕ read 2 but the register holds 1" in drawing
+    assert "start-partition n1" in drawing
+
+
+def _drawing(page: Path, fragment: str = "") -> str:
+    document, console = opened(page.as_uri() + fragment, page.parent / "profile")
     assert console == []
-    assert "3 operations in order, then: read 2 but the register holds 1" in document
+    return document[document.index("<svg") : document.index("</svg>")]
+
+
+def _two_keys(path: Path, writes: int) -> Path:
+    """The key b has many writes, and then a read of markup. The key a is linearizable."""
+    calls = [("write", "a", 7), *(("write", "b", value) for value in range(writes)), ("read", "b", "<img src=x>")]
+    return _written(
+        path,
+        [
+            (type_, 0, f, [key, None if (type_, f) == ("invoke", "read") else value], 0)
+            for f, key, value in calls
+            for type_ in ("invoke", "ok")
+        ],
+    )
+
+
+@pytest.mark.soak
+def test_it_opens_on_the_failing_key_and_draws_only_what_is_in_view(command: Command, tmp_path: Path) -> None:
+    page = tmp_path / "page.html"
+    command("check", _two_keys(tmp_path / "h", 5_000), "--model", "register", "--report", page)
+    drawing = _drawing(page)
+    assert all(text in drawing for text in ("write(4997)", "write(4999)", "&lt;img src=x&gt;"))
+    assert drawing.count('class="bar') < 20
+    assert "write(7)" in _drawing(page, "#key=1")
+
+
+def test_a_shortened_page_keeps_the_end_of_the_order(
+    command: Command, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(linearization_report, "MAX_OPERATIONS", 3)
+    command("check", _two_keys(tmp_path / "h", 9), "--model", "register", "--report", tmp_path / "page.html")
+    (key,) = map(linearization_report._Key._make, _picture(tmp_path / "page.html")["keys"])
+    assert (key.orders[0][1], key.failing) == ([[0, "7"], [1, "8"]], 2)
+
+
+def test_jepsens_two_lines_of_an_action_are_one_fault() -> None:
+    actions = [("kill", None), ("kill", "n1"), ("start", None), ("start", "n1"), ("bump", 5)]
+    lines = [HistoryOp(0, None, "info", "nemesis", f, value=value) for f, value in actions]
+    assert fault_spans(enumerate(lines), False) == [FaultSpan(0, 2, "kill n1"), FaultSpan(4, 4, "bump 5")]
 
 
 @pytest.mark.soak
@@ -77,18 +120,16 @@ def test_an_indeterminate_operation_has_a_bar(command: Command, tmp_path: Path) 
         ],
     )
     command("check", history, "--model", "register", "--report", tmp_path / "page.html")
-    opened((tmp_path / "page.html").as_uri(), tmp_path / "profile", tmp_path / "page.png")
-    red, green, blue = imread(tmp_path / "page.png").transpose(2, 0, 1)[:3]
-    is_purple = (red > green + 0.15) & (blue > green + 0.1)
-    assert is_purple.sum(axis=1).max() > 200, "wider than the legend's sample"
+    assert 'class="bar info ordered"' in _drawing(tmp_path / "page.html")
 
 
 def test_a_linearizable_history_is_drawn_without_a_violation(command: Command, tmp_path: Path) -> None:
     history, page = _written(tmp_path / "register.jsonl", LINES[:7]), tmp_path / "page.html"
     assert command("check", history, "--model", "register", "--report", page)[0] == 0
     data = _picture(page)
-    assert (data["violations"], data["operations"]) == ([], [["0", 0, 3], ["1", 1, 4], ["2", 5, 6]])
-    assert data["faults"] == [[4, 10, "start-partition n1", 2]]
+    (key,) = map(linearization_report._Key._make, data["keys"])
+    assert key.orders == [[0, [[1, "2"], [0, "1"], [2, "1"]], []]]
+    assert data["faults"] == [[2, None, "start-partition n1"]]
 
 
 def test_transactions_have_their_cycle(command: Command, tmp_path: Path) -> None:
@@ -179,5 +220,5 @@ def test_check_writes_a_runs_report_to_the_given_path(command: Command, tmp_path
 
 
 def test_standard_input_is_refused(command: Command, tmp_path: Path) -> None:
-    code, _, err = command("check", "-", "--model", "register", "--report", tmp_path / "page.html")
+    code, _, err = command("check", "-", "--model", "list-append", "--report", tmp_path / "page.html")
     assert (code, "--report: standard input is read only once" in err) == (254, True)

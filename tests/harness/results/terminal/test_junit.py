@@ -122,7 +122,7 @@ def test_a_command_that_crashes_leaves_no_earlier_results(
 def test_a_check_that_crashes_leaves_no_earlier_results(fencepost: Command, monkeypatch: pytest.MonkeyPatch) -> None:
     write_junit(Path("junit.xml"), "run", lambda: [JunitCase("earlier", "valid")])
     Path("history.edn").write_text("{:process 0 :type :invoke :f :read}\n{:process 0 :type :ok :f :read :value 1}")
-    monkeypatch.setattr("fencepost.harness.results.checking.history_check.HistoryResult", lambda *_: 1 / 0)
+    monkeypatch.setattr("fencepost.harness.results.history_check.HistoryResult", lambda *_: 1 / 0)
     assert fencepost("check", "history.edn", "--model", "register", "--junit", "junit.xml")[0] == 255
     assert not Path("junit.xml").exists()
 

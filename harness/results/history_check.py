@@ -3,21 +3,26 @@
 import gc
 import time
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
 from fencepost.checkers.core.decision import Evidence
 from fencepost.checkers.core.verdict_word import VerdictWord
+from fencepost.checkers.linearizability.analysis import Analysis, AnalysisDetails, Undecided
 from fencepost.checkers.linearizability.check import Engine
+from fencepost.checkers.linearizability.operation import Model
 from fencepost.harness.results.checking.check import run_check
-from fencepost.harness.results.checking.models import level_option
+from fencepost.harness.results.checking.models import level_option, model_name
+from fencepost.harness.results.checking.own_models import own_model
 from fencepost.harness.results.checking.request import CheckRequest
 from fencepost.harness.runtime import budget
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.histories.durations import as_seconds
+from fencepost.histories.errors import InputError
 from fencepost.histories.escaping import printable
 from fencepost.histories.foreign.names import NameMapping
+from fencepost.histories.foreign.recordings import RecordedHistory
 
 #: The default limits.
 TIMEOUT_S, MEMORY_BYTES = 60.0, 2 * 1024**3
@@ -37,6 +42,8 @@ class HistoryResult:
     evidence: Evidence
     violations: list[dict[str, Any]]
     data: dict[str, Any]
+    #: The result of the search alone, which knows nothing of the gaps.
+    _analysis: Analysis | None = field(default=None, repr=False, compare=False)
 
     def words(self) -> str:
         """Return the reason for the verdict, followed by the notes."""
@@ -48,8 +55,8 @@ class HistoryResult:
 
 
 def check_history(
-    path: Path | str,
-    model: str,
+    path: Path | str | RecordedHistory,
+    model: str | Model | type[Model],
     *,
     format: str | None = None,  # noqa: A002
     level: str | Iterable[str] = (),
@@ -64,24 +71,35 @@ def check_history(
     memory_bytes: int | None = MEMORY_BYTES,
     explain: bool = False,
     watch: ProgressListener = NO_PROGRESS,
+    report: Path | str | None = None,
+    orders: bool = True,
 ) -> HistoryResult:
-    """Read a history in any format, and check it against a model that `fencepost check --models` lists.
+    """Check a history in any format, or a recording, against a built-in model or your own.
 
-    path: a file (may be gzipped), a run directory, or "-" for standard input.
+    path: a file (may be gzipped), a run directory, "-" for standard input, or what `exercise` has returned.
+    model: a name that `fencepost check --models` lists, an object or a class with `step`, or "FILE.py:Class".
     format, level, per_key, initial, only, engine, explain: like the command's options; `per_key=False` is `--whole`.
     fields, functions: like `--field` and `--function`, such as {"Payload": "value"}.
     options: like `--option`, such as ["exact=no"] or {"linearizable_keys": False}.
     timeout_s, memory_bytes: if one is exceeded, the verdict is `unknown`. None means no limit.
     watch: receives progress reports.
+    report: where to write the HTML page, like `--report`.
+    orders: with False, `violations` lack their legal orders, which are as long as the history.
     Raises InputError if the arguments or the history cannot be used.
     """
     if isinstance(options, Mapping):
         options = [f"{name}={_option_text(value)}" for name, value in options.items() if value is not None]
+    own = own_model(model)
+    name = model_name(str(model)) if own is None else ""
     if levels := _texts(level):
-        options = [*_texts(options), level_option(model, levels)]
+        if own is not None:
+            raise InputError("--level: your model is checked for linearizability; remove --level")
+        options = [*_texts(options), level_option(name, levels)]
     request = CheckRequest(
         source=path,
-        model=model,
+        model=name,
+        own=own,
+        orders=orders,
         format=format,
         per_key=per_key,
         initial=initial,
@@ -91,18 +109,54 @@ def check_history(
         explain=explain,
         names=NameMapping(fields, functions),
     )
+    if report is not None:
+        from fencepost.harness.results.report import history_report
+
+        history_report.check_request(Path(report), request)
     started_s = time.monotonic()
     was_frozen = gc.get_freeze_count() > 0
     try:
-        data = run_check(
+        outcome = run_check(
             request, budget.WallBudget(None if timeout_s is None else as_seconds(timeout_s), memory_bytes), watch
         )
+        data = outcome.data
+        data["elapsed_s"] = round(time.monotonic() - started_s, 3)
+        if report is not None and data["engine"] == "none":
+            data["notes"].append("no report was written, because the check did not finish")
+        elif report is not None:
+            watch.begin(f"writing the report of {request.name}")
+            history_report.write_history_report(Path(report), request, outcome)
     finally:
         if not was_frozen:
             gc.unfreeze()  # reading freezes all objects, and the caller's garbage must be collected again
-    data["elapsed_s"] = round(time.monotonic() - started_s, 3)
     data["verdict"] = VerdictWord(data["verdict"])
-    return HistoryResult(data["verdict"], Evidence(**data["evidence"]), data["violations"], data)
+    analysis = None if outcome.searched is None else outcome.searched.analysis
+    return HistoryResult(data["verdict"], Evidence(**data["evidence"]), data["violations"], data, analysis)
+
+
+class _AnomalyAnalysis(Analysis):
+    """The result of an anomaly model, for the callers of `Recording.check`."""
+
+    def __init__(self, result: HistoryResult) -> None:
+        super().__init__(result.verdict, result.data["operations"], AnalysisDetails([], [], 0, result.data["engine"]))
+        self._result = result
+
+    def words(self) -> str:
+        return self._result.words()
+
+    def to_json(self) -> dict[str, Any]:
+        return self._result.data
+
+
+def analysis_of(result: HistoryResult) -> Analysis:
+    """Return the result of a recording as `linearizable` would, with its gaps."""
+    search = result._analysis
+    if search is None:
+        return _AnomalyAnalysis(result)
+    if search.verdict == result.verdict:
+        return search
+    undecided = [Undecided(None, search.operations, 0, 0, f"the plan, because {gap}") for gap in result.evidence.gaps]
+    return Analysis(result.verdict, search.operations, AnalysisDetails([], undecided, search.explored, search.engine))
 
 
 def _option_text(value: object) -> str:

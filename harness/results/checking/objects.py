@@ -1,0 +1,85 @@
+"""Checks the calls of a history for linearizability, against a built-in model or one of the user."""
+
+from collections.abc import Sequence
+from dataclasses import replace
+
+from fencepost.checkers.core.budget import Budget
+from fencepost.checkers.core.decision import INVALID
+from fencepost.checkers.linearizability.check import linearizable
+from fencepost.checkers.linearizability.evidence import EvidenceTally
+from fencepost.checkers.linearizability.models import make_model
+from fencepost.checkers.linearizability.models.verbatim import VerbatimReader
+from fencepost.checkers.linearizability.operation import GrowingColumns, Operation
+from fencepost.harness.results.checking.initial_values import suggest_initial
+from fencepost.harness.results.checking.locations import Locator
+from fencepost.harness.results.checking.outcome import CheckOutcome, SearchedHistory, gc_disabled
+from fencepost.harness.results.checking.own_models import REJECTS_NOTHING, can_reject
+from fencepost.harness.results.checking.recordings import gap_of_updates
+from fencepost.harness.results.checking.request import CheckRequest
+from fencepost.histories.errors import InputError
+from fencepost.histories.foreign.context import ReadContext
+from fencepost.histories.foreign.time_units import ASSUMED_NANOSECONDS
+from fencepost.histories.pairing import Call
+from fencepost.histories.tables import CallTable
+
+
+def check_object(
+    request: CheckRequest, calls: Sequence[Call], reading: ReadContext, budget: Budget, outcome: CheckOutcome
+) -> None:
+    """Put the result into `outcome`. Raises InputError, Exhausted, and whatever a model of the user raises."""
+    whole = request.per_key is False
+    model = make_model(request.model, reading.initial, whole) if request.own is None else request.own
+    if whole and request.own is not None and any(call.key is not None for call in calls):
+        raise InputError(
+            "--whole: a model's `step` must not use the field key; move it into the value, or remove --whole"
+        )
+    reader = request.reader
+    if reader is None or (reading.is_recording and not isinstance(reader, VerbatimReader)):
+        reader = VerbatimReader()
+    operations: GrowingColumns | list[Operation] = GrowingColumns() if isinstance(calls, CallTable) else []
+    tally = EvidenceTally(model)
+    with gc_disabled():
+        for batch in reader.batches(calls, reading, request.per_key):
+            operations.extend(batch)
+            tally.add(batch, batch.failed)
+    outcome.evidence = evidence = tally.evidence(operations)
+    analysis = linearizable(
+        operations, model, per_key=not whole, budget=budget, engine=request.engine, require_evidence=False
+    )
+    outcome.violated = analysis.verdict == INVALID
+    locator = Locator(calls, model, reading)
+    outcome.searched = SearchedHistory(
+        calls=calls,
+        operations=operations,
+        model=model,
+        is_whole=whole and not hasattr(model, "as_whole"),
+        counterexamples=dict(analysis.counterexamples),
+        analysis=analysis,
+        time=locator.time,
+    )
+    if outcome.violated:
+        suggest_initial(request.model, operations, reading)
+        if locator.time.is_assumed:
+            reading.note(ASSUMED_NANOSECONDS)
+    elif analysis and not evidence.gaps:
+        if reading.is_recording and (gap := gap_of_updates(calls, operations, model)):
+            evidence.gap(gap)
+        elif isinstance(request.reader, VerbatimReader) and not can_reject(model, operations):
+            evidence.gap(REJECTS_NOTHING)
+    for number, (part, counterexample) in enumerate(analysis.counterexamples):
+        if not request.orders and not request.explain:
+            counterexample = replace(
+                counterexample,
+                linearization=(),
+                frontiers=tuple(replace(frontier, shared=0, then=()) for frontier in counterexample.frontiers),
+            )
+        analysis.counterexamples[number] = part, locator.located(counterexample)
+    evidence.gap(*(f"undecided within {undecided.reason}" for undecided in analysis.undecided))
+    data = analysis.to_json()
+    del data["verdict"]
+    outcome.data |= {
+        **data,
+        "words": analysis.explain() if request.explain else analysis.words(),
+        "operations": len(calls),
+        "judged": analysis.operations,
+    }

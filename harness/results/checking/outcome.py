@@ -1,0 +1,66 @@
+"""The state of one check of a history: its results so far, and what a report needs of it."""
+
+import gc
+from collections.abc import Hashable, Iterator, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass, field
+from typing import Any
+
+from fencepost.checkers.core.decision import Evidence
+from fencepost.checkers.linearizability.analysis import Analysis
+from fencepost.checkers.linearizability.counterexample import Counterexample
+from fencepost.checkers.linearizability.operation import Model, Operation
+from fencepost.histories.foreign.operations import HistoryOp
+from fencepost.histories.foreign.time_units import TimeWriter
+from fencepost.histories.pairing import Call
+
+#: Fewer new objects cost the garbage collector little.
+_MANY_OBJECTS = 20_000
+
+
+@dataclass(frozen=True, slots=True)
+class SearchedHistory:
+    """A history that was checked for linearizability.
+
+    is_whole: all operations are one part, whatever the model's `partition` says.
+    counterexamples: by part, with the moments of `calls` and `operations`. Those of `analysis` have the file's times.
+    """
+
+    calls: Sequence[Call]
+    operations: Sequence[Operation]
+    model: Model
+    is_whole: bool
+    counterexamples: dict[Hashable, Counterexample]
+    analysis: Analysis
+    time: TimeWriter
+
+
+@dataclass(slots=True)
+class CheckOutcome:
+    """The results so far. They are kept even if the check ends early.
+
+    data: in the end, the report as `--json` prints it.
+    nemesis: its lines, by their positions among all events.
+    """
+
+    data: dict[str, Any]
+    evidence: Evidence = field(default_factory=Evidence)
+    violated: bool = False
+    is_read: bool = False
+    is_recording: bool = False
+    nemesis: dict[int, HistoryOp] = field(default_factory=dict)
+    searched: SearchedHistory | None = None
+
+
+@contextmanager
+def gc_disabled() -> Iterator[None]:
+    """Disable garbage collection. The history and its analysis stay alive, and scanning them takes half of the time."""
+    was_enabled = gc.isenabled()
+    gc.disable()
+    try:
+        yield
+    finally:
+        if was_enabled:
+            if gc.get_count()[0] > _MANY_OBJECTS:
+                gc.freeze()
+            gc.enable()
