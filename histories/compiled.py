@@ -1,8 +1,9 @@
 """Loads the C extension (`native/`) that reads ordinary lines of a history, and holds them compactly.
 
 With a C compiler, EDN and JSON Lines are read [several times faster](figures.md#the-whole-command), with the same
-results. `FENCEPOST_PURE=1` in the environment turns that off. It gains most if each event is one line with only
-Jepsen's fields, the lines are in the order of time, and commands complete with their own value or nil.
+results. `FENCEPOST_PURE=1` in the environment turns that off. It gains most if each event is one line with Jepsen's
+fields and metadata such as `node`, the lines are in the order of time, and commands complete with their own value, nil
+or true. Other histories take about twice the time and the memory, and Porcupine's format gains nothing.
 """
 
 import importlib
@@ -10,7 +11,7 @@ import os
 from typing import Any
 
 #: Increase this whenever the extension's interface changes. A stale build with another number is ignored.
-_INTERFACE = 1
+_INTERFACE = 2
 
 _reader: Any
 try:

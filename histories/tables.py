@@ -33,7 +33,7 @@ class CallTable(Sequence[Call]):
     Calls are of one *kind* if they have the same function, outcome and error, and agree in these points: the types of
     the key, the argument and the result, with those of a list's first and last items down two levels; which of these
     lists are pairs; whether the result equals the argument; whether both are pairs that begin alike; and whether there
-    are extra fields. True and false count as two types.
+    are extra fields other than the ignored ones. True and false count as two types.
 
     first_extras: the first value of each extra field.
     """
@@ -71,9 +71,9 @@ class CallTable(Sequence[Call]):
         for start in range(0, len(self), _BATCH):
             yield start, self._table.calls(start, start + _BATCH, self._clock, dict(new_names), splits_keys)
 
-    def first_of_each_kind(self) -> list[int]:
+    def first_of_each_kind(self, ignored_fields: frozenset[Any]) -> list[int]:
         """Sort the calls into kinds, and return the number of the first call of each."""
-        numbers: list[int] = self._table.classify()
+        numbers: list[int] = self._table.classify(ignored_fields)
         return numbers
 
     def select(self, is_plain: Sequence[bool], splits_keys: bool) -> list[int]:

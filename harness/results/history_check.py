@@ -42,7 +42,7 @@ class HistoryResult:
     evidence: Evidence
     violations: list[dict[str, Any]]
     data: dict[str, Any]
-    #: The result of the search alone, which knows nothing of the gaps.
+    #: For a recording: the result of the search alone, which knows nothing of the gaps.
     _analysis: Analysis | None = field(default=None, repr=False, compare=False)
 
     def words(self) -> str:
@@ -130,7 +130,7 @@ def check_history(
         if not was_frozen:
             gc.unfreeze()  # reading freezes all objects, and the caller's garbage must be collected again
     data["verdict"] = VerdictWord(data["verdict"])
-    analysis = None if outcome.searched is None else outcome.searched.analysis
+    analysis = None if outcome.searched is None or not outcome.is_recording else outcome.searched.analysis
     return HistoryResult(data["verdict"], Evidence(**data["evidence"]), data["violations"], data, analysis)
 
 

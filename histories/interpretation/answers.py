@@ -53,7 +53,10 @@ def read_answers(calls: Sequence[Call], checkable: Checkable, reading: ReadConte
 
 def has_answers(calls: Sequence[Call], checkable: Checkable, reading: ReadContext) -> bool:
     """Return whether `read_answers` has anything to read."""
-    return any(_answering_commands(calls, checkable, reading))
+    return any(
+        meaning or not command.only_acknowledges()
+        for command, meaning, _ in _answering_commands(calls, checkable, reading)
+    )
 
 
 def _answering_commands(
@@ -84,6 +87,11 @@ class _Command:
             call.result is not None and (call.result != call.argument or type(call.result) is not type(call.argument))
             for call in calls
         )
+
+    def only_acknowledges(self) -> bool:
+        """Return whether each result is true or nil, and the model could not take that for a change."""
+        is_bare = self._field is None and ResultMeaning.CHANGED not in self._checkable
+        return is_bare and all(call.result is None or call.result is True for call in self._calls)
 
     @staticmethod
     def _meaning_of_field(name: object) -> str | None:

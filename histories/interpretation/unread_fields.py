@@ -20,8 +20,9 @@ lines have no process, a field such as `p` or `who` is suggested as the process.
 """
 
 from collections import Counter
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from itertools import chain
+from operator import attrgetter
 from typing import Any, NamedTuple
 
 from fencepost.histories.errors import HistoryError, LineError
@@ -196,7 +197,7 @@ def account_for_fields(calls: Sequence[Call], used: Collection[str], reading: Re
                 "indeterminate"
             )
     having = [call for call in calls if call.extra_invoke or call.extra_ok]
-    counts = Counter(chain.from_iterable(extra for call in having for extra in (call.extra_invoke, call.extra_ok)))
+    counts = Counter(field_names(having))
     uses: dict[Any, list[_Use]] = {
         name: []
         for name in counts
@@ -218,6 +219,16 @@ def account_for_fields(calls: Sequence[Call], used: Collection[str], reading: Re
     for name, count in counts.items():
         if name not in used:
             reading.leave_out_field(name, count)
+
+
+def only_counted(names: Iterable[Any], used: Collection[str]) -> frozenset[Any]:
+    """Return the names of the fields that are metadata, and that no step reads, whatever their values."""
+    return frozenset(name for name in names if name not in used and name not in MODEL_FIELDS and _is_harmless(name))
+
+
+def field_names(calls: Iterable[Call]) -> Iterator[Any]:
+    """Yield the name of each extra field of each invocation and completion."""
+    return chain.from_iterable(chain.from_iterable(map(attrgetter("extra_invoke", "extra_ok"), calls)))
 
 
 def _words(name: Any) -> list[str]:

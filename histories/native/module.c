@@ -2,7 +2,7 @@
 
 #include "reader.h"
 
-enum { INTERFACE = 1 };
+enum { INTERFACE = 2 };
 
 PyObject *type_strings[EVENT_TYPES];
 

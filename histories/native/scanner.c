@@ -64,15 +64,15 @@ static PyObject *new_value(Scanner *self, const Token *token) {
     return atom;
 }
 
-static PyObject *value_of(Scanner *self, const Token *token) {
-    if (!token || token->kind == NIL_ATOM) return Py_NewRef(Py_None);
+/* Returns what `make` gives for the token, or what it has recently given for the same text. */
+static inline PyObject *cached_value(Scanner *self, const Token *token, PyObject *make(Scanner *, const Token *)) {
     size_t length = (size_t)(token->end - token->start);
-    if (length > MOST_CACHED_BYTES || (token->kind >= LIST && !self->shares_collections)) return new_value(self, token);
+    if (length > MOST_CACHED_BYTES || (token->kind >= LIST && !self->shares_collections)) return make(self, token);
     uint32_t hash = 2166136261u; /* FNV-1a */
     for (size_t at = 0; at < length; at++) hash = (hash ^ (uint8_t)token->start[at]) * 16777619u;
     Cached *cached = &self->cache[(hash ^ hash >> 16) % CACHED_VALUES];
     if (cached->length != length || memcmp(cached->text, token->start, length)) {
-        PyObject *value = new_value(self, token);
+        PyObject *value = make(self, token);
         if (!value) return NULL;
         Py_XSETREF(cached->value, value);
         cached->length = (uint8_t)length;
@@ -81,8 +81,12 @@ static PyObject *value_of(Scanner *self, const Token *token) {
     return Py_NewRef(cached->value);
 }
 
+static PyObject *value_of(Scanner *self, const Token *token) {
+    return !token || token->kind == NIL_ATOM ? Py_NewRef(Py_None) : cached_value(self, token, new_value);
+}
+
 /* Returns the fields that are not Jepsen's, unless one of them is another spelling of those. */
-static PyObject *extra_of(Scanner *self) {
+static PyObject *new_extra(Scanner *self, const Token *Py_UNUSED(text)) {
     PyObject *extra = PyDict_New();
     EACH_ENTRY(token, self->line.tokens) {
         if (!extra || number_among(FIELD_NAMES, token) >= 0) continue;
@@ -92,6 +96,17 @@ static PyObject *extra_of(Scanner *self) {
         Py_XDECREF(is_extra);
     }
     return extra;
+}
+
+/* The text from the first extra field to the last has several values, so the cache cannot take it for a single one. */
+static PyObject *extra_of(Scanner *self) {
+    Token text = {.kind = MAP};
+    EACH_ENTRY(name, self->line.tokens) {
+        if (number_among(FIELD_NAMES, name) >= 0) continue;
+        if (!text.start) text.start = name->start;
+        text.end = name[1].end;
+    }
+    return cached_value(self, &text, new_extra);
 }
 
 /* Returns the line as a `HistoryOp`, unless ../formats/fields.py has to interpret one of its fields. */

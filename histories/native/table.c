@@ -249,15 +249,22 @@ static void write_shape(PyObject *value, char *shape, int room) {
     write_shape(PyList_GET_ITEM(value, PyList_GET_SIZE(value) - 1), shape + 1 + room / 2, room / 2);
 }
 
-static PyObject *kind_of(const Table *self, const Call *call) {
+static bool has_other_field(PyObject *extra, PyObject *ignored) {
+    PyObject *name;
+    for (Py_ssize_t at = 0; PyDict_Next(extra, &at, &name, NULL);)
+        if (PySequence_Contains(ignored, name) <= 0) return true;
+    return false;
+}
+
+static PyObject *kind_of(const Table *self, const Call *call, PyObject *ignored) {
     Values values = values_of(self, call, false);
     Kind kind;
     memset(&kind, 0, sizeof kind);
     kind.f = field_of(self, call->invocation, F);
     kind.error = field_of(self, call->completion, ERROR);
     kind.type = (char)type_of(self, call);
-    kind.has_extra = PyDict_GET_SIZE(field_of(self, call->invocation, EXTRA)) ||
-                     (call->completion != NONE && PyDict_GET_SIZE(field_of(self, call->completion, EXTRA)));
+    kind.has_extra = has_other_field(field_of(self, call->invocation, EXTRA), ignored) ||
+                     (call->completion != NONE && has_other_field(field_of(self, call->completion, EXTRA), ignored));
     kind.is_echo = are_equal(values.argument, values.result);
     kind.has_same_key = is_pair(values.argument) && is_pair(values.result) &&
                         are_equal(PyList_GET_ITEM(values.argument, 0), PyList_GET_ITEM(values.result, 0));
@@ -267,11 +274,11 @@ static PyObject *kind_of(const Table *self, const Call *call) {
     return PyErr_Occurred() ? NULL : PyBytes_FromStringAndSize((const char *)&kind, sizeof kind);
 }
 
-static PyObject *classify(Table *self, PyObject *Py_UNUSED(ignored)) {
+static PyObject *classify(Table *self, PyObject *ignored) {
     PyObject *first_calls = PyDict_New();
     self->kind_count = 0;
     for (int32_t at = 0; first_calls && at < self->call_count; at++) {
-        PyObject *kind = kind_of(self, &self->calls[at]), *number = kind ? PyLong_FromLong(at) : NULL;
+        PyObject *kind = kind_of(self, &self->calls[at], ignored), *number = kind ? PyLong_FromLong(at) : NULL;
         PyObject *first = number ? PyDict_SetDefault(first_calls, kind, number) : NULL;
         if (!first) Py_CLEAR(first_calls);
         else self->calls[at].kind = first == number ? self->kind_count++ : self->calls[PyLong_AsLong(first)].kind;
@@ -336,7 +343,7 @@ static PyMethodDef methods[] = {
     {"extend", (PyCFunction)extend, METH_O, NULL},
     {"pair", (PyCFunction)pair, METH_O, NULL},
     {"calls", (PyCFunction)calls, METH_VARARGS, NULL},
-    {"classify", (PyCFunction)classify, METH_NOARGS, NULL},
+    {"classify", (PyCFunction)classify, METH_O, NULL},
     {"select", (PyCFunction)select_calls, METH_VARARGS, NULL},
     {NULL, NULL, 0, NULL},
 };

@@ -72,6 +72,7 @@ def events_of(random: Random, model: str, size: int) -> list[HistoryOp]:
     """Return a history that is mostly ordinary. Its oddities recur, so that some are not the first of their kind."""
     keys = random.choice([[None], [0, 1, 2], ["x", "y"], [1, True, [1]]])
     are_pairs, rate = random.random() < 0.4, random.choice([0, 0.03, 0.15])
+    acknowledges, has_nodes = random.random() < 0.2, random.random() < 0.3
     oddities = [
         {"value": random.choice([None, any_value(random), "not found", 3, [0, 3]])},
         {"extra": {random.choice(_EXTRAS): random.choice([any_value(random), 5, "2026-03-01T10:00:00Z"])}},
@@ -90,6 +91,8 @@ def events_of(random: Random, model: str, size: int) -> list[HistoryOp]:
         [outcome] = random.choices(["ok", "fail", "info"], [20, 4, 1])
         if outcome == "ok":
             state[str(key)] = after
+        if acknowledges and argument is not None:
+            result = True
         if are_pairs:
             key, argument, result = None, [key, argument], [key, result]
         events.append(HistoryOp(0, None, "invoke", process, f, key, argument))
@@ -102,6 +105,8 @@ def events_of(random: Random, model: str, size: int) -> list[HistoryOp]:
     start, pace = random.choice([0, -20, 1_772_359_200 * 10**9]), random.choice([None, 0, 0.3, 7, 7])
     for index, event in enumerate(events):
         events[index] = event._replace(index=index, time=None if pace is None else start + int(index * pace))
+        if has_nodes:
+            events[index] = events[index]._replace(extra={"node": f"n{index % 3}"})
         if random.random() < (rate / 4 if event.type == "invoke" else rate):
             events[index] = events[index]._replace(**oddity)
     return events

@@ -84,10 +84,10 @@ class Reader:
     def batches(self, calls: Sequence[Call], reading: ReadContext, per_key: bool | None = None) -> Iterator[Recorded]:
         """Yield the operations of `read` in batches. Of a `CallTable`, few calls are objects at any time."""
         if isinstance(calls, CallTable) and self.refine is None:
-            sample = Sample(calls, self._function_synonyms, per_key)
+            sample = Sample(calls, self._function_synonyms, per_key, self.fields)
             if chosen := sample.choose(partial(self._is_plain, reading), partial(self._needs_all, reading)):
                 unused = UnusedValues(self.model, self.numbering, reading)
-                for batch in sample.merged(self._interpreted(chosen, reading, per_key)[0]):
+                for batch in sample.merged(self._interpreted(chosen, reading, per_key)[0], reading):
                     reading.spend()
                     yield self._converted(batch, unused, reading)
                 return
@@ -127,7 +127,7 @@ class Reader:
                 continue
             operations.append(operation)
             argument, result = call.argument, call.result
-            if argument is operation.argument and (result is operation.result or result is argument):
+            if argument is operation.argument and (result is operation.result or result is argument or result is True):
                 continue
             if self.add_gaps is None:
                 unused.account_for(call, operation, conversions[call.f])

@@ -250,7 +250,8 @@ def _check(
         calls = _calls(request, options, reading, watch, outcome.nemesis)
     outcome.data["operations"], outcome.is_read = len(calls), True
     watch.begin("searching", "configurations")
-    reading.initial = initial_for(request.model, calls, request.per_key, reading)
+    if request.reader is None or not isinstance(request.source, RecordedHistory):  # else it is the model's, as given
+        reading.initial = initial_for(request.model, calls, request.per_key, reading)
     for name, meaning in request.names.result_meanings.items():
         if not any(request.names.result_meaning(f) == meaning for f in {call.f for call in calls}):
             reading.gap(f"--field {name}.result={meaning}: the history has no such function; correct the option")

@@ -8,8 +8,9 @@ from typing import Any
 import pytest
 
 from fencepost import check_history
+from fencepost.checkers.linearizability import Operation
 from fencepost.histories.errors import InputError
-from fencepost.testing import Call, Interleaving, NotLinearizable, Refused, System, exercise, pause
+from fencepost.testing import Call, Interleaving, NotLinearizable, Recording, Refused, System, exercise, pause
 
 
 class Snapshots(System):
@@ -88,6 +89,12 @@ def test_saving_destroys_nothing(tmp_path: Path) -> None:
     with pytest.raises(InputError, match="cannot be saved"):
         exercise(Forgetful(), [[Call(0, "write", object())]]).save(tmp_path / "other")
     assert [file.read_text() for file in tmp_path.iterdir()] == ["mine"]
+
+
+def test_initial_values_reach_the_model_as_given() -> None:
+    recording = Recording([Operation(0, 1, "txn", (("read", "x", 5),))])
+    assert recording.check("multi-register", {"x": 5})
+    assert recording.check("multi-register", {"x": 6}).counterexamples
 
 
 def test_the_faults_are_shown() -> None:
