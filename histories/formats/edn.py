@@ -262,7 +262,7 @@ class _Reader:
             if 2 * len(made) < len(items):
                 raise self._lines.error("a map has the same key twice", frame.line)
             return made, frame.line
-        return (Elements(_sorted(items)) if frame.opened == "#{" else items), frame.line
+        return (Elements(sorted_elements(items)) if frame.opened == "#{" else items), frame.line
 
 
 def _atom(token: str) -> Any:
@@ -323,7 +323,7 @@ def _hashable(value: Any) -> Any:
     return value
 
 
-def _sorted(items: list[Any]) -> list[Any]:
+def sorted_elements(items: list[Any]) -> list[Any]:
     """Sort a set's elements, even if their types differ."""
     try:
         return sorted(items)
@@ -338,7 +338,7 @@ def _decode_atom(token: str) -> Any:
     return value
 
 
-EDN_NOTATION = Notation(True, _decode_atom, TextKey, lambda items: Elements(_sorted(items)))
+EDN_NOTATION = Notation(True, _decode_atom, TextKey, lambda items: Elements(sorted_elements(items)))
 
 # --- writing ----------------------------------------------------------------------------------------------------------
 

@@ -69,10 +69,10 @@ def _findings(real_time: bool, calls: list[Call], check: Check) -> Iterator[Anom
         transactions = [_Transaction(call, _values(call)) for call in check.returned(group, "inc", "read")]
         reads = sum(1 for call, values in transactions if call.f == "read" and values)
         check.evidence.check("reads", reads)
-        versions = {version for _, values in transactions for version in values.items()}
+        versions = dict.fromkeys(version for _, values in transactions for version in values.items())
         if not reads:
             check.evidence.gap(NO_READ)
-        elif len(versions) == len(dict(versions)):
+        elif len(versions) == len({key for key, _ in versions}):
             check.evidence.gap("nothing was tested: no counter was seen with two values")
         yield from _repeated_writes(paced(transactions, check.spend))
         yield from _excess(transactions, group)

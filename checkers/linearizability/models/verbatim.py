@@ -13,29 +13,11 @@ from fencepost.checkers.linearizability.models.reading import hashable
 from fencepost.checkers.linearizability.operation import Operation, Recorded
 from fencepost.histories.foreign.context import IGNORE_ANSWERS, ReadContext
 from fencepost.histories.foreign.error_names import Meaning
-from fencepost.histories.formats.edn import Elements
+from fencepost.histories.formats.python_values import frozen
 from fencepost.histories.interpretation.keys import with_keys
 from fencepost.histories.interpretation.negative_answers import OPTION, error_meaning
 from fencepost.histories.interpretation.unread_fields import account_for_fields
 from fencepost.histories.pairing import FAIL, OK, Call
-
-
-class FrozenMap(dict[Any, Any]):
-    """A map inside an argument or a result. It is hashable, so it must not be changed."""
-
-    __slots__ = ()
-
-    def __hash__(self) -> int:  # type: ignore[override]
-        return hash(frozenset(self.items()))
-
-
-def frozen(value: Any) -> Any:
-    """Return a hashable form of a value that keeps the kinds of its collections."""
-    if isinstance(value, Elements | set):
-        return frozenset(map(frozen, value))
-    if type(value) in (list, tuple):
-        return tuple(map(frozen, value))
-    return FrozenMap({key: frozen(item) for key, item in value.items()}) if type(value) is dict else value
 
 
 @dataclass(frozen=True, slots=True)

@@ -5,7 +5,6 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import Any
 
-from fencepost.harness.results.checking.recordings import as_in_a_file
 from fencepost.harness.runtime.output_files import OutputKind, output_file
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import INVOKE
@@ -15,6 +14,7 @@ from fencepost.histories.formats.edn import Keyword, write_form
 from fencepost.histories.formats.edn_history import write_edn
 from fencepost.histories.formats.json_keywords import keyword
 from fencepost.histories.formats.json_lines import write_json_lines
+from fencepost.histories.formats.python_values import as_in_a_file
 
 _RECORDING = OutputKind("a recording", RECORDING_SIGNATURE)
 

@@ -43,7 +43,7 @@ from fencepost.harness.results.checking.models import (
 from fencepost.harness.results.checking.objects import check_object
 from fencepost.harness.results.checking.outcome import CheckOutcome, gc_disabled
 from fencepost.harness.results.checking.own_models import as_users_code
-from fencepost.harness.results.checking.recordings import as_in_a_file, gap_of_answers, gap_of_faults
+from fencepost.harness.results.checking.recordings import gap_of_answers, gap_of_faults
 from fencepost.harness.results.checking.request import CheckRequest, model_options, without_answers_option
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.histories.errors import FencepostError, HistoryError, InputError, LineError
@@ -52,6 +52,7 @@ from fencepost.histories.foreign.context import IGNORE_ANSWERS, ReadContext, Rea
 from fencepost.histories.foreign.operations import NEMESIS, HistoryOp
 from fencepost.histories.foreign.recordings import RecordedHistory
 from fencepost.histories.formats import read_operations
+from fencepost.histories.formats.python_values import as_in_a_file
 from fencepost.histories.formats.renamed import with_functions
 from fencepost.histories.interpretation.initial import InitialByKey
 from fencepost.histories.interpretation.invocations import with_invocations

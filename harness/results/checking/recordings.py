@@ -1,24 +1,12 @@
 """What a recording must show beyond other histories: a system that answers and changes, and a fault that happened."""
 
 from collections.abc import Sequence
-from typing import Any
 
 from fencepost.checkers.linearizability.check import linearizable
-from fencepost.checkers.linearizability.models.base import rank
-from fencepost.checkers.linearizability.models.verbatim import frozen
 from fencepost.checkers.linearizability.operation import Model, Operation
 from fencepost.histories.foreign.operations import HistoryOp
-from fencepost.histories.formats.edn import Elements
+from fencepost.histories.formats.python_values import frozen
 from fencepost.histories.pairing import FAIL, INFO, OK, Call
-
-
-def as_in_a_file(value: Any) -> Any:
-    """Return a value of Python with the collections that a file has: lists in place of tuples and sets."""
-    if isinstance(value, set | frozenset):
-        return Elements(map(as_in_a_file, sorted(value, key=rank)))
-    if isinstance(value, list | tuple):
-        return list(map(as_in_a_file, value))
-    return {key: as_in_a_file(item) for key, item in value.items()} if isinstance(value, dict) else value
 
 
 def gap_of_faults(faults: Sequence[HistoryOp]) -> str | None:
