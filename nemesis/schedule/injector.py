@@ -12,12 +12,15 @@ from functools import partial
 from typing import Any
 
 from fencepost.nemesis.core.cluster import Cluster
+from fencepost.nemesis.core.events import STEP
 from fencepost.nemesis.core.faults import Fault, stream_number
 from fencepost.nemesis.core.targets import Occurrence, RandomSource, TargetBindings, resolve_all
 from fencepost.nemesis.kinds import KINDS, Injection
 from fencepost.nemesis.kinds.kind import servers
 from fencepost.nemesis.kinds.process import DOWN
 from fencepost.nemesis.schedule.triggers import Triggers
+
+_RETRY_US = 100_000
 
 
 class Injector:
@@ -137,10 +140,16 @@ class Injector:
     def _inject(self, index: int, occurrence: Occurrence) -> None:
         if self._healed or index in self._done:
             return
+        fault = self._faults[index]
+        # A procedure may have stopped the target. Its only generated fault then takes another server, or waits for one.
+        is_around_step = not fault.asked and fault.at_point is not None and fault.at_point.point.startswith(STEP)
+        running = list(filter(self._cluster.is_running, servers(self._cluster))) if is_around_step else []
+        if is_around_step and not running:
+            self._cluster.schedule(_RETRY_US, self._inject, index, occurrence)
+            return
         self._done[index] = None
         self.fired.append(index)
         self.fired_us[index] = self._cluster.now_us
-        fault = self._faults[index]
         kind = KINDS[fault.kind]
         rng = self._rng(stream_number(fault, index))
         self._bindings.here, self._bindings.peer = occurrence.node, occurrence.peer
@@ -149,6 +158,8 @@ class Injector:
             if kind.has_target
             else []
         )
+        if is_around_step and set(running).isdisjoint(nodes):
+            nodes = [rng.choice(running)]
         if fault.target.get("role") == "rack":
             nodes = [node for node in nodes if kind.applies_to(self._cluster, node)]
         for part in [nodes] if kind.hits_together or not nodes else [[node] for node in nodes]:

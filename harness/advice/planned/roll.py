@@ -139,7 +139,11 @@ class Roll:
             (name for name in names if name not in today), lambda name: (planned[name].role, self._file(planned[name]))
         )
         additions = [self._addition(list(alike)) for _, alike in new]
-        leaving = [(self.ids[name],) for name in reversed(names) if name not in planned]
+        leaving = [
+            (self.ids[name],)
+            for name in sorted(today, key=lambda name: (_ORDER.index(today[name].role), self.ids[name]), reverse=True)
+            if name not in planned
+        ]
         removals = [Move([Step(Action.STOP, node)], [Step(Action.START, node)]) for node in leaving]
         restarts = [Move(self._restart(name, today, planned), self._restart(name, planned, today)) for name in changed]
         if platform is Platform.COMPOSE:

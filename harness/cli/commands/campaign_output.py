@@ -147,7 +147,8 @@ def _runs_words(campaign: Campaign) -> str:
     where = "" if campaign.workers is None else f" on {workers_words(campaign.workers)}"
     resumed = f" ({campaign.resumed} of them resumed)" if campaign.resumed else ""
     seeds = count(campaign.done, "seed") if config.seeds == UNLIMITED else f"{campaign.done}/{config.seeds} seeds"
-    each = f"{spec.mode}, {shape}, {duration(spec.duration_us)} simulated each{bugs}"
+    length = count(len(spec.procedure.steps), "step") if spec.procedure else f"{duration(spec.duration_us)} simulated"
+    each = f"{spec.mode}, {shape}, {length} each{bugs}"
     return f"{seeds}{resumed} in {clock(campaign.ended - campaign.started)}{where}; {each}"
 
 

@@ -4,7 +4,7 @@ from fencepost.harness.simulation.spec import RunSpec, config_of
 from fencepost.histories.errors import InputError
 from fencepost.model.kernel.randomness import Stream
 from fencepost.model.procedures.operator import ROLLING
-from fencepost.model.procedures.steps import Group, Step
+from fencepost.model.procedures.steps import Action, Group, Step
 from fencepost.nemesis.core.events import STEP
 from fencepost.nemesis.core.faults import Fault, Trigger
 from fencepost.nemesis.generators.selection import ALL
@@ -33,7 +33,7 @@ def fault_around_step(spec: RunSpec) -> Fault:
         roles += ["zookeeper", "zookeeper-leader"]
     delay_us = rng.choice((0, rng.below(session_us // 4), rng.below(2 * session_us)))
     trigger = Trigger(
-        f"{STEP}{index + 1}", rng.between(1, _turns(spec, spec.procedure.steps[index])), delay_us=delay_us
+        f"{STEP}{index + 1}", rng.between(1, _turns(spec, *spec.procedure.steps[index::-1])), delay_us=delay_us
     )
     return Fault(
         rng.choice(kinds_around_steps(spec.draw_from)),
@@ -44,9 +44,11 @@ def fault_around_step(spec: RunSpec) -> Fault:
     )
 
 
-def _turns(spec: RunSpec, step: Step) -> int:
-    """Return how often a step reaches its point, if the cluster still has its first size."""
+def _turns(spec: RunSpec, step: Step, *earlier: Step) -> int:
+    """Return how often a step reaches its point at least."""
     if step.action not in ROLLING:
+        return 1
+    if isinstance(step.nodes, Group) and any(other.action is Action.REMOVE for other in earlier):
         return 1
     shape = spec.shape
     sizes = {Group.BROKERS: shape.brokers, Group.CONTROLLERS: shape.controllers, Group.ZOOKEEPERS: shape.zookeepers}

@@ -77,7 +77,13 @@ def test_a_shipped_procedure_passes_with_a_fault_around_each_step(name):
     for seed in range(len(spec.procedure.steps)):
         result = run(replace(spec, seed=seed), is_one_of_many=True)
         assert result.spec.schedule[0].at_point.point == f"step:{seed + 1}"
-        assert (findings(result), {gap.kind for gap in result.gaps} - {"no-fault"}) == ({}, set())
+        assert_valid(result)
+
+
+def test_a_generated_fault_waits_for_a_running_server():
+    steps = [step(action, [1, 2, 3, 101, 102, 103]) for action in ("stop", "start")]
+    result = run(spec_of(written(steps[0], step("wait", for_="60s"), steps[1]), is_campaign=True), is_one_of_many=True)
+    assert_valid(result)
 
 
 RIGHT = {

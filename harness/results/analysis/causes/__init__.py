@@ -33,6 +33,7 @@ from fencepost.harness.results.analysis.causes.subject import Closeness, Subject
 from fencepost.harness.results.analysis.causes.trace import Message, Trace
 from fencepost.harness.results.analysis.facts.remarks import MALFORMED
 from fencepost.harness.results.analysis.past import Past
+from fencepost.harness.results.analysis.sentences import event_sentence
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
@@ -90,7 +91,7 @@ class Causes:
         """
         try:
             if self._is_procedure:
-                return self._faults_as_steps(violation, needed or {})
+                return self._of_procedure(violation, needed or {})
             subject = self.subject(violation)
             ranked = rank(Candidates(self.past, subject, self._exchanges), passing, needed or {})
             # The experiments list the faults too, so these take fewer of the steps.
@@ -99,14 +100,28 @@ class Causes:
         except MALFORMED:
             return []  # the violation must still be reported
 
-    def _faults_as_steps(self, violation: Mapping[str, Any], needed: Mapping[int, bool]) -> list[Step]:
-        """The message of a procedure's violation names the operator's step, so only the faults are left to tell."""
-        faults = [event for event in self._events if isinstance(event, Injected) and event.error is None]
+    def _of_procedure(self, violation: Mapping[str, Any], needed: Mapping[int, bool]) -> list[Step]:
+        """Return the faults, the operator's step, and the event with which the trouble began."""
+        faults = [fault.index for fault in self.past.faults if needed.get(fault.fault or 0, True)]
+        indexes = {*faults, *violation["events"][:-1]}
         return [
-            Step(fault.time_us, fault.node, "fault", self.past.fault_words(fault), [], [fault.index], fault.index, None)
-            for fault in faults
-            if fault.time_us <= violation["time_us"] and needed.get(fault.fault or 0, True)
+            Step(
+                event.time_us,
+                event.node,
+                "fault" if event.index in faults else "event",
+                self._dated(event),
+                [],
+                [event.index],
+                event.index,
+                None,
+            )
+            for event in self._events
+            if event.index in indexes
         ]
+
+    def _dated(self, event: Event) -> str:
+        sentence = event_sentence(event, self.past)
+        return sentence if isinstance(event, Injected) else f"{sentence} at {seconds(event.time_us)}"
 
     def before(self, violation: Mapping[str, Any], steps: Sequence[Step]) -> dict[str, Any] | None:
         """Return the `Situation` before the decisive one of these steps as JSON data, or None if there is none."""
