@@ -44,6 +44,10 @@ class Feature(Enum):
     FRAGILE_SETTINGS = auto()
     #: All brokers' clocks leap ahead, so that the times in minutes and hours expire.
     CLOCK_LEAP = auto()
+    #: Offsets are kept for a minute, and the clocks leap past that several times.
+    OFFSET_EXPIRY = auto()
+    #: Requests are held while a role moves away and back. Consumers give them up before their sessions expire.
+    LATE_REQUESTS = auto()
 
 
 _IN_EVERY_MODE = {
@@ -54,6 +58,8 @@ _IN_EVERY_MODE = {
     Feature.SLOW_WORK: 12,
     Feature.CHANGED_SETTINGS: 4,
     Feature.CLOCK_LEAP: 12,
+    Feature.OFFSET_EXPIRY: 8,
+    Feature.LATE_REQUESTS: 6,
 }
 _WITHOUT_RESTARTS = {Feature.FRAGILE_SETTINGS: 12}
 #: By mode, one in how many seeds has each feature.

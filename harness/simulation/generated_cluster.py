@@ -24,6 +24,7 @@ from fencepost.harness.simulation.setting_ranges import (
     ENSEMBLE_RANGES,
     ENSEMBLE_WORK_RANGES,
     ID_EXPIRY_RANGES,
+    IMPATIENT_CONSUMER_RANGES,
     LOG_TASK_RANGES,
     MINOR_RANGES,
     PRODUCER_EXPIRY_RANGES,
@@ -167,6 +168,11 @@ def _has_own_consumers(spec: RunSpec) -> bool:
     return bool(old or given) or uses_transactions(spec)
 
 
+def expires_offsets(spec: RunSpec) -> bool:
+    """Return whether a generated cluster outlasts its offsets. A pipeline would then repeat its input."""
+    return Feature.OFFSET_EXPIRY in features_of(spec.mode, spec.seed) and not uses_transactions(spec)
+
+
 def _is_fragile(spec: RunSpec) -> bool:
     return Feature.FRAGILE_SETTINGS in features_of(spec.mode, spec.seed) and spec.draw_from == ALL
 
@@ -218,6 +224,11 @@ def _with_settings(spec: RunSpec, rng: Stream, needed: dict[str, str]) -> RunSpe
         fixed = consumer_properties_with(spec.bugs, spec.mode, spec.consumer_properties)
         has_both_protocols = spec.mode == "kraft" and needed.get(GROUP_PROTOCOLS) != CLASSIC
         consumers, coordinators = _with_group_settings(spec.seed, has_both_protocols, consumers, fixed)
+        if Feature.LATE_REQUESTS in features_of(spec.mode, spec.seed) and consumers.keys() & {_PROTOCOL, _STRATEGY}:
+            impatient = random_settings(Stream(spec.seed, "impatience"), IMPATIENT_CONSUMER_RANGES, 1)
+            consumers |= {
+                name: value for name, value in {**impatient, _AUTO_COMMIT: "true"}.items() if name not in fixed
+            }
         servers |= {name: value for name, value in coordinators.items() if name not in needed}
     configures_groups = any(name in consumers or name in spec.consumer_properties for name in (_PROTOCOL, _STRATEGY))
     tests_coordinators = uses_transactions(spec) or configures_groups
@@ -272,6 +283,8 @@ def _rare_settings(spec: RunSpec) -> dict[str, str]:
         servers |= dict.fromkeys(("offsets.retention.check.interval.ms", "log.retention.check.interval.ms"), "500")
         if uses_transactions(spec):
             servers.pop("offsets.retention.minutes", None)  # a pipeline without its offsets repeats its input
+    if expires_offsets(spec):
+        servers |= {"offsets.retention.minutes": "1", "offsets.retention.check.interval.ms": "100"}
     return servers
 
 

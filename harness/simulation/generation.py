@@ -20,8 +20,8 @@ from fencepost.harness.simulation.changed_settings import SettingChanges
 from fencepost.harness.simulation.contention import Contention
 from fencepost.harness.simulation.features import Feature, features_of, stressed_by
 from fencepost.harness.simulation.final_reads import with_final_reads
-from fencepost.harness.simulation.generated_cluster import GENERATED, given_producer_properties
-from fencepost.harness.simulation.group_workload import with_member_lives
+from fencepost.harness.simulation.generated_cluster import GENERATED, expires_offsets, given_producer_properties
+from fencepost.harness.simulation.group_workload import with_lasting_members, with_member_lives
 from fencepost.harness.simulation.life_workload import generate_client_settings, with_life_cycles
 from fencepost.harness.simulation.quiet_workload import falling_quiet
 from fencepost.harness.simulation.share_workload import SHARE_GROUPS, ShareOperations
@@ -54,7 +54,7 @@ from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.core.events import GROUP_MESSAGES
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.faults import Fault, schedule_data
-from fencepost.nemesis.generators.selection import ALL, generate_schedule, named_kinds, plan_of
+from fencepost.nemesis.generators.selection import ALL, generate_late_requests, generate_schedule, named_kinds, plan_of
 from fencepost.nemesis.kinds.log_directories import LogDirectoryFailure
 from fencepost.nemesis.sequences.outages import with_outage
 
@@ -91,23 +91,38 @@ def complete(spec: RunSpec, config: EffectiveConfig, times: Phases) -> RunSpec:
         generated = generate_schedule(lambda name: Stream(spec.seed, name), timing, kinds, spec.seed)
         if uses_tiered_topics(spec) and spec.draws_cluster and ALL in kinds.split(","):
             generated = with_outage(generated, Stream(spec.seed, "outage"), timing, named_kinds(kinds))
-        faults = schedule_data(_with_clock_leap(generated, spec, times))
+        has_features = spec.draws_cluster and ALL in spec.draw_from.split(",")
+        added = _faults_of_features(spec, timing) if has_features else []
+        numbered = [replace(fault, draws=place) for place, fault in enumerate(added, len(generated))]
+        faults = schedule_data([*generated, *numbered])
     if spec.workload is None:
         spec = spec.with_operations(_generated_workload(spec, config, times, generated))
     # Clear the requests for a random cluster and for a kind of workload: nothing is left to generate.
     return replace(spec, faults=faults, draws_cluster=False, workload_kind="")
 
 
-def _with_clock_leap(faults: list[Fault], spec: RunSpec, times: Phases) -> list[Fault]:
-    """In a seed with that feature, add a jump of all brokers' clocks to a little before a minute or an hour is over."""
-    has_feature = spec.draws_cluster and Feature.CLOCK_LEAP in features_of(spec.mode, spec.seed)
-    if not has_feature or ALL not in spec.draw_from.split(","):
-        return faults
-    rng = Stream(spec.seed, "clock leap")
-    offset_us = rng.choice(_LEAPS_US) - rng.below(_LEAP_SHORTFALL_US)
-    leap = Fault("clock-jump", at_us=rng.between(times.faults_us, times.heal_us - 1), offset_us=offset_us)
-    brokers = enumerate(spec.shape.broker_ids(), len(faults))
-    return [*faults, *(replace(leap, target={"role": "node", "id": broker}, draws=place) for place, broker in brokers)]
+def _faults_of_features(spec: RunSpec, timing: FaultTiming) -> list[Fault]:
+    features, faults = features_of(spec.mode, spec.seed), list[Fault]()
+    if Feature.CLOCK_LEAP in features:
+        rng = Stream(spec.seed, "clock leap")
+        # To a little before a minute or an hour is over.
+        faults += _clock_leap(rng, spec, timing, rng.choice(_LEAPS_US) - rng.below(_LEAP_SHORTFALL_US))
+    if expires_offsets(spec):
+        rng = Stream(spec.seed, "offset expiry")
+        for _ in range(rng.between(2, 5)):
+            faults += _clock_leap(rng, spec, timing, min(_LEAPS_US))
+    if Feature.LATE_REQUESTS in features:
+        quiet_us = plan_of(partial(Stream, spec.seed), timing, spec.draw_from, spec.seed).quiet_us
+        faults += generate_late_requests(
+            Stream(spec.seed, "late requests"), replace(timing, end_us=quiet_us or timing.end_us)
+        )
+    return faults
+
+
+def _clock_leap(rng: Stream, spec: RunSpec, timing: FaultTiming, offset_us: int) -> list[Fault]:
+    """Return a jump of all brokers' clocks at one random time."""
+    leap = Fault("clock-jump", at_us=rng.between(timing.begin_us, timing.end_us - 1), offset_us=offset_us)
+    return [replace(leap, target={"role": "node", "id": broker}) for broker in spec.shape.broker_ids()]
 
 
 def _is_chosen_by_seed(spec: RunSpec, setting: str) -> bool:
@@ -144,6 +159,9 @@ def _generated_workload(spec: RunSpec, config: EffectiveConfig, times: Phases, f
         contention = Contention(stream("bursts"), spec.shape, config, fault_timing_of(spec, config, times))
         added = [*contention.for_schedule(faults), *_setting_changes(spec, config, times)]
         workload = sorted([*workload, *added], key=lambda operation: operation.at_us)
+        if Feature.LATE_REQUESTS in features_of(spec.mode, spec.seed) and _tests_rebalances(config):
+            # Only a late commit of a member that still exists can pass for a current one.
+            workload = with_lasting_members(workload, stream("lasting members"), spec.shape.clients, config, times)
         if Feature.SMALL_LIMITS in features_of(spec.mode, spec.seed):
             limit = Op(max_bytes=config.kafka.replica_fetch_max_bytes)
             workload = [

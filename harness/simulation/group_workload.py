@@ -9,6 +9,7 @@ the workload replaces it; the new one has those of the run. The episodes replace
 followed at once by another in the same group, which meets the rebalance that the first has begun.
 
 - *subscription*: a member subscribes to other topics, also to some that come and go.
+- *detour*: it drops its topics, and soon subscribes to them again.
 - *absence*: it unsubscribes, and comes back at once or later.
 - *stall*: it stops polling, for less or more than max.poll.interval.ms.
 - *replacement*: it is closed or crashes. Its successor has the same instance id, and perhaps other topics.
@@ -42,6 +43,7 @@ from fencepost.nemesis.core.fault_timing import log_uniform
 _INTERVALS = (2, 4, 8)
 #: Classic members with these assignors can share a group: the first rebalances eagerly, the second cooperatively.
 _COMPATIBLE = (f"{RANGE},{COOPERATIVE_STICKY}", COOPERATIVE_STICKY)
+_OF_MEMBERS = ("subscribe", "unsubscribe", "poll", "commit-offsets")
 
 
 def with_member_lives(
@@ -66,6 +68,30 @@ def with_member_lives(
     added = [operation for operation in added if operation.at_us < times.heal_us]
     # Drop up to two plain operations for each new one, so that the run costs about the same.
     return sorted([*thinned(plain, 2 * len(added), rng, times), *added], key=lambda operation: operation.at_us)
+
+
+def with_lasting_members(
+    plain: Operations, rng: Stream, clients: int, config: EffectiveConfig, times: Phases
+) -> Operations:
+    """Return the workload with members that never leave. Partitions move away from them, and come back.
+
+    They commit only automatically, because a client's process ends when one of its own operations gets no answer.
+    """
+    lives = _MemberLives(rng, clients, config, times, mixes=False)
+    step_us = max(lives.interval_us // 2, (times.heal_us - times.faults_us) // 100)
+    added = [
+        operation
+        for turn, at_us in enumerate(range(times.faults_us, times.heal_us, step_us))
+        for episode in (lives.progress, lives.detour)[: rng.between(1, 2)]
+        for operation in episode(at_us, turn % clients)
+        if operation.at_us < times.heal_us
+    ]
+    staying = [
+        operation
+        for operation in plain
+        if not (operation.at_us < times.heal_us and operation.group and operation.f in _OF_MEMBERS)
+    ]
+    return sorted([*staying, *added], key=lambda operation: operation.at_us)
 
 
 class _MemberLives:
@@ -118,6 +144,15 @@ class _MemberLives:
 
     def subscription(self, at_us: int, client: int) -> Operations:
         return [self._member(at_us, client, Op("subscribe", topics=self._topics()))]
+
+    def progress(self, at_us: int, client: int) -> Operations:
+        return [self._member(at_us, client, Op("poll"))]
+
+    def detour(self, at_us: int, client: int) -> Operations:
+        return [
+            self._member(at_us, client, Op("subscribe", topics=[self._rng.choice(EXTRA_TOPICS)])),
+            self._member(at_us + self.gap_us(), client, Op("subscribe")),
+        ]
 
     def absence(self, at_us: int, client: int) -> Operations:
         return [

@@ -112,6 +112,8 @@ CONSUMER_RANGES: Ranges = {
     "fetch.max.wait.ms": (250, 2500),
     "max.poll.records": (1, 100),
 }
+#: Shorter than the session, so that a member whose request is stuck opens a new connection and stays in its group.
+IMPATIENT_CONSUMER_RANGES: Ranges = {"request.timeout.ms": (6000, 9000), "auto.commit.interval.ms": (1000, 5000)}
 #: Also in Kafka's scale. A producer must not give up before the longest request.timeout.ms.
 PRODUCER_RANGES: Ranges = {
     "delivery.timeout.ms": (40_000, 200_000),

@@ -7,7 +7,7 @@ table (swarm testing; Groce et al., ISSTA 2012), so that no entry always masks a
 from dataclasses import dataclass
 
 from fencepost.nemesis.core.fault_timing import Stressed
-from fencepost.nemesis.generators import bursts, groups
+from fencepost.nemesis.generators import bursts, groups, returns
 from fencepost.nemesis.generators.generator import Generator, chain, during, mix, repeat, scripted, sometimes
 from fencepost.nemesis.generators.groups import GroupOf
 from fencepost.nemesis.generators.steps import (
@@ -263,6 +263,11 @@ STRESSED_GROUPS: dict[Stressed, GroupOf] = {
 STRESSING = (
     *(Entry(one.__name__, 1, one) for one in (bursts.churn, bursts.backlog, bursts.succession, bursts.attrition)),
     Entry("forced-elections", 1, repeat(force_election, 1, 3)),
+)
+#: The episodes of a seed with late requests, and how many of each it has.
+LATE_REQUESTS = (
+    (Entry("outlived-request", 1, returns.outlived_request), 2),
+    (Entry("forgotten-commit", 1, returns.forgotten_commit), 6),
 )
 #: The additional groups of a run with transactions.
 TRANSACTION_GROUPS: tuple[tuple[GroupOf, int], ...] = (

@@ -1,4 +1,4 @@
-"""Tactics in which a node returns at a bad moment, so that old and new epochs meet. Branches of the search use them."""
+"""Episodes in which a node or a message returns at a bad moment, so that old and new epochs meet."""
 
 from dataclasses import replace
 
@@ -12,8 +12,10 @@ from fencepost.nemesis.generators.steps.choices import (
     cut_from_peers,
     fault_of,
     hold_at,
+    requests_of,
     stop_of,
 )
+from fencepost.nemesis.generators.steps.leaders import hand_over_at
 from fencepost.nemesis.kinds.administration import OPERATORS_TOPICS
 from fencepost.nemesis.sequences.kraft import HERE, hit_by
 
@@ -52,3 +54,28 @@ def comeback(context: Context) -> list[Fault]:
     sent = at(context, SENT + rng.choice(group.commands), on={**group.member, "but": cut.name})
     hold = hold_at(context, sent, rng.between(context.timeout_us // 2, context.timeout_us * 2))
     return [write, replace(cut, until=Trigger(FAULT_BEGAN, after=hold.name)), hold]
+
+
+def outlived_request(context: Context) -> list[Fault]:
+    """Hold a request during two handovers, so that its sender or receiver may have its old role in a new epoch."""
+    rng, group = context.rng, context.group
+    sent = at(context, SENT + rng.choice(group.commands or requests_of(context)))
+    faults = [hold_at(context, sent, context.timing.end_us - context.at_us)]
+    for delay_us in (MILLISECOND_US, context.timeout_us):
+        later = context.after(*faults)
+        trigger = at(later, FAULT_BEGAN, delay_us=delay_us)
+        if group.has_operator:
+            faults += hand_over_at(later, trigger)
+        else:
+            faults.append(fault_of(later, "shutdown", trigger, group.leader, brief_us(later)))
+    settled = at(context.after(*faults), FAULT_BEGAN, delay_us=rng.between(context.timeout_us // 4, context.timeout_us))
+    return [replace(faults[0], until=settled), *faults[1:]]
+
+
+def forgotten_commit(context: Context) -> list[Fault]:
+    """Hold a commit for several rebalances, in which its member may lose the partition and get it back."""
+    timing = context.timing
+    duration_us = context.rng.between(timing.client_session_us, 2 * timing.client_session_us)
+    return [
+        hold_at(context, at(context, SENT + "OffsetCommitRequest"), min(duration_us, timing.end_us - context.at_us))
+    ]

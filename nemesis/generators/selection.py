@@ -157,6 +157,17 @@ def generate_schedule(
     return sorted_by_time([replace(fault, draws=place) for place, fault in enumerate(without_dangling(faults))])
 
 
+def generate_late_requests(rng: RandomSource, timing: FaultTiming) -> list[Fault]:
+    """Return episodes that hold a request across two handovers or more. They begin in the first half of the faults."""
+    swarm, middle_us = _swarm_of(rng, timing, ALL), (timing.begin_us + timing.end_us) // 2
+    return [
+        fault
+        for entry, count in registry.LATE_REQUESTS
+        for _ in range(count)
+        for fault in replace(swarm, entries=[(entry, 1)]).episode(rng.between(timing.begin_us, middle_us))[0]
+    ]
+
+
 def episodes_of_missing(
     rng: RandomSource, timing: FaultTiming, kinds: Sequence[str], faults: Sequence[Fault]
 ) -> list[Fault]:

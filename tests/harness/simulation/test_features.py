@@ -4,10 +4,12 @@ from dataclasses import replace
 from itertools import combinations
 
 import pytest
+from source_edits import Edit
 
+from fencepost.harness.results.runs.run import run_until_broken
 from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.simulation.features import Feature, features_of
-from fencepost.harness.simulation.generated_cluster import with_generated_cluster
+from fencepost.harness.simulation.generated_cluster import expires_offsets, with_generated_cluster
 from fencepost.harness.simulation.spec import RunSpec, uses_transactions
 from fencepost.harness.simulation.spec_reading import spec_from_data
 from fencepost.histories.errors import InputError
@@ -69,3 +71,23 @@ def test_the_fencing_checks_of_the_consumer_protocol_cannot_refuse_on_zookeeper(
     """Kafka 3.9 has that protocol only in KRaft mode, so no seed can reach `broker.groups.consumer`."""
     with pytest.raises(InputError, match=r"group\.protocol"):
         Execution(RunSpec(0, mode, consumer_properties={"group.protocol": "consumer"}))
+
+
+def test_some_seeds_outlast_the_retention_of_offsets():
+    specs = (RunSpec(seed, "zk", draws_cluster=True) for seed in range(60))
+    spec = Execution(next(filter(expires_offsets, specs))).spec
+    first_broker = {"role": "node", "id": spec.shape.broker_ids()[0]}
+    leaps_us = [
+        fault["offset_us"] for fault in spec.faults if fault["kind"] == "clock-jump" and fault["target"] == first_broker
+    ]
+    assert sum(leaps_us) > int(spec.properties["offsets.retention.minutes"]) * 60_000_000
+
+
+@pytest.mark.soak
+def test_default_seeds_deliver_a_commit_after_its_member_has_lost_and_regained_the_partition():
+    specs = [
+        RunSpec(seed, draws_cluster=True) for seed in range(240) if Feature.LATE_REQUESTS in features_of("kraft", seed)
+    ]
+    specs = [spec for spec in specs if "group.protocol" in with_generated_cluster(spec).consumer_properties]
+    with Edit("broker.groups.consumer.groups:ConsumerGroups.is_stale_epoch", " or one > epoch", "").applied():
+        assert any(run_until_broken(spec, "CommittedOffsetNeverOverwrittenByStaleGeneration") for spec in specs)
