@@ -89,8 +89,9 @@ was destroyed are [expected losses](rules.md#expected-losses):
 
 - If synced metadata is lost, only the rules marked *local* still apply. For example, a node votes once per epoch,
   rejects old epochs, acknowledges only committed writes, and stops rather than truncate committed data.
-- If a partition's records are lost, synced or not, the rules about committed records and offsets no longer apply.
-- If clocks jump by days, the rules with time limits no longer apply.
+- If a partition's records are lost, synced or not, the rules about committed records and offsets no longer apply to it,
+  nor to the groups and transactions that rest on it.
+- If clocks jump by days, the rules with time limits no longer apply to what needs those nodes.
 
 A fault that destroys nothing durable, such as a power loss of the quorum, changes nothing. `fencepost run` prints which
 rules were suspended, from when, and why."""

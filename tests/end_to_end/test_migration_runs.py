@@ -46,7 +46,7 @@ def test_a_clean_migration_is_valid(clean: RunResult) -> None:
         "client-guarantees",
         "liveness",
         "metadata-consistency",
-        "metadata-consistency-in-zookeeper",
+        "broker-epochs-in-zookeeper",
         "zk-write-fencing-in-zookeeper",
         "authorisation",
         "authorisation-in-zookeeper",

@@ -8,13 +8,14 @@ Examples of violations:
 
 Each node reports the end offset of a batch that it has applied, and a digest of its image. The first report of an
 offset is the one to compare with. `topic_records` and `broker_epochs` check that the records themselves make sense.
+In ZooKeeper only the first server reports a change, so Zab's rules compare the servers instead.
 """
 
 from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import Rule
+from fencepost.checkers.core.rule import WITH_QUORUM, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
@@ -25,8 +26,11 @@ DETERMINISM = Rule(
     "StateMachineDeterminism",
     "All nodes that have applied the metadata up to the same offset have the same state.",
     "KIP-631",
+    modes=WITH_QUORUM,
 )
-LOG_MATCHING = Rule("MetadataLogMatching", "A node applies only committed metadata, once and in order.", "KIP-631")
+LOG_MATCHING = Rule(
+    "MetadataLogMatching", "A node applies only committed metadata, once and in order.", "KIP-631", modes=WITH_QUORUM
+)
 
 
 class MetadataConsistency(BaseChecker):
@@ -36,7 +40,7 @@ class MetadataConsistency(BaseChecker):
     claim = ClaimKind.METADATA_CONSISTENCY
     rules = (DETERMINISM, LOG_MATCHING)
     due = MappingProxyType({LOG_MATCHING: ev.MetadataApplied})
-    views = (View.QUORUM, View.ZOOKEEPER)
+    views = (View.QUORUM,)
     needs = frozenset({"metadata-applied"})
 
     def __init__(self, header: Header, state: SharedState) -> None:

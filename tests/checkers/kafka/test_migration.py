@@ -466,3 +466,13 @@ def test_from_its_claim_on_a_controller_needs_the_quorum(
     history.recorder.observe(history.time_us, "controller-renounced", 1, None, {}, None, {"controller_epoch": 1})
     history.recorder.fault(60_000_000, "reset", None, {"nodes": [], "duration_us": 0})
     assert broken_rules(history.header, history.recorder.events, DuringMigration) == rules
+
+
+def test_a_controller_whose_driver_never_starts_still_owes_dual_writes(history: MigrationHistory) -> None:
+    for node in (201, 101, 102, 103):
+        history.observe("node-started", node)
+    history.migrated()
+    history.recorder.observe(history.time_us, "controller-claimed", 102, None, {}, None, {"controller_epoch": 9})
+    for _ in range(5):
+        history.in_quorum(setting("1"))
+    assert history.rules() == ["DualWriteBoundedTime"]

@@ -194,3 +194,15 @@ def test_a_fault_does_not_excuse_what_a_broker_knew_before(before: str, is_wrong
     history.observe("derived-state", 11, {"what": "metadata cache", "rows": WITHOUT_ACL}, at_us=9_000_000)
     history.observe("migration-step", 11, {"step": "kraft", "node": 11})
     assert broken(history) == ["MetadataMatchesRecords"] * is_wrong
+
+
+@pytest.mark.parametrize(
+    ("writer", "error", "is_wrong"), [(1, "BADVERSION", False), (1, None, True), (12, "BADVERSION", True)]
+)
+def test_only_a_refused_rest_of_a_dual_write_explains_a_missing_notification(writer, error, is_wrong) -> None:
+    history = with_topic(mode="zk")
+    history.observe("zk-append", 201, {"entries": [[0, "digest", "Multi", 7, 1]]})
+    history.observe("zk-answered", writer, {"session": 7, "operation": "Multi"}, error=error)
+    history.observe("derived-state", 11, {"what": "metadata cache", "rows": WITHOUT_ACL}, at_us=9_000_000)
+    history.fault("quiet-end", {})
+    assert broken(history) == ["MetadataMatchesRecords"] * is_wrong

@@ -4,12 +4,14 @@ from typing import Any
 
 import pytest
 from checked_history import result_of
+from stored_specs import spec_named
 from written_history import WrittenHistory
 
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.kafka.recovery.during_faults import DuringFaults
 from fencepost.checkers.state.fault_windows import FOREVER_US, FaultWindows
 from fencepost.checkers.state.voters import VoterSets
+from fencepost.harness.results.runs.run import run
 from fencepost.histories.header import Header
 
 SECOND = 1_000_000
@@ -484,3 +486,8 @@ def test_a_restarted_replica_first_waits_for_its_old_session(incarnation: str, u
     history.observe("broker-state", 13, {"state": "STARTING", "incarnation_id": incarnation})
     change(history, [11, 12])
     assert found(history, until_s * SECOND) == broken
+
+
+def test_a_leader_that_the_controller_cannot_reach_takes_no_time_from_its_successor() -> None:
+    result = run(spec_named("leader-without-controller"))
+    assert [violation.rule for checked in result.results for violation in checked.violations] == []
