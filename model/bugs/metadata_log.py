@@ -181,7 +181,12 @@ BUGS: tuple[KnownBug, ...] = (
         "PR apache/kafka#22954, review",
         ("BootstrapRecordsPresent",),
         (KeepsBootstrapFlag,),
-        releases=Affected(first="4.0", is_reported=True),
+        releases=Affected(
+            first="3.9",
+            fixed=("4.1.0",),
+            read=("3.9.1", "4.0.0"),
+            note="Its ticket is open, but 4.1.0 no longer has the flag that the model imitates.",
+        ),
         condition=Condition.CONTROLLERS,
         harm="a failover at the first start leaves a cluster without metadata.version",
     ),

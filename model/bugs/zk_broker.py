@@ -227,7 +227,7 @@ BUGS: tuple[KnownBug, ...] = (
         "ReplicaManager.becomeLeaderOrFollower of 3.9",
         ("LeaderBoundedTime", "EventuallyReadable"),
         (KeepsStrayLogs,),
-        also=("NamedStateExists",),
+        also=("NamedStateExists", "IsrEventuallyConverges"),
         releases=Affected(first="2.8", seen=("3.9.1",)),
         condition=Condition.REPLICAS,
         harm="a log that was moved off a stopped broker blocks a new topic of its name",

@@ -12,7 +12,7 @@ class AcknowledgesBeforePersisting(Learner):
     """A learner acknowledges NEWLEADER first, and logs the leader's history only when it starts to serve."""
 
     def must_persist_before_acknowledging_new_leader(self) -> bool:
-        return False
+        return not self._unlogged and self.peer.storage.synced_zxid == self.peer.storage.last_zxid
 
 
 class ClaimsHistoryEarly(Learner):

@@ -5,7 +5,7 @@ import time
 import pytest
 from real_side.node import VERSIONS, format_storage, free_ports, write_properties
 from real_side.processes import Processes
-from tiered_failover import PROPERTIES, check_failover
+from tiered_failover import PROPERTIES, check_failover, start_after_failover
 from wire_messages import request_frame, response_data
 
 from fencepost.harness.real.java.distributions import java_command, kafka_class_path, with_local_store
@@ -19,7 +19,7 @@ VERSION = VERSIONS[-1]
 class RealBrokers:
     """Broker 1 is the controller too."""
 
-    def __init__(self, processes):
+    def __init__(self, processes, segment_bytes=(1 << 30, 1 << 30)):
         self._processes = processes
         self._ports = free_ports(3)
         controller = f"127.0.0.1:{self._ports[0]}"
@@ -33,6 +33,7 @@ class RealBrokers:
                 "listeners": f"{listener},CONTROLLER://{controller}" if broker == 1 else listener,
                 "controller.quorum.voters": f"1@{controller}",
                 "controller.listener.names": "CONTROLLER",
+                "log.segment.bytes": str(segment_bytes[broker - 1]),
                 "log.dirs": str(data),
                 "log.cleaner.dedupe.buffer.size": "2097152",
                 "remote.fetch.max.wait.ms": "10000",
@@ -63,3 +64,11 @@ class RealBrokers:
 def test_the_offsets_after_a_failover():
     with Processes() as processes:
         check_failover(RealBrokers(processes))
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize(("follower_segment_bytes", "start_offset"), [(2_200_000, 2), (1 << 20, 0)])
+def test_overlapping_segments_expire_records_early(follower_segment_bytes, start_offset):
+    """TIERED-OVERLAP-SIZE. In the control, both replicas roll at the same offsets."""
+    with Processes() as processes:
+        assert start_after_failover(RealBrokers(processes, (follower_segment_bytes, 1 << 20))) == start_offset

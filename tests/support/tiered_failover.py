@@ -53,16 +53,7 @@ class Offsets(NamedTuple):
 
 def check_failover(brokers: Brokers) -> None:
     """Broker 2 leads and is killed. Broker 1 goes on copying. Broker 2 is rebuilt from the store, and leads again."""
-    topic = {
-        "name": _TOPIC,
-        "num_partitions": -1,
-        "replication_factor": -1,
-        "assignments": [{"partition_index": 0, "broker_ids": [2, 1]}],
-        "configs": [{"name": name, "value": value} for name, value in _CONFIGS.items()],
-    }
-    _expect(brokers, lambda: len(brokers.ask(1, "metadata", 9, topics=[])["brokers"]), 2)
-    assert brokers.ask(1, "create_topics", 7, topics=[topic])["topics"][0]["error_code"] is None
-    _expect(brokers, lambda: _offsets(brokers, 2), Offsets(0, 0, -1, 0))
+    _create(brokers, _CONFIGS)
     _write(brokers, 2, 7)
     _expect(brokers, lambda: _offsets(brokers, 2), Offsets(0, 4, 5, 7))
     brokers.kill(2)
@@ -78,6 +69,31 @@ def check_failover(brokers: Brokers) -> None:
         lambda: [_first_batch(brokers, 2, offset) for offset in (3, 6, 7)],
         ["OFFSET_OUT_OF_RANGE", (6, 0), (7, 1)],
     )
+
+
+def start_after_failover(brokers: Brokers) -> int:
+    """Return the log start of a partition that stays below retention.bytes. It has each broker's own segment size."""
+    _create(brokers, {"remote.storage.enable": "true", "retention.bytes": "4600000", "retention.ms": "-1"})
+    _write(brokers, 2, 9)
+    _expect(brokers, lambda: _offsets(brokers, 2), Offsets(0, 0, 7, 9))
+    brokers.kill(2)
+    _expect(brokers, lambda: _offsets(brokers, 1), Offsets(0, 0, 7, 9))
+    _write(brokers, 1, 2)
+    _expect(brokers, lambda: _offsets(brokers, 1).latest_tiered, 9)
+    return _offsets(brokers, 1).earliest
+
+
+def _create(brokers: Brokers, configs: dict[str, str]) -> None:
+    topic = {
+        "name": _TOPIC,
+        "num_partitions": -1,
+        "replication_factor": -1,
+        "assignments": [{"partition_index": 0, "broker_ids": [2, 1]}],
+        "configs": [{"name": name, "value": value} for name, value in configs.items()],
+    }
+    _expect(brokers, lambda: len(brokers.ask(1, "metadata", 9, topics=[])["brokers"]), 2)
+    assert brokers.ask(1, "create_topics", 7, topics=[topic])["topics"][0]["error_code"] is None
+    _expect(brokers, lambda: _offsets(brokers, 2), Offsets(0, 0, -1, 0))
 
 
 def _expect(brokers: Brokers, observe: Callable[[], object], expected: object) -> None:

@@ -16,6 +16,7 @@ from fencepost.harness.search.results import Campaign, CampaignConfig
 from fencepost.harness.search.shrinking.attribution import name_flaws
 from fencepost.harness.simulation.as_released import as_released
 from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction
+from fencepost.model.bugs.catalogue import all_entries
 
 _LOCKOUT = ("--schedule", "late-registration")
 #: An example that real servers confirm -> their release, the flaw, and the rule that shows its harm in the model.
@@ -118,6 +119,15 @@ def test_no_flaw_is_blamed_for_another_bug_and_that_failure_comes_first(tmp_path
         campaign.add(SeedOutcome(seed, result.verdict, violations=report(result)["violations"]))
     assert [(row["seed"], len(row["flaws"])) for row in flaw_rows(campaign, str)] == [(1, 0), (0, 1)]
     assert [outcome.seed for outcome in campaign.failures_to_tell().values()] == [1]
+
+
+@pytest.mark.soak
+def test_flaws_that_fail_only_together_are_both_named(monkeypatch: pytest.MonkeyPatch) -> None:
+    bug = all_entries()["KAFKA-13091"]  # its second patch is the other flaw
+    monkeypatch.setitem(all_entries(), bug.bug_id, replace(bug, patches=bug.patches[:1]))
+    flaws = (bug.bug_id, "LATE-REGISTRATION", "ZK-REASSIGNMENT-END", "GONE-BEFORE-JOINING")
+    name_flaws(result := run(replace(bug_reproduction(bug.bug_id).run_without_bug, flaws=flaws)), bug.rules[0])
+    assert result.flaws_by_rule["CommitBoundedTime"] == (bug.bug_id, "GONE-BEFORE-JOINING")
 
 
 def test_a_campaign_has_a_row_for_each_flaw(fencepost: Command) -> None:
