@@ -14,7 +14,7 @@ from fencepost.checkers.suite.registry import CHECKERS
 from fencepost.harness.results.runs.run import run, run_seeking
 from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction
 from fencepost.harness.simulation.spec import RunSpec
-from fencepost.model.bugs.catalogue import all_bugs
+from fencepost.model.bugs.catalogue import all_entries
 
 INVARIANTS = (
     ClaimKind.SINGLE_CONTROLLER,
@@ -75,9 +75,9 @@ def test_a_rule_counts_nothing_outside_its_modes(mode):
 @pytest.mark.parametrize(("mistake", "mode", "rules"), CASES, ids=[f"{rules[0]}-{mode}" for _, mode, rules in CASES])
 def test_the_mistake_breaks_its_rules(mistake, mode, rules):
     unbroken = set(rules)
-    in_any_mode = {bug_id: replace(all_bugs()[bug_id], mode="any") for bug_id in mistake.bugs}
+    in_any_mode = {bug_id: replace(all_entries()[bug_id], mode="any") for bug_id in mistake.bugs}
     with ExitStack() as stack:
-        stack.enter_context(patch.dict(all_bugs(), in_any_mode))
+        stack.enter_context(patch.dict(all_entries(), in_any_mode))
         for edit in mistake.edits:
             stack.enter_context(edit.applied())
         for spec in runs_for(mistake, mode):

@@ -36,6 +36,28 @@ _CREATION = {
     "replication_factor": 3,
     "configs": {},
 }
+_DENIED_WRITE = [
+    {**_CREATION, "key": "orders"},
+    {
+        "at_us": 25_000_000,
+        "client": 0,
+        "f": "create-acl",
+        "key": "topic:orders",
+        "principal": "User:client1",
+        "operation": "WRITE",
+        "permission": "DENY",
+    },
+    {
+        "at_us": 28_000_000,
+        "client": 1,
+        "f": "produce",
+        "topic": "orders",
+        "partition": 0,
+        "count": 1,
+        "acks": -1,
+        "idempotent": False,
+    },
+]
 
 
 def _every_second(kind: str, role: str) -> list[dict[str, Any]]:
@@ -178,12 +200,13 @@ MISTAKES = [
     Mistake("CommitAppendedAsSent", Edit(f"{_OFFSETS}._append_commit", "if not records", "if records")),
     # --- metadata consistency ---
     Mistake(
-        "StateMachineDeterminism",
+        "StateMachineDeterminism MetadataMatchesRecords",
         Edit(
             "broker.metadata_loader:MetadataLoader._apply",
             "image.apply(record, offset)",
             "type(record).__name__ == 'ConfigRecord' or image.apply(record, offset)",
         ),
+        modes=QUORUM,
     ),
     Mistake(
         "MetadataLogMatching", Edit("broker.metadata_loader:MetadataLoader._apply_all", "in batches", "in batches * 2")
@@ -246,30 +269,15 @@ MISTAKES = [
         returns("broker.authorizer:Authorizer.is_allowed", True),
         faults=[],
         duration_us=30_000_000,
-        workload=[
-            {**_CREATION, "key": "orders"},
-            {
-                "at_us": 25_000_000,
-                "client": 0,
-                "f": "create-acl",
-                "key": "topic:orders",
-                "principal": "User:client1",
-                "operation": "WRITE",
-                "permission": "DENY",
-            },
-            {
-                "at_us": 28_000_000,
-                "client": 1,
-                "f": "produce",
-                "topic": "orders",
-                "partition": 0,
-                "count": 1,
-                "acks": -1,
-                "idempotent": False,
-            },
-        ],
+        workload=_DENIED_WRITE,
     ),
-    Mistake("AclsConsulted", returns("broker.authorizer:Authorizer.authorise", True)),
+    Mistake(
+        "AclsConsulted",
+        returns("broker.authorizer:Authorizer.authorise", True),
+        faults=[],
+        duration_us=30_000_000,
+        workload=_DENIED_WRITE,
+    ),
     Mistake(
         "InvalidRequestRefused",
         returns("controller.configuration_control:is_legal_topic_name", True),
@@ -292,8 +300,7 @@ MISTAKES = [
             "done(AdminResponse(None, {'topic_id': self.parts.context.topics.get(arguments['topic'], '')}))",
         ),
     ),
-    Mistake("MetadataMatchesRecords", "KAFKA-13114", modes="kraft"),
-    Mistake("MetadataMatchesRecords", "KAFKA-928", modes=ZOOKEEPER),
+    Mistake("MetadataMatchesRecords", "KAFKA-928", modes="zk"),
     Mistake("IndexMatchesSource", "KAFKA-5351", modes="kraft"),
     Mistake(
         "IndexMatchesSource ZkEphemeralsGone", Edit(f"{_ZK_TREE}._store", "if node.owner", "if False"), modes=ZOOKEEPER
@@ -318,9 +325,17 @@ MISTAKES = [
         "ZkWatchBeforeData",
         returns(f"{_ZK_SERVICE}._notify", "self._node.schedule(500_000, connection.reply.push, event)"),
     ),
-    Mistake("ZkStatCurrent", Edit(f"{_ZK_TREE}._set_data", "old.czxid, zxid", "old.czxid, old.mzxid")),
+    Mistake("ZkStatCurrent", Edit(f"{_ZK_TREE}._note_child_change", "old.mzxid, zxid", "old.mzxid, old.pzxid")),
     Mistake("MetadataArrivesWhole", "KAFKA-15552"),
-    Mistake("OneSideDecides", returns("migration.controller:MigratingController.must_wait_for_migration", False)),
+    Mistake(
+        "OneSideDecides",
+        Edit(
+            f"{_CLUSTER}.register_broker",
+            "records: list[Any] = []",
+            "from fencepost.model.metadata.records import ConfigRecord; "
+            "records = [ConfigRecord('broker', '', 'a', '')]",
+        ),
+    ),
     Mistake("WrittenUpToOffset", "KAFKA-15010"),
     Mistake("RolledBackWhole", "ROLL-BACK-UNWRITTEN"),
     Mistake(

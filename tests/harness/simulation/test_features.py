@@ -90,4 +90,6 @@ def test_default_seeds_deliver_a_commit_after_its_member_has_lost_and_regained_t
     ]
     specs = [spec for spec in specs if "group.protocol" in with_generated_cluster(spec).consumer_properties]
     with Edit("broker.groups.consumer.groups:ConsumerGroups.is_stale_epoch", " or one > epoch", "").applied():
-        assert any(run_until_broken(spec, "CommittedOffsetNeverOverwrittenByStaleGeneration") for spec in specs)
+        assert any(
+            run_until_broken(spec, "CommittedOffsetNeverOverwrittenByStaleGeneration") is not None for spec in specs
+        )
