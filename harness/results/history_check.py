@@ -1,6 +1,7 @@
 """`check_history`: the Python form of `fencepost check FILE --model NAME`. The command calls it too."""
 
 import gc
+import math
 import time
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
@@ -124,7 +125,7 @@ def check_history(
         if report is not None and data["engine"] == "none":
             data["notes"].append("no report was written, because the check did not finish")
         elif report is not None:
-            watch.begin(f"writing the report of {request.name}")
+            watch.begin(f"writing the report of {request.name}", limit_s=math.inf)
             history_report.write_history_report(Path(report), request, outcome)
     finally:
         if not was_frozen:

@@ -2,7 +2,7 @@
 
 A saved recording is EDN or JSON Lines whose first line is `{"type": "meta", "recording": 1, "unit": "ns"}`. Its
 values are those that the model expects, so they are not interpreted. Each fault is one line of the nemesis, with the
-type `fail` if the system refused it.
+type `fail` if the system refused it. `convert` drops the first line, and so makes an ordinary history of it.
 """
 
 from typing import Any, Protocol, runtime_checkable

@@ -1,5 +1,6 @@
 """Show the progress of long work on stderr: one live line on a terminal, otherwise a new line at intervals."""
 
+import math
 import sys
 import threading
 import time
@@ -147,7 +148,7 @@ def line(phase: Phase, done: Done, elapsed_s: float) -> str:
         words.append(_rate_words(rate))
     if phase.total is not None and number:
         words.append(f"{clock((phase.total - number) / rate - (elapsed_s - done.after_s))} left")
-    elif phase.limit_s is not None:
+    elif phase.limit_s is not None and math.isfinite(phase.limit_s):
         words.append(f"at most {clock(phase.limit_s - elapsed_s)} left")
     else:
         words.append(clock(elapsed_s))

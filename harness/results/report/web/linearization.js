@@ -187,6 +187,7 @@ function show(keyNumber, orderNumber) {
   );
   writeTools(keyNumber, orderNumber);
   writeArgument();
+  drawOverview(places.overview, layout);
   showViolation();
 }
 
@@ -225,6 +226,9 @@ function listen() {
   };
   places.drawing.addEventListener("wheel", turn, {passive: false});
   places.position.addEventListener("input", event => moveTo(Number(event.target.value)));
+  places.overview.addEventListener("click", event =>
+    moveTo((event.offsetX / places.overview.clientWidth) * layout.width - visibleWidth() / 2),
+  );
   window.addEventListener("resize", draw);
   window.addEventListener("hashchange", showAddress);
 }

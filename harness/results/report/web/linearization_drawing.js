@@ -27,6 +27,22 @@ function fitted(text, width) {
   return letters < 4 ? "" : `${text.slice(0, (letters - 1) >> 1)}…${text.slice(-(letters >> 1))}`;
 }
 
+/** Draw a map of the whole layout: where its faults, its indeterminate operations and its violation are. */
+function drawOverview(canvas, layout) {
+  canvas.width = canvas.clientWidth;
+  const context = canvas.getContext("2d"),
+    scale = canvas.width / layout.width;
+  const mark = (spans, colour, top, height) => {
+    context.fillStyle = getComputedStyle(canvas).getPropertyValue(colour);
+    for (const {left, right} of spans)
+      context.fillRect(left * scale, top, Math.max((Math.min(right, layout.width) - left) * scale, 2), height);
+  };
+  const indeterminate = layout.bars.filter(bar => bar.outcome === "info");
+  mark(layout.faults, "--fault", 0, 3);
+  mark(indeterminate, "--info", 4, 3);
+  mark(layout.failing ? [layout.failing] : [], "--broken", 8, 6);
+}
+
 class Drawing {
   /** view: {left, zoom, selected}. times: the text of each rank. pointed: gets a bar, and whether it was clicked. */
   constructor(svg, layout, view, times, pointed) {
@@ -174,7 +190,7 @@ class Drawing {
       shape("rect", {class: "margin", width: MARGIN, height: this.height}),
       label(this.faultRows ? "faults" : "", 18),
       label(this.layout.initial === null ? "" : "state", this.stateTop),
-      ...[...this.lanes].map(([process, top]) => label(/^\d+$/.test(process) ? `process ${process}` : process, top)),
+      ...[...this.lanes].map(([lane, top]) => label(lane.split("\n")[0].replace(/^\d+$/, "process $&"), top)),
     ];
   }
 }

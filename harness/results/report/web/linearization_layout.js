@@ -39,7 +39,7 @@ function layOut(key, order, allFaults) {
   // A process may go on while its indeterminate operation is open. That then needs a lane of its own.
   const lastBars = new Map(bars.map(bar => [bar.process, bar]));
   for (const bar of bars)
-    bar.lane = bar.ret === null && lastBars.get(bar.process) !== bar ? `${bar.process} (:${bar.index})` : bar.process;
+    bar.lane = bar.ret === null && lastBars.get(bar.process) !== bar ? `${bar.process}\n${bar.index}` : bar.process;
   for (const row of key.related) bars[row].isRelated = true;
   const layout = {bars, steps, remaining, initial: order ? key.initial : null, faults: [], ticks: [], deadEnd: null};
   layout.failing = remaining[0] ?? bars[key.failing];
