@@ -17,14 +17,15 @@ _PURPOSES = {
     "Reading the history": "format field function only per-key",
     "What is checked": "effects pipeline dead-letters key schema-registry "
     "expect input-ids output-ids verify allow recover-within strict user-rules permanent not-a-store "
-    "must-survive must-stay-writable assume migration topics partitions model models level initial option engine",
+    "must-survive must-stay-writable rows planned must-roll-back "
+    "assume migration topics partitions model models level initial option engine",
     "Faults": "schedule sweep case never accept faults seed duration bug as-released repaired flaw control",
     "Many runs": "runs until-failure jobs dask branches resume keep shrink",
     "Limits": "timeout time-limit budget memory",
     "The cluster": "mode brokers controllers zookeepers combined first-broker-id profile kafka-version "
     "real-kafka kafka-home upgrade-to zookeeper-version zookeeper-home",
     "The cluster's settings": "cluster-file server-properties env-file broker-property topic-config "
-    "zookeeper-properties volume-size chart-version",
+    "zookeeper-properties volume-size chart-version show-input",
     "Clients and their settings": "clients workload rate transaction-version producer-properties producer-property "
     "consumer-properties consumer-property client-library spring-profile",
     "A running cluster": "bootstrap-server command-config kill stop start pause unpause",

@@ -61,7 +61,7 @@ class NodeStage(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class MigrationProgress:
-    """obstacles: why the next step cannot succeed. doubts: why the files do not show whether it can."""
+    """What the files say about the next step. Obstacles prevent it, and doubts leave it open."""
 
     nodes: Sequence[NodeStage]
     next_step: int

@@ -155,7 +155,8 @@ def rehearse(
             rehearsal.failures += filter(None, [plain.failure])
             return rehearsal
         for step, outcome in outcomes("crashing a node at each step", list(_crashes(change, whole))):
-            rehearsal.crashes[step] = rehearsal.crashes.get(step, 0) + outcome.has_crashed
+            if outcome.has_crashed:
+                rehearsal.crashes[step] = rehearsal.crashes.get(step, 0) + 1
             if outcome.failure and all(failure.step != step for failure in rehearsal.failures):
                 rehearsal.failures.append(outcome.failure._replace(step=step))
         for step, outcome in outcomes("going back from each step", list(_returns(change))):

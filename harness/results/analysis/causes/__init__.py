@@ -106,14 +106,14 @@ class Causes:
         indexes = {*faults, *violation["events"][:-1]}
         return [
             Step(
-                event.time_us,
-                event.node,
-                "fault" if event.index in faults else "event",
-                self._dated(event),
-                [],
-                [event.index],
-                event.index,
-                None,
+                time_us=event.time_us,
+                node=event.node,
+                kind="fault" if event.index in faults else "event",
+                words=self._dated(event),
+                remarks=[],
+                events=[event.index],
+                position=event.index,
+                message=None,
             )
             for event in self._events
             if event.index in indexes
