@@ -128,9 +128,8 @@ def screen(advice: Advice, summary: Summary, around: Surroundings, width: int = 
     unshown = [count(number, f"more {what}") for number, what in ((changes, "change"), (warnings, "warning")) if number]
     page.add(_TABLE, page.wrapped(_unknown(advice), most=2), _LAST_LINES)
     page.add(_END, _replay(around), _LAST_LINES)
-    if not summary.needed:
-        for text in summary.optional:
-            page.add(_ACTIONS, page.wrapped(f"optional: {text}.", "  "), _LAST_LINES)
+    for lines in _optional(page, summary):
+        page.add(_ACTIONS, lines, _LAST_LINES)
     unshown_notes = 0
     for text in around.notes:
         if not page.add(_END, page.wrapped(text, "note: ", most=3), _LAST_LINES):
@@ -160,10 +159,15 @@ def _page_with_changes(advice: Advice, summary: Summary, around: Surroundings, w
         changes = _add_changes(page, [*whole[:explained], *brief[explained:]])
         warnings = _add_warnings(page, summary)
         is_enough = not warnings or (explained <= _EXPLAINED and not columns)
-        above_legend = [*page.wrapped(_unknown(advice), most=2), *_replay(around)] if has_legend else []
-        if not changes and is_enough and page.has_room(above_legend, _LAST_LINES):
+        above_legend = [*page.wrapped(_unknown(advice), most=2), *_replay(around), *next(_optional(page, summary), [])]
+        if not changes and is_enough and page.has_room(above_legend if has_legend else [], _LAST_LINES):
             break
     return page, changes, warnings
+
+
+def _optional(page: _Page, summary: Summary) -> Iterator[list[AnswerLine]]:
+    if not summary.needed:
+        yield from (page.wrapped(f"optional: {text}.", "  ") for text in summary.optional)
 
 
 def _replay(around: Surroundings) -> list[AnswerLine]:
@@ -185,7 +189,8 @@ def _add_essentials(page: _Page, advice: Advice, summary: Summary, cluster: str,
 
 def _stopped_metadata(advice: Advice) -> str:
     stopping = [name for name, row in advice.table.items() if row.stops_metadata]
-    return f"metadata cannot change in: {some(stopping, 2)}" if stopping else ""
+    longer, shorter = (f"metadata cannot change in: {some(stopping, most)}" if stopping else "" for most in (2, 1))
+    return longer if len(longer) <= WIDTH else shorter
 
 
 def _add_changes(page: _Page, needed: Sequence[str]) -> int:
