@@ -19,6 +19,7 @@ from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import WITH_ZOOKEEPER, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
+from fencepost.checkers.kafka.deadlines import has_known_timing
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
@@ -141,15 +142,26 @@ class ZooKeeperSessions(BaseChecker):
                 event,
             )
 
+    def _last_direct_write(self, expiry: ev.ZkSessionExpired) -> ev.ZkAppend | None:
+        """Return the last write with which the leader has heard from the session. The history has no pings.
+
+        A write that a follower forwards does not renew the session, and one that waited for work did so earlier.
+        """
+        timeline = self.state.timeline
+        servers = {
+            attached.node for attached in timeline.all(ev.ZkSessionAttached) if attached.session == expiry.session
+        }
+        if servers != {expiry.node} or not has_known_timing(self.header):
+            return None
+        for append in timeline.earlier(expiry.index, ev.ZkAppend, node=expiry.node):
+            if any(session == expiry.session and request for _, _, _, session, request in append.entries):
+                return append
+        return None
+
     @handles()
     def _on_expired(self, event: ev.ZkSessionExpired) -> None:
         timeline = self.state.timeline
-        # The history has no pings, but each write of the session has reached the leader too.
-        appends = timeline.earlier(event.index, ev.ZkAppend, node=event.node)
-        write = next(
-            (append for append in appends if any(entry[3] == event.session and entry[4] for entry in append.entries)),
-            None,
-        )
+        write = self._last_direct_write(event)
         silent_us = min(event.silent_us, event.time_us - write.time_us) if write else event.silent_us
         granted = (
             begun for begun in timeline.all(ev.ZkSession) if (begun.session, begun.what) == (event.session, "created")

@@ -1,6 +1,11 @@
 """The rules about ZooKeeper's sessions and watches, each with a violating history and a valid one."""
 
+import pytest
+from checked_history import broken_rules
 from written_zookeeper_history import E1, E2, ZooKeeperHistory
+
+from fencepost.checkers.kafka.zookeeper.sessions import ZooKeeperSessions
+from fencepost.histories.vocabulary import OBSERVATIONS
 
 # --- sessions ---------------------------------------------------------------------------------------------------------
 
@@ -160,3 +165,13 @@ def test_new_data_does_not_concern_a_watch_on_the_children():
     history = watching("GetChildren")
     history.answer(7, 2, "GetData", E1 + 5, mzxid=E1 + 5, pzxid=E1 + 1, owner=0)
     assert history.rules() == []
+
+
+@pytest.mark.parametrize(("server", "rules"), [(1, ["ZkSessionKept"]), (2, [])])
+def test_a_write_shows_that_the_leader_has_heard_only_from_its_own_client(server, rules):
+    history = ZooKeeperHistory()
+    history.observe("zk-session-attached", server, {"session": 7, "new": True, "zxid": 0, "last_zxid_seen": 0})
+    history.observe("zk-append", 1, {"base_offset": 0, "entries": [[E1 + 1, "x", "SetData", 7, 5]]})
+    history.observe("zk-session-expired", 1, {"session": 7, "timeout_us": 4_000_000, "silent_us": 5_000_000})
+    header = {"mode": "zk", "observations": list(OBSERVATIONS), "recovery_us": {"connections": 1}}
+    assert broken_rules(header, history.recorder.events, ZooKeeperSessions) == rules
