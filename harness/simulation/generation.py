@@ -56,7 +56,7 @@ from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.faults import Fault, schedule_data
 from fencepost.nemesis.generators.selection import ALL, generate_late_requests, generate_schedule, named_kinds, plan_of
 from fencepost.nemesis.kinds.log_directories import LogDirectoryFailure
-from fencepost.nemesis.sequences.outages import with_outage
+from fencepost.nemesis.sequences.outages import faults_after, with_outage
 
 #: The chance that random faults hit only group and transaction coordinators and their clients, instead of any server.
 #: It is highest if the user, or a bug that is switched on, asks for transactions or sets how consumers rebalance.
@@ -92,8 +92,16 @@ def complete(spec: RunSpec, config: EffectiveConfig, times: Phases) -> RunSpec:
         if uses_tiered_topics(spec) and spec.draws_cluster and ALL in kinds.split(","):
             generated = with_outage(generated, Stream(spec.seed, "outage"), timing, named_kinds(kinds))
         has_features = spec.draws_cluster and ALL in spec.draw_from.split(",")
+        if (
+            has_features
+            and config.client.uses_consumer_protocol
+            and Feature.LATE_REQUESTS in features_of(spec.mode, spec.seed)
+        ):
+            # Partitions move between members only while their coordinator works.
+            generated = faults_after(generated, (timing.begin_us + timing.end_us) // 2, named_kinds(kinds))
         added = _faults_of_features(spec, timing) if has_features else []
-        numbered = [replace(fault, draws=place) for place, fault in enumerate(added, len(generated))]
+        first_draws = max((fault.draws or 0 for fault in generated), default=-1) + 1
+        numbered = [replace(fault, draws=draws) for draws, fault in enumerate(added, first_draws)]
         faults = schedule_data([*generated, *numbered])
     if spec.workload is None:
         spec = spec.with_operations(_generated_workload(spec, config, times, generated))

@@ -82,7 +82,7 @@ def with_lasting_members(
     added = [
         operation
         for turn, at_us in enumerate(range(times.faults_us, times.heal_us, step_us))
-        for episode in (lives.progress, lives.detour)[: rng.between(1, 2)]
+        for episode in (lives.progress, lives.detour)[: 1 + rng.chance(1, 3)]
         for operation in episode(at_us, turn % clients)
         if operation.at_us < times.heal_us
     ]
@@ -151,7 +151,7 @@ class _MemberLives:
     def detour(self, at_us: int, client: int) -> Operations:
         return [
             self._member(at_us, client, Op("subscribe", topics=[self._rng.choice(EXTRA_TOPICS)])),
-            self._member(at_us + self.gap_us(), client, Op("subscribe")),
+            self._member(at_us + self._rng.between(2, 5) * self.interval_us, client, Op("subscribe")),
         ]
 
     def absence(self, at_us: int, client: int) -> Operations:

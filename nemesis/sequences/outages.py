@@ -40,6 +40,11 @@ def with_outage(faults: Sequence[Fault], rng: RandomSource, timing: FaultTiming,
         # Copying stops within the records that the follower gets at once, so the two leaders' segments overlap.
         stop_us = begin_us + behind_us * 3 // 4
         outage.append(Fault("lose-store-answers", outage_us - stop_us, stop_us))
-    needed = {fault.kind: fault for fault in faults if fault.kind in named and fault.at_point is None}.values()
-    later = without_dangling(fault for fault in faults if fault.begin_us > end_us or fault in needed or fault.beyond)
+    later = faults_after(faults, end_us, named)
     return sorted_by_time([replace(fault, draws=place) for place, fault in enumerate([*outage, *later])])
+
+
+def faults_after(faults: Sequence[Fault], at_us: int, named: Collection[str]) -> list[Fault]:
+    """Return the faults after this time, the catastrophic ones, and the last timed one of each named kind."""
+    needed = {fault.kind: fault for fault in faults if fault.kind in named and fault.at_point is None}.values()
+    return without_dangling(fault for fault in faults if fault.begin_us > at_us or fault in needed or fault.beyond)
