@@ -60,7 +60,7 @@ def test_the_shared_rules_apply_and_the_raft_rules_do_not() -> None:
     for name in (
         "single-controller",
         "epoch-fencing",
-        "metadata-consistency",
+        "broker-epochs",
         "committed-records",
         "replication",
         "committed-offsets",

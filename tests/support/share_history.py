@@ -67,7 +67,7 @@ def simulated(*operations: dict[str, Any], brokers: int = 1, faults: Any = ()) -
         at(600, "share-poll", 1),
     ]
     data = {
-        **dict.fromkeys(("about", "versions", "fix"), ""),
+        **dict.fromkeys(("about", "fix"), ""),
         "mode": "kraft",
         "duration": "15s",
         "steady": True,

@@ -44,7 +44,7 @@ def tiered_run(
     }
     read = {"at": spec.get("duration", "6s"), "client": 0, "f": "final-read", "topic": "orders", "partition": 0}
     data = {
-        **dict.fromkeys(("about", "versions", "fix"), ""),
+        **dict.fromkeys(("about", "fix"), ""),
         "mode": "kraft",
         "duration": "6s",
         "steady": True,

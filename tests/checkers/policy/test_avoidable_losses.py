@@ -58,7 +58,7 @@ class Mistake(NamedTuple):
     @property
     def spec(self) -> RunSpec:
         data = {
-            **dict.fromkeys(("about", "versions", "fix"), ""),
+            **dict.fromkeys(("about", "fix"), ""),
             "mode": self.mode,
             "duration": "6s",
             "shape": {"brokers": 3, "clients": 1},
