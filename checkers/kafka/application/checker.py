@@ -38,7 +38,7 @@ from fencepost.checkers.kafka.application.pipelines.recovery import Flow, change
 from fencepost.checkers.kafka.application.pipelines.share_groups import accepts_of, exhausted_inputs
 from fencepost.checkers.kafka.application.pipelines.sides import Sides, stored_in, without_id_words
 from fencepost.checkers.kafka.application.progress import Progress
-from fencepost.checkers.kafka.application.questions import as_question, as_violation, partial_requests
+from fencepost.checkers.kafka.application.questions import as_question, as_violation, partial_requests, with_story
 from fencepost.checkers.kafka.application.requests import ApplicationReader
 from fencepost.checkers.kafka.application.rules import ALLOWANCES as ALLOWANCES
 from fencepost.checkers.kafka.application.stopping import stalls_before_stop
@@ -244,7 +244,7 @@ class Application(Guarantees):
         if isinstance(missing, Finding):
             self.found(*missing)
         elif missing is not None and not self.violations:
-            self.gap(missing)
+            self.gap(with_story(missing.question, self.reader, missing.damage))
 
     def _check_exhausted(self, accounts: Sequence[Account]) -> None:
         """Input that Fencepost has made unusual on purpose may be dropped."""

@@ -42,12 +42,13 @@ def as_question(finding: Finding, found: FoundPipeline, account: Account) -> str
         parts += [f"it has {has:,} of {count(len(sides.inputs), 'input')}", found.doubt]
     question = found.question or "; ".join(filter(None, (*parts, both_answers(found.place))))
     cause = f"The cause may be that {damage.blame.evidence}" if damage.blame.party is Party.SETTING else ""
-    return ". ".join(filter(None, (question, cause, _story(sides.reader, damage))))
+    return with_story(". ".join(filter(None, (question, cause))), sides.reader, damage)
 
 
-def _story(reader: ApplicationReader, damage: Damage) -> str:
-    steps = "; ".join(step.words for step in story_of(reader, damage))
-    return steps and f"The first such input: {steps}"
+def with_story(question: str, reader: ApplicationReader, damage: Damage | None) -> str:
+    """Return a question with the steps of the first input that it is about."""
+    steps = "; ".join(step.words for step in story_of(reader, damage)) if damage else ""
+    return f"{question}. The first such input: {steps}" if steps else question
 
 
 def partial_requests(progress: Progress, end: Event) -> Iterator[Finding | str]:
@@ -90,4 +91,4 @@ def partial_requests(progress: Progress, end: Event) -> Iterator[Finding | str]:
                 f'{what}; if they must agree, make both "required", and use an outbox; if not, add {line}, as for a '
                 "table that only records attempts"
             )
-            yield ". ".join(filter(None, (question, _story(reader.by_tokens, damage))))
+            yield with_story(question, reader.by_tokens, damage)

@@ -201,12 +201,14 @@ class Comparison(RunView):
     def _doubtful_dead_letters(self, effect: Effect) -> Iterator[Difference]:
         """A key in Redis may hold dead letters, or a lock that was left. A topic that is read may be for retries."""
         lacking = effect.due(self.traces).difference(effect.reached(self.traces), self.spoilt)
-        for place in sorted({place for number, place in self._aside(effect.consumer).items() if number in lacking}):
+        places = Counter(place for number, place in self._aside(effect.consumer).items() if number in lacking)
+        for place, inputs in sorted(places.items()):
             is_doubtful = kind_of(place) not in (Kind.TOPIC, Kind.TABLE) or self.is_read(place)
             if is_doubtful and self.demands.of(place) is None:
                 advice = f"if it is set aside there, add {effects_line(place, Demand.DEAD_LETTERS)}"
                 advice += '; "ignored" makes it a loss'
-                yield Difference(Severity.QUESTION, f"input that is missing in {effect.place} is in {place}", advice)
+                what = f"input that is missing in {effect.place} is in {place} ({count(inputs, 'record')})"
+                yield Difference(Severity.QUESTION, what, advice)
 
     # --- values -------------------------------------------------------------------------------------------------------
 

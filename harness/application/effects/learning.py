@@ -40,6 +40,7 @@ from fencepost.harness.application.effects.routing import (
     keeps_last_of_each_key,
 )
 from fencepost.harness.application.effects.traces import REQUESTS, Traces
+from fencepost.histories.plurals import count
 
 _SHORT_NUMBER = re.compile(r"-?\d{1,7}(?:\.\d+)?")
 
@@ -357,6 +358,8 @@ class _Learner:
         parts = [
             f"{consumer} shows no lasting effect" + (f", although it has {around.stores[0]}" if around.stores else "")
         ]
+        if consumer.source == REQUESTS:
+            parts.append(f"it answered {count(len(self._first.traces.given(REQUESTS)), 'request')} with success")
         if around.error:
             parts.append(f"it logged: {around.error}")
         if places:
@@ -365,7 +368,8 @@ class _Learner:
                 parts.append("if it rejects that input, give the feed a real sample")
             parts.append(f"if that is its work, add {effects_line(places[0], Demand.REQUIRED)}")
         else:
-            parts.append(f"if that is right, add {effects_line(consumer.setting, Demand.IGNORED)}")
+            parts.append("if it should send or store something, correct the service or the feed's sample")
+            parts.append(f"if not, add {effects_line(consumer.setting, Demand.IGNORED)}")
         self._questions.append("; ".join(parts))
 
     def _ask_about_failing_store(self, consumer: Consumer, places: Sequence[str], around: Surroundings) -> None:

@@ -9,6 +9,7 @@ a transaction nothing can prevent that, so it gives a note. In a transaction, or
 """
 
 from collections.abc import Sequence
+from typing import NamedTuple
 
 from fencepost.checkers.core.outcomes import Outcome
 from fencepost.checkers.kafka.application.effects import effects_line
@@ -16,10 +17,17 @@ from fencepost.checkers.kafka.application.pipelines.account import Account
 from fencepost.checkers.kafka.application.pipelines.findings import Finding, damage_to
 from fencepost.checkers.kafka.application.requests import ApplicationReader
 from fencepost.checkers.kafka.application.rules import SKIPPED
-from fencepost.checkers.kafka.guarantees.damage import Party
+from fencepost.checkers.kafka.guarantees.damage import NO_BLAME, Damage, Party
 
 
-def missing_dead_letter(reader: ApplicationReader, accounts: Sequence[Account]) -> Finding | str | None:
+class OpenFate(NamedTuple):
+    """A gap about the unusual input. `damage` names that input for its story, if it is known."""
+
+    question: str
+    damage: Damage | None = None
+
+
+def missing_dead_letter(reader: ApplicationReader, accounts: Sequence[Account]) -> Finding | OpenFate | None:
     """Return the finding if the unusual input was passed without its dead letter, or a gap if its fate is open."""
     if not reader.facts.dead_letter:
         return None
@@ -35,17 +43,17 @@ def missing_dead_letter(reader: ApplicationReader, accounts: Sequence[Account]) 
     written = (batch.send for partition in reader.of_topics(topics) if partition.log for batch in partition.log.batches)
     if any(send and send.owner is not None for send in written):
         return None
-    if copies := [place for place in reader.effects.keepers if place in reader.facts.keepers]:
-        return (
-            None
-            if reader.facts.allows(SKIPPED, topic)
-            else (
-                f"1 unusual record is set aside in {copies[0]}, but {topic} lacks the copy that it gets without the "
-                f"fault; if that is harmless, add {effects_line(f'topic:{topic}', 'optional')}; otherwise commit "
-                "only after that copy is acknowledged"
-            )
+    copies = [place for place in reader.effects.keepers if place in reader.facts.keepers]
+    attempts = [send.sent.index for partition in reader.of_topics([topic]) for send in partition.sends]
+    if copies and not reader.facts.allows(SKIPPED, topic):
+        question = (
+            f"1 unusual record is set aside in {copies[0]}, but {topic} lacks the copy that it gets without the fault; "
+            f"if that is harmless, add {effects_line(f'topic:{topic}', 'optional')}; otherwise commit only after that "
+            "copy is acknowledged"
         )
-    if any(entry.outputs for _, entry in unusual):
+        damages = (damage_to(account, [entry], "skipped", NO_BLAME, attempts[-1:]) for account, entry in unusual)
+        return OpenFate(question, next(damages, None))
+    if copies or any(entry.outputs for _, entry in unusual):
         return None
     for account, entry in unusual:
         record = entry.record
@@ -54,12 +62,13 @@ def missing_dead_letter(reader: ApplicationReader, accounts: Sequence[Account]) 
                 f"without the fault it keeps that record in {topic}, but here it went on without the dead letter",
                 "Wait for the acknowledgement of a dead letter before you commit",
             )
-            attempts = [send.sent.index for partition in reader.of_topics([topic]) for send in partition.sends]
             damage = damage_to(account, [entry], "skipped", blame, attempts[-1:])
             return Finding(SKIPPED, damage, [*account.sides.pipeline.sources, topic])
     if reader.facts.allows(SKIPPED, topic):
         return None
-    return f"{topic} lacks the dead letter that it gets without the fault, and nothing shows what became of that input"
+    return OpenFate(
+        f"{topic} lacks the dead letter that it gets without the fault, and nothing shows what became of that input"
+    )
 
 
 def is_repeated_dead_letter(reader: ApplicationReader, topic: str) -> bool:

@@ -115,9 +115,7 @@ def test_a_lost_effect_is_found_without_a_line_that_hides_it(fencepost: Command,
         soak("late", "open('own.db', 'w')", "", "unknown", "outside FENCEPOST_RUN_DIR"),
         soak("late", "send('orders.dlq', id)", "", "unknown", "reaches only topic:orders.dlq"),
         soak("late", ROW, 'effects."topic:out" = "required"', "unknown", "topic:out is required"),
-        soak(
-            "late", f"seen.add(id); len(seen) < 9 and {ROW}", "", "unknown", "The first such input: instance 0 fetched"
-        ),
+        soak("late", f"seen.add(id); len(seen) < 9 and {ROW}", "", "unknown", "The first such input"),
         soak("early", "sql('INSERT INTO once VALUES (?, ?)', id % 2, id)", "", "unknown", "only the last inputs"),
         soak("early", "send('out', f'for {id}')", 'pipeline = "orders:out"', "invalid", "skipped"),
         soak("late", "send('out', f'for {id}')", 'pipeline = "orders:out"', "valid", ""),
@@ -311,3 +309,11 @@ def test_a_sweep_tries_each_status_of_a_dependency(fencepost: Command, retried: 
     Path("fencepost.toml").write_text(SMALL + FEED + command("late", work) + dependency)
     exit_code, out, _ = fencepost("exec", "--skip-waits", "--jobs=1", "--case", "rejected-once")
     assert (exit_code, "HTTP error 429" in out) == (code, bool(code)), out
+
+
+@pytest.mark.soak
+def test_two_services_in_one_group_are_a_question_with_that_cause(fencepost: Command) -> None:
+    services = "".join(f"[service.{name}]\n" + command("late", f"send('{name}', id)") for name in ("mail", "out"))
+    Path("fencepost.toml").write_text(SMALL.replace('"orders"', '"orders:2", "mail"') + FEED + services)
+    result = json.loads(fencepost("exec", "--json", "--virtual-time")[1])
+    assert (result["verdict"], "members of group orders" in reasons(result)) == ("unknown", True), reasons(result)
