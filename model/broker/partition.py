@@ -2,7 +2,7 @@
 
 The base classes are in `partition_core`, `partition_isr`, `partition_producers` and `partition_log`.
 
-Metadata with the partition epoch that the leader already has does not clear a pending ISR change (in 3.9 it does).
+Metadata with the partition epoch that the leader already has does not clear a pending ISR change (ISR-EQUAL-EPOCH).
 
 In Kafka a leader sends a corrupt batch unchecked, and the follower or consumer detects it. Here the leader answers
 CORRUPT_MESSAGE instead. Both retry until the leader has recovered its log or another broker leads

@@ -202,9 +202,10 @@ BUGS: tuple[KnownBug, ...] = (
         "Partition.makeLeader in branch 3.9, from reading the source",
         ("ReplicationQuorumSuperset", "LeaderCandidateCompleteness", "NoAckedRecordLost"),
         (EqualEpochClearsPending,),
-        releases=Affected(first="3.3", read=("3.9.1", "4.3.1")),
+        also=("StrongIsr", "LeaderCompleteness"),
+        releases=Affected(first="3.3", seen=("4.4.0",), read=("3.9.1", "4.3.1")),
         condition=Condition.REPLICAS,
-        harm="a leader forgets a pending ISR change, and commits without the new member",
+        harm="a leader forgets a pending ISR change, and one crash then loses acknowledged records",
     ),
     KnownBug(
         "KAFKA-7128",

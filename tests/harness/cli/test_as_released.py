@@ -23,6 +23,7 @@ _LOCKOUT = ("--schedule", "late-registration")
 _CONFIRMED = {
     "late-proposal": ("4.4", "LATE-ALTER-PARTITION", "NoAckedRecordLost"),
     "late-alter-partition": ("4.1", "LATE-ALTER-PARTITION", "LeaderCandidateCompleteness"),
+    "forgotten-proposal": ("4.4", "ISR-EQUAL-EPOCH", "NoAckedRecordLost"),
     "late-deletion": ("4.4", "LATE-FORWARDED-REQUEST", "TopicLastsUntilDeleted"),
     "late-registration": ("4.1", "LATE-REGISTRATION", "EventuallyUnfenced"),
     "changed-minimum": ("4.4", "ELR-CLEARED", "EventuallyWriteAcked"),

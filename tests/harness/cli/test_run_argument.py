@@ -79,6 +79,7 @@ def test_every_example_says_what_it_is_about() -> None:
         "removed-replica",
         "returned-replica",
         "forgotten-disk-error",
+        "forgotten-proposal",
         "interrupted-synchronisation",
         "kip-101",
         "last-replica-standing",

@@ -186,6 +186,17 @@ _EXAMPLES = {
         "NoAckedRecordLost",
         "orders-",
     ),
+    "forgotten-proposal": (
+        (
+            "--controllers=1",
+            "--clients=3",
+            "--rate=15",
+            *_DEFAULT_TIMES,
+            "--broker-property=controller.socket.timeout.ms=30000",
+        ),
+        "NoAckedRecordLost",
+        "orders-",
+    ),
     "changed-reassignment": (("--brokers", "4"), "EventuallyWriteAcked", _UNWRITTEN),
     "late-proposal": (("--brokers", "4", "--rate", "40"), "NoAckedRecordLost", "orders-0"),
     "late-metadata": (("--brokers", "4"), "MetadataGoesForward", "It has gone back to stale metadata"),
