@@ -151,6 +151,8 @@ class Session:
     def _command_name(self, typed: str) -> str | None:
         """Return the command with this name, or else the first command with this prefix."""
         name = typed.lower().removesuffix(".sh")
+        if name == "exit":
+            return "quit"
         return name if name in self.commands else next((one for one in self.commands if one.startswith(name)), None)
 
     def completions(self, words: Sequence[str]) -> Iterable[str]:

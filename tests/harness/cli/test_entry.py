@@ -344,3 +344,10 @@ def test_a_missing_package_is_named():
     done = subprocess.run([sys.executable, "-c", code, "exec", "--", "true"], capture_output=True, text=True)
     assert done.returncode == 254
     assert done.stderr.endswith("pip install crc32c\n")
+
+
+def test_the_usual_words_lead_to_our_commands_and_options(monkeypatch, capsys, tmp_path):
+    monkeypatch.chdir(tmp_path)
+    fencepost = in_process(monkeypatch, capsys)
+    assert "with --schedule" in fencepost("exec", "--scenario", "zombie", "--", "true")[2]
+    assert fencepost("init") == fencepost("exec", "--init")
