@@ -73,7 +73,7 @@ def main() -> None:
     try:
         theirs = events_per_second(run_simpy)
     except ModuleNotFoundError:
-        print("simpy                      not installed: pip install fencepost[bench]")
+        print("simpy                      not installed: pip install simpy")
     else:
         print(f"simpy, same work           {theirs:12,.0f} events per CPU-second   ratio {ours / theirs:.1f}")
 

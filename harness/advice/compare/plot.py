@@ -8,6 +8,7 @@ from pathlib import Path
 from fencepost.harness.advice.compare.benchmark import modes_of
 from fencepost.harness.advice.compare.comparison import Comparison
 from fencepost.harness.advice.compare.tables import MODE_NAMES, TABLES
+from fencepost.harness.runtime.extras import install_hint
 from fencepost.harness.runtime.output_files import OutputKind, check_output, output_file
 from fencepost.histories.errors import InputError
 
@@ -44,7 +45,7 @@ def check_plot(path: Path) -> None:
         raise InputError(f"--plot {path}: the directory does not exist")
     check_output(path, _PLOT, "--plot")
     if find_spec("matplotlib") is None:
-        raise InputError("--plot: matplotlib is missing; install it with: pip install 'fencepost[report]'")
+        raise InputError(f"--plot: matplotlib is missing; install it with: {install_hint('report')}")
 
 
 def draw(comparison: Comparison, path: Path) -> None:

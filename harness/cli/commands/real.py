@@ -26,6 +26,7 @@ from fencepost.harness.cli.options import (
     typed_parameters,
 )
 from fencepost.harness.cli.values import FLAG, PATH, IntRange, Text
+from fencepost.harness.runtime.extras import install_hint
 from fencepost.histories.errors import EXIT_CODES, InputError
 from fencepost.histories.plurals import count
 
@@ -129,7 +130,7 @@ def require_packages(*packages: str) -> None:
     """Raise InputError if one of these packages of the extra `real` is not installed."""
     for package in packages:
         if find_spec(package.removesuffix("-python")) is None:
-            raise InputError(f"this command needs {package}, which is not installed; pip install 'fencepost[real]'")
+            raise InputError(f"this command needs {package}, which is not installed; {install_hint('real')}")
 
 
 def request_of(options: WorkloadOptions) -> "RunRequest":

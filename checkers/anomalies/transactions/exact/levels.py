@@ -67,7 +67,7 @@ def decide_levels(problem: Problem, findings: AnalysisState, *, lists: bool) -> 
         except SolverMissing:
             findings.evidence.gap(
                 f"{name} is undecided: the history leaves orders of writes open, and searching them needs a SAT "
-                "solver; install it with pip install 'fencepost[solver]'"
+                "solver; install it with pip install python-sat"
             )
             continue
         if (proof := proofs[model]) is None:

@@ -21,6 +21,7 @@ from fencepost.harness.real.kafka.connection.consumer_settings import (
     read_consumer_settings,
     uses_consumer_protocol,
 )
+from fencepost.harness.runtime.extras import install_hint
 from fencepost.histories.errors import InputError
 from fencepost.histories.header import Header
 from fencepost.model.client.operation import READ_COMMITTED
@@ -209,4 +210,4 @@ def _check_transactions(clients: int, producer: Mapping[str, str], consumer: Map
 def require_librdkafka() -> None:
     """Raise InputError if confluent-kafka is not installed."""
     if find_spec("confluent_kafka") is None:
-        raise InputError("these clients need confluent-kafka, which is not installed; pip install 'fencepost[real]'")
+        raise InputError(f"these clients need confluent-kafka, which is not installed; {install_hint('real')}")

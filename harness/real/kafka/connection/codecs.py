@@ -2,6 +2,7 @@
 
 from kafka import codec
 
+from fencepost.harness.runtime.extras import install_hint
 from fencepost.histories.errors import InputError
 
 _PACKAGES = {"lz4": "lz4", "snappy": "python-snappy", "zstd": "zstandard"}
@@ -21,5 +22,5 @@ def require_codec(compression_type: str | None, where: str) -> None:
     if name in _PACKAGES and name not in installed_codecs():
         raise InputError(
             f"{where}: compression.type={name} needs the package {_PACKAGES[name]}, which is not "
-            "installed; pip install 'fencepost[real]'"
+            f"installed; {install_hint('real')}"
         )

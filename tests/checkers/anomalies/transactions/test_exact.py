@@ -222,7 +222,7 @@ def test_only_open_choices_need_the_solver(monkeypatch: pytest.MonkeyPatch) -> N
     assert check(one_by_one(*WRITE_SKEW), "snapshot-isolation").verdict == "valid"
     report = check(overlapping(*CROSSED), "serializable")
     assert (report.verdict, list(report.incomplete)) == ("unknown", ["serializable"])
-    assert "pip install 'fencepost[solver]'" in report.words()
+    assert "pip install python-sat" in report.words()
 
 
 @pytest.mark.parametrize("long_history", [0, 100])

@@ -219,7 +219,7 @@ def test_without_matplotlib_a_plot_is_refused_before_anything_is_measured(fencep
     monkeypatch.setattr("fencepost.harness.advice.compare.plot.find_spec", lambda name: None)
     code, out, err = fencepost("compare", "--plot", tmp_path / "figure.png")
     assert (code, out) == (254, "")
-    assert "pip install 'fencepost[report]'" in err
+    assert " 'matplotlib>=" in err
 
 
 @pytest.mark.parametrize("suffix", soak_after(1, ["png", "svg"]))
