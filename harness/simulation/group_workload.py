@@ -79,13 +79,12 @@ def with_lasting_members(
     """
     lives = _MemberLives(rng, clients, config, times, mixes=False)
     step_us = max(lives.interval_us // 2, (times.heal_us - times.faults_us) // 100)
-    added = [
-        operation
-        for turn, at_us in enumerate(range(times.faults_us, times.heal_us, step_us))
-        for episode in (lives.progress, lives.detour)[: 1 + rng.chance(1, 3)]
-        for operation in episode(at_us, turn % clients)
-        if operation.at_us < times.heal_us
-    ]
+    added: Operations = []
+    for turn, at_us in enumerate(range(times.faults_us, times.heal_us, step_us)):
+        added += lives.progress(at_us, turn % clients)
+        if rng.chance(1, 3):
+            added += lives.detour(at_us, turn % clients)
+    added = [operation for operation in added if operation.at_us < times.heal_us]
     staying = [
         operation
         for operation in plain

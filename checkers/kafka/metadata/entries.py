@@ -195,7 +195,8 @@ class MetadataEntries(BaseChecker):
         invocation, completion = request.invocation, request.completion
         if completion is None or completion.type == FAIL or not completion.open_attempts:
             return None
-        used = max(0, request.removals[name] - (completion.type == OK))
+        acknowledged = 1 if completion.type == OK else 0
+        used = max(0, request.removals[name] - acknowledged)
         resent = sum(
             removal.index > invocation.index and not is_answered(self.state.timeline, offset)
             for removal, offset in self._znode_removals.get((_resource(invocation), name), ())
