@@ -173,9 +173,11 @@ class Comparison(RunView):
         so each such item stands for one that seems to be missing.
         """
         failed = {number: account for number, account in accounts.inputs.items() if account.has_failed}
-        own_tokens = {token for fed in self.traces.inputs if failed for token in fed.item.tokens}
+        if not failed:
+            return {}, Counter()
+        own_tokens = {token for fed in self.traces.inputs for token in fed.item.tokens}
         strays = Counter[str]()
-        for effect in accounts.places_of_requests if failed else ():
+        for effect in accounts.places_of_requests:
             if all(item.tokens.isdisjoint(own_tokens) for item in self.traces.new.get(effect.place, ())):
                 number = sum(len(self.traces.strays(place)) for place in effect.places) // effect.least
                 strays[effect.place] = number if number <= len(failed) else 0

@@ -39,14 +39,14 @@ class Observation:
 
     def compared(self, expected: ExpectedEffects) -> Comparison:
         return Comparison(
-            expected,
-            self.control.traces,
-            self.demands,
-            self.read_topics,
-            self.spoilt,
-            self.has_odd_input,
-            self.declared,
-            self.stale,
+            expected=expected,
+            traces=self.control.traces,
+            demands=self.demands,
+            read_topics=self.read_topics,
+            spoilt=self.spoilt,
+            has_odd_input=self.has_odd_input,
+            declared=self.declared,
+            stale=self.stale,
         )
 
     def keepers(self, expected: ExpectedEffects) -> list[str]:
