@@ -185,6 +185,7 @@ WITHOUT_FAULT = (
     Allowance((*_SILENCE, *_MOVED, *_UNAVAILABLE), _repeats_heartbeat, ev.SharePoll),
     Allowance(_MOVED, _may_have_old_leader),
     Allowance((*_OF_LOCKS, *_MOVED), facts.may_have_lost_lock, ev.ShareAcknowledge),
-    Allowance(_TIMEOUTS, _may_wait_for_topic, ev.CreateTopic | ev.CreatePartitions | ev.DeleteTopic),
+    # A client whose own request timeout is the shorter one closes the connection.
+    Allowance((*_TIMEOUTS, "DISCONNECTED"), _may_wait_for_topic, ev.CreateTopic | ev.CreatePartitions | ev.DeleteTopic),
     Allowance(("TIMED_OUT",), _may_wait_for_transaction, ev.OffsetFetch),
 )

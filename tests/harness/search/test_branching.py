@@ -12,6 +12,7 @@ import pytest
 from command_line import in_process
 
 from fencepost.checkers.core.gaps import GapKind
+from fencepost.checkers.kafka.refusals.checker import FalseRefusals
 from fencepost.checkers.suite.checker_set import CheckerSet
 from fencepost.harness.results.runs.run import begin_search_run, end_search_run, report, run
 from fencepost.harness.runtime import forking
@@ -373,6 +374,8 @@ def test_the_first_seeds_are_plain_and_then_unusual_ones_get_branches():
 def test_a_branch_that_leaves_work_outstanding_is_healed_and_finished(hangs, monkeypatch):
     if hangs:
         monkeypatch.setattr(TopicDeletionManager, "complete_replicas", lambda *_: None)
+        # The request's timeout would show the hang before any heal.
+        monkeypatch.setattr(FalseRefusals, "report", lambda *_, **__: None)
     plan = BranchPlan(HandoverKind.CONTROLLER, [Fault("delete-topic", 0, 1_600_000, topic="t")], 400_000)
     monkeypatch.setattr(planner.Planner, "plans", lambda *_: [plan])
     spec = RunSpec(0, "zk", duration_us=9_000_000, faults=[], workload=topic_creations("t", 500_000, 3, {}))
