@@ -20,6 +20,7 @@ INPUTS = {
     "--config",
     "--compose-file",
     "--cluster-file",
+    "--planned",
     "--server-properties",
     "--env-file",
     "--zookeeper-properties",
