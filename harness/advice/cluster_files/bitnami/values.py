@@ -230,7 +230,9 @@ def _add_site(site: Site, top: Any, values: Any, settings: Sequence[Property], d
         "app.kubernetes.io/instance": None,
         "app.kubernetes.io/component": "controller-eligible" if site.name == "controller" else site.name,
     }
-    disk = Disk.SHARED if text_at(values, "persistence", "existingClaim") else Disk.CLAIMED
+    claim = text_at(values, "persistence", "existingClaim")
+    description.volume_sources[site.name] = frozenset({str(claim or "")})
+    disk = Disk.SHARED if claim else Disk.CLAIMED
     if site.is_broker and storage.holds and disk is Disk.CLAIMED:
         description.volumes += chart_volumes(text_at(values, "persistence", "size"), _DEFAULT_VOLUME_GIB, site.count)
     site = replace(

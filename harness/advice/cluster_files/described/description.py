@@ -103,7 +103,7 @@ class Description:
     is_reported: running brokers reported the settings of `nodes`, so they are in effect.
     facts: what the readers found about storage, the ensemble and reassignments.
     identities: those of the nodes, unless a chart or an operator assigns them.
-    volume_sources: each service of Compose -> the volumes and folders that it mounts.
+    volume_sources: each service or set of pods -> the volumes, claims and folders that it mounts.
     sites: where the nodes run, unless only their addresses show it.
     unread_zookeeper_file: without those, such a file in a given folder.
     groups: where the files configure the nodes; a report of a running cluster has none.

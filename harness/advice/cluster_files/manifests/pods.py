@@ -92,6 +92,12 @@ class PodContainer:
             if (target := text_at(mount, "mountPath")) in self.service.volumes
         }
 
+    def claim_names(self) -> frozenset[str]:
+        """The names of the workload's claims and claim templates. A claim with a new name is an empty disk."""
+        named = (text_at(volume, "persistentVolumeClaim", "claimName") for volume in list_at(self.pod, "volumes"))
+        templates = map(name_of, list_at(self.workload, "spec", "volumeClaimTemplates"))
+        return frozenset(str(name) for name in (*named, *templates) if name)
+
     def commands(self) -> list[YamlText]:
         """The words of the commands of the init containers, then of this container."""
         return [word for container in (*list_at(self.pod, "initContainers"), self.own) for word in _words(container)]

@@ -115,7 +115,9 @@ def read_stateful_sets(documents: Sequence[Any]) -> Description:
             description.volumes += _volumes(one, pods[0], claims)
     description.release = oldest_release(one.service for one, _ in groups)
     description.topics = list(dict.fromkeys(_topics(documents, maps, description)))
-    _note_sources([*nodes.values(), *(one for one in containers if is_zookeeper(one.service))], documents, description)
+    servers = [*nodes.values(), *(one for one in containers if is_zookeeper(one.service))]
+    description.volume_sources = {server.service.name: server.claim_names() for server in servers}
+    _note_sources(servers, documents, description)
     return description
 
 

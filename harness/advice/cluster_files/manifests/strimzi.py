@@ -260,6 +260,8 @@ def _add_site(site: Site, spec: Any, cluster: Any, description: Description, poo
         place = places.get(str(kind).lower(), Unsure("on storage of no known type"))
         fact = storage_fact(name, place, kind.origin if kind else site.origin, "use storage of type persistent-claim")
         description.facts.append(fact.about(site.name))
+    # A volume's id is part of the name of its claim.
+    description.volume_sources[site.name] = frozenset(str(text_at(volume, "id")) for volume in _volumes(spec))
     if site.is_broker:
         sizes = [text_at(volume, "size") or text_at(volume, "sizeLimit") for volume in _volumes(spec)]
         description.volumes += stated_volumes(sizes, site.count)

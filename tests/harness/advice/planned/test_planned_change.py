@@ -4,6 +4,7 @@ import json
 from pathlib import Path
 
 import pytest
+from cluster_forms import STATEFUL_SET
 
 SHARED = "log.dirs=/var/lib/kafka\noffsets.topic.replication.factor=1\n"
 ENSEMBLE = "zookeeper.connect=z1:2181,z2:2181,z3:2181/kafka\n"
@@ -167,3 +168,9 @@ def test_a_change_that_is_not_simulated_does_not_pass(command, added):
 def test_the_files_of_a_migration_show_its_next_step(command, files, next_step, code, phrase):
     status, printed, _ = command("advise", "--migration", "--json", "--cluster-file", folder("nodes", files))
     assert (status, json.loads(printed)["next_step"], phrase in printed) == (code, next_step, True), printed
+
+
+def test_another_volume_claim_does_not_pass(command):
+    code, answer = rehearsed(command, [STATEFUL_SET], [STATEFUL_SET.replace("name: data", "name: fresh")])
+    assert code == 2
+    assert any("the change of a volume is not simulated" in doubt for doubt in answer["doubts"])
