@@ -176,9 +176,12 @@ class DependencyProxies:
         while data := await calls.read(_READ_BYTES):
             dialogue = connection.dialogue = connection.dialogue or dialogue_for(data, is_of_server=False)
             protocol, passed = dialogue.follow(data), data
-            if not connection.is_calling:
+            begins_call = not connection.is_calling
+            if begins_call:
                 connection.is_calling, connection.call_bytes = True, min(len(data), _LONG_CALL_BYTES)
                 self._waiting.add(connection)
+            # In a pipeline of PostgreSQL, a statement can follow other messages before any has its answer.
+            if begins_call or protocol is CallProtocol.POSTGRESQL:
                 fate = self._fate(DependencyCall, connection, protocol=protocol)
                 if fate.is_cut:
                     raise ConnectionResetError
