@@ -32,6 +32,7 @@ from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.policy.causes import NODE_MISSING, NOT_OBSERVED, NOT_YET_DUE
 from fencepost.checkers.state.event_index import NOW
 from fencepost.checkers.state.late_effects import LateEffects, Unanswered
+from fencepost.checkers.state.majorities import lost_majority
 from fencepost.checkers.state.partition_ledger import LeaderView, PartitionLedger
 from fencepost.checkers.state.replica_logs import ReplicaLog
 from fencepost.checkers.state.settings import CLEANUP_POLICY, RETENTION_BYTES, RETENTION_TIME
@@ -292,7 +293,11 @@ class Retention(BaseChecker):
         deletions = self._deletions_of(leader.node, partition.key, NOW)
         passed = min((one for one in deletions if one.log_start_offset > log.end), default=None)
         healthy_us = self.state.faults.healthy_since([log.node, leader.node])
-        if not log.hosted or healthy_us > end.time_us:
+        # A new process follows only once it has registered, and for that it needs a controller.
+        started = timeline.last(NOW, ev.NodeStarted, node=log.node)
+        has_restarted = started is not None and followed is not None and started.index > followed.index
+        is_locked_out = has_restarted and lost_majority(self.state).reason is not None
+        if not log.hosted or healthy_us > end.time_us or is_locked_out:
             self.skip(RETURNS, NODE_MISSING)
         elif (
             followed is None
