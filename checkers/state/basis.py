@@ -1,4 +1,4 @@
-"""Finds the logs and the clocks that a finding rests on, so that damage elsewhere does not excuse it.
+"""Finds the logs and the clocks that a finding rests on, so that damage elsewhere does not explain it.
 
 A finding's *subjects* are partitions, topics, groups and transactional ids. Example: the committed offsets of the group
 "billing" rest on its partition of __consumer_offsets, and on the logs of the coordinators whose transactions wrote

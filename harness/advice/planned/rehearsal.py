@@ -60,7 +60,7 @@ class _Outcome(NamedTuple):
 
 @dataclass(slots=True)
 class Rehearsal:
-    """The results. Crashes are tried only if the roll itself works, and so is the way back."""
+    """The results. Crashes are tried only if the roll itself works, and so is the rollback."""
 
     change: PlannedChange
     must_roll_back: bool
