@@ -73,8 +73,8 @@ class ReplicaCore:
         "_random",
         "_records_log_events",
         "_shutting_down",
-        "_term",
         "_timer",
+        "_transitions",
         "_voters_by_id",
         "config",
         "epoch",
@@ -129,7 +129,7 @@ class ReplicaCore:
         #: Whether a fetch from the leader has succeeded since the replica entered its current state.
         self._has_fetched = False
         #: Counts state transitions. A response to a request from an earlier state is stale.
-        self._term = 0
+        self._transitions = 0
 
     def register(self, listener: RaftListener) -> None:
         """Add a listener for commits and leader changes. Call this before `start`."""
@@ -258,7 +258,7 @@ class ReplicaCore:
     def _enter(self, role: Role, then: Then, args: tuple[Any, ...]) -> None:
         """Enter the state in memory, then call `then`."""
         was_leader = self.state == LEADER
-        self._term += 1
+        self._transitions += 1
         self._has_fetched = False
         self.state = role.state
         self.epoch = role.epoch

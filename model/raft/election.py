@@ -134,31 +134,31 @@ class ElectionRole(ReplicaCore):
         self._candidate_due_us = self.node.wall_us + timeout_us
         self._timer.reset(timeout_us)
         for voter in self.other_voters:
-            self._ask_for_vote(voter, self._term)
+            self._ask_for_vote(voter, self._transitions)
         self._count_votes()
 
-    def _ask_for_vote(self, voter: int, term: int) -> None:
-        if term != self._term or voter in self._votes.answers:
+    def _ask_for_vote(self, voter: int, transitions: int) -> None:
+        if transitions != self._transitions or voter in self._votes.answers:
             return
         pre_vote, asked = self.state == PROSPECTIVE, self._voter(voter)
         request = VoteRequest(
             self.epoch, self.node_id, voter, self.log.last_epoch, self.log.end_offset, pre_vote, asked.directory_id
         )
-        self._ask_voter(asked, request, self._on_vote_response, voter, term)
+        self._ask_voter(asked, request, self._on_vote_response, voter, transitions)
 
-    def _on_vote_response(self, response: VoteResponse | None, voter: int, term: int) -> None:
-        self.thread.run(self._take_vote_response, response, voter, term)
+    def _on_vote_response(self, response: VoteResponse | None, voter: int, transitions: int) -> None:
+        self.thread.run(self._take_vote_response, response, voter, transitions)
 
-    def _take_vote_response(self, response: VoteResponse | None, voter: int, term: int) -> None:
+    def _take_vote_response(self, response: VoteResponse | None, voter: int, transitions: int) -> None:
         if response is None:
-            self.thread.schedule(self.config.controller_quorum_retry_backoff_us, self._ask_for_vote, voter, term)
+            self.thread.schedule(self.config.controller_quorum_retry_backoff_us, self._ask_for_vote, voter, transitions)
         else:
             self._take_response(
-                response.error, response.leader_id, response.leader_epoch, self._note_vote, response, voter, term
+                response.error, response.leader_id, response.leader_epoch, self._note_vote, response, voter, transitions
             )
 
-    def _note_vote(self, response: VoteResponse, voter: int, term: int) -> None:
-        if term == self._term:
+    def _note_vote(self, response: VoteResponse, voter: int, transitions: int) -> None:
+        if transitions == self._transitions:
             self._votes.answers[voter] = response.vote_granted
             self._count_votes()
 
@@ -283,17 +283,17 @@ class ElectionRole(ReplicaCore):
         self._timer.reset(self._random_election_timeout_us())
         self._successors = successors
         for voter in self.other_voters:
-            self._send_end_quorum_epoch(voter, self._term)
+            self._send_end_quorum_epoch(voter, self._transitions)
 
-    def _send_end_quorum_epoch(self, voter: int, term: int) -> None:
-        if term == self._term:
+    def _send_end_quorum_epoch(self, voter: int, transitions: int) -> None:
+        if transitions == self._transitions:
             request = EndQuorumEpochRequest(self.node_id, self.epoch, self._successors)
-            self._ask_voter(self._voter(voter), request, self._on_end_quorum_response, voter, term)
+            self._ask_voter(self._voter(voter), request, self._on_end_quorum_response, voter, transitions)
 
-    def _on_end_quorum_response(self, response: QuorumEpochResponse | None, voter: int, term: int) -> None:
+    def _on_end_quorum_response(self, response: QuorumEpochResponse | None, voter: int, transitions: int) -> None:
         if response is None:
             self.thread.schedule(
-                self.config.controller_quorum_retry_backoff_us, self._send_end_quorum_epoch, voter, term
+                self.config.controller_quorum_retry_backoff_us, self._send_end_quorum_epoch, voter, transitions
             )
         else:
             self._on_quorum_response(response)
