@@ -1,6 +1,6 @@
 """How events reach the methods that check them.
 
-A checker derives from `Consumer` (a consumer of history events, not of Kafka), and marks its methods:
+A checker derives from `EventRouter` (a consumer of history events, not of Kafka), and marks its methods:
 
     @handles(OK)
     def _on_produce(self, event: Produce) -> None: ...  # gets each produce that succeeded
@@ -23,7 +23,7 @@ _Method = TypeVar("_Method", bound=Callable[[Any, Any], object])
 
 
 def handles(*types: str) -> Callable[[_Method], _Method]:
-    """Make a method of a `Consumer` get the events that its parameter's annotation names.
+    """Make a method of a `EventRouter` get the events that its parameter's annotation names.
 
     That is a class of `histories.vocabulary`, or a union. `Event` stands for all that the consumer gets anyway.
     types: of operations, such as OK; by default all.
@@ -37,7 +37,7 @@ def handles(*types: str) -> Callable[[_Method], _Method]:
     return mark
 
 
-class Consumer:
+class EventRouter:
     """Passes each event to the methods that `handles` marks for it, in the order of their definitions."""
 
     __slots__ = ()

@@ -14,7 +14,7 @@ from fencepost.checkers.core.claims import Checks, Claim, ClaimId, ClaimKind, Cl
 from fencepost.checkers.core.details import NO_DETAILS, Details
 from fencepost.checkers.core.findings import KEPT_PER_RULE, Excuse, Result, Violation
 from fencepost.checkers.core.gaps import Gap, GapKind
-from fencepost.checkers.core.routing import Consumer
+from fencepost.checkers.core.routing import EventRouter
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.policy.causes import NO_CAUSE, Cause, Reason
 from fencepost.checkers.policy.damage import Basis
@@ -49,7 +49,7 @@ class View(Enum):
     WHOLE = "whole"
 
 
-class BaseChecker(Consumer):
+class BaseChecker(EventRouter):
     """Checks some rules in one history.
 
     Set `name`, `rules`, `claim` and `due`, mark methods with `handles`, and add the class to `suite.registry.CHECKERS`.

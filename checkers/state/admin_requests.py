@@ -15,7 +15,7 @@ metadata, with the creation and the removal of each topic id.
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 
-from fencepost.checkers.core.routing import Consumer, handles
+from fencepost.checkers.core.routing import EventRouter, handles
 from fencepost.checkers.core.rule import ZK
 from fencepost.checkers.state.late_effects import Unanswered
 from fencepost.checkers.state.metadata_view import Election, MetadataView, Removal
@@ -50,7 +50,7 @@ class AdminRequest:
     removed: list[str] = field(default_factory=list)
 
 
-class AdminRequests(Consumer):
+class AdminRequests(EventRouter):
     """The administrators' requests: unclean elections by partition, and deletions by topic.
 
     may_keep_mark: whether the deletion of the topic with this id can still act on its name.

@@ -8,14 +8,14 @@ transactional id. A simulated handler takes no time, so what it does has the tim
 from collections import defaultdict
 from typing import Any, TypeVar
 
-from fencepost.checkers.core.routing import Consumer, handles
+from fencepost.checkers.core.routing import EventRouter, handles
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
 
 R = TypeVar("R", ev.GroupRequest, ev.TxnRequest)
 
 
-class Exchanges(Consumer):
+class Exchanges(EventRouter):
     """Pairs the requests that coordinators receive with their responses.
 
     answered: the request of the last response, which is a `GroupRequest` or a `TxnRequest` like that response.

@@ -13,7 +13,7 @@ from collections.abc import Collection, Hashable, Iterable, Sequence
 from itertools import combinations
 from typing import Generic, NamedTuple, TypeVar
 
-from fencepost.checkers.core.routing import Consumer, handles
+from fencepost.checkers.core.routing import EventRouter, handles
 from fencepost.checkers.state.traffic import Traffic, traffic_hit_by
 from fencepost.checkers.state.voters import VoterSets
 from fencepost.histories import vocabulary as ev
@@ -103,7 +103,7 @@ class FaultEnds(Generic[K]):
         self.replace(key, min(self.until_us[key], time_us), self.kinds[key])
 
 
-class FaultWindows(Consumer):
+class FaultWindows(EventRouter):
     """Follows the faults, the processes and the voters.
 
     A voter that has lost its disk or changed its address counts as permanently down. It is stored under its negated id,

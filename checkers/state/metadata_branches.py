@@ -13,7 +13,7 @@ has forced, and `beyond` the catastrophic ones.
 from dataclasses import dataclass
 
 from fencepost.checkers.core.observations import METADATA_LOG
-from fencepost.checkers.core.routing import Consumer, handles
+from fencepost.checkers.core.routing import EventRouter, handles
 from fencepost.checkers.core.rule import KRAFT
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.header import Header
@@ -29,7 +29,7 @@ class _Batch:
     parent: "_Batch | None"
 
 
-class MetadataBranches(Consumer):
+class MetadataBranches(EventRouter):
     """Follows the metadata log through the forks that a loss of synced data can cause.
 
     has_forked: after a loss of synced metadata, a batch was committed that does not follow the one before it.

@@ -16,7 +16,7 @@ a new branch (see `metadata_branches`) on top of the forgotten ones, and ignores
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
-from fencepost.checkers.core.routing import Consumer, handles
+from fencepost.checkers.core.routing import EventRouter, handles
 from fencepost.checkers.state.metadata_branches import MetadataBranches
 from fencepost.histories.event import Event
 from fencepost.histories.group_partitions import group_partition
@@ -170,7 +170,7 @@ def identity(key: str, topic_id: str) -> str:
     return f"{key}/{topic_id}"
 
 
-class MetadataView(Consumer):
+class MetadataView(EventRouter):
     """The brokers, partitions, elections, topics and settings that are committed so far.
 
     next_offset: the offset after the last applied record.

@@ -14,7 +14,7 @@ may lack records although an ISR lists it: a leader's ISR (`leader.exempt`) or t
 from typing import Any
 
 from fencepost.checkers.core.observations import METADATA_LOG
-from fencepost.checkers.core.routing import Consumer, handles
+from fencepost.checkers.core.routing import EventRouter, handles
 from fencepost.checkers.state.admin_requests import AdminRequests
 from fencepost.checkers.state.bounced_brokers import BouncedBrokers
 from fencepost.checkers.state.loss_causes import LossCauses
@@ -30,7 +30,7 @@ class ContradictoryHistoryError(ValueError):
     """An observation of a log contradicts the earlier observations of that log."""
 
 
-class ReplicaState(Consumer):
+class ReplicaState(EventRouter):
     """The replicas' logs and the leaders of each partition.
 
     view: the committed metadata.

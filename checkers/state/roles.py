@@ -159,7 +159,7 @@ def replicas_after(replicas: Replicas, event: ev.Observation, is_down: Callable[
     return seen
 
 
-class Consumer(NamedTuple):
+class ConsumerInstance(NamedTuple):
     """One consumer object.
 
     owned: partition -> the event in which it was assigned.
@@ -187,7 +187,7 @@ class Consumer(NamedTuple):
     def __str__(self) -> str:
         return f"consumer {self.name} (member {self.member or 'without an id'})"
 
-    def after(self, event: ev.ConsumerState | ev.ConsumerRebalanced) -> "Consumer":
+    def after(self, event: ev.ConsumerState | ev.ConsumerRebalanced) -> "ConsumerInstance":
         member = event.member or self.member
         if isinstance(event, ev.ConsumerState):
             return self._replace(member=member, state=event)
@@ -198,7 +198,7 @@ class Consumer(NamedTuple):
         return self._replace(member=member, owned=owned, rebalanced=event)
 
 
-Consumers = Mapping[str, Consumer]
+Consumers = Mapping[str, ConsumerInstance]
 
 
 def consumers_after(
@@ -207,5 +207,5 @@ def consumers_after(
     """Return, by name, the consumers that exist after an event. One ends when it is closed, or with its process."""
     if isinstance(event, ev.NodeStopped):
         return {name: one for name, one in consumers.items() if one.node != event.node}
-    consumer = consumers.get(event.consumer, Consumer(event.consumer, event.key, event.node)).after(event)
+    consumer = consumers.get(event.consumer, ConsumerInstance(event.consumer, event.key, event.node)).after(event)
     return {name: one for name, one in {**consumers, consumer.name: consumer}.items() if one.status != "closed"}

@@ -14,7 +14,7 @@ So a broker that never asks for a topic's settings may not use the defaults in t
 from collections.abc import Iterable, Mapping
 from typing import Literal, NamedTuple
 
-from fencepost.checkers.core.routing import Consumer, handles
+from fencepost.checkers.core.routing import EventRouter, handles
 from fencepost.checkers.state.event_index import NOW
 from fencepost.checkers.state.metadata_view import MetadataView
 from fencepost.histories import vocabulary as ev
@@ -60,7 +60,7 @@ class _Receipt(NamedTuple):
     versions: tuple[_Version, ...]
 
 
-class BrokerSettings(Consumer):
+class BrokerSettings(EventRouter):
     """Takes each event after the metadata view.
 
     In the queries, `partition` has its topic id (`orders-0/<topic id>`). With `since`, the index of an event, the

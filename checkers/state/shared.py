@@ -12,7 +12,7 @@ the outcome INFO is indeterminate, as in Jepsen.
 from itertools import pairwise
 from typing import NoReturn
 
-from fencepost.checkers.core.routing import Consumer, Handler
+from fencepost.checkers.core.routing import EventRouter, Handler
 from fencepost.checkers.core.rule import KRAFT
 from fencepost.checkers.policy.causes import STARTED_OVER, Cause
 from fencepost.checkers.policy.policy import Policy
@@ -212,7 +212,7 @@ class SharedState:
         calls = [("timeline", self.timeline.handler_for(event))]
         is_fault = event.type == FAULT
         for name in _PARTS:
-            part: Consumer = getattr(self, name)
+            part: EventRouter = getattr(self, name)
             # `consumes` has the names (`f`) of the events that a part wants.
             if name in self._failures or not (event.f in (part.consumes or ()) or (is_fault and part.consumes_faults)):
                 continue

@@ -13,7 +13,7 @@ from collections import deque
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from fencepost.checkers.core.routing import Consumer, handles
+from fencepost.checkers.core.routing import EventRouter, handles
 from fencepost.checkers.state.fault_windows import FOREVER_US, FaultWindows, Needs
 from fencepost.checkers.state.ledger import Ledger
 from fencepost.checkers.state.partition_ledger import PartitionLedger
@@ -33,7 +33,7 @@ class _Write(NamedTuple):
     event: Event
 
 
-class Syncs(Consumer):
+class Syncs(EventRouter):
     """Takes each event after the ledger, and before the fault windows, which must still show the time before it."""
 
     def __init__(

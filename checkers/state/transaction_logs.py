@@ -10,7 +10,7 @@ one that its own leader's log `holds`, which need not be the one written last.
 
 from collections.abc import Iterator, Sequence
 
-from fencepost.checkers.core.routing import Consumer, handles
+from fencepost.checkers.core.routing import EventRouter, handles
 from fencepost.checkers.state.ledger import Ledger
 from fencepost.checkers.state.partition_ledger import PartitionLedger
 from fencepost.checkers.state.replica_logs import LogEntry
@@ -127,7 +127,7 @@ class State(Written):
         return first
 
 
-class TransactionLogs(Consumer):
+class TransactionLogs(EventRouter):
     """Takes each event after the ledger, and none unless the header announces transactions.
 
     appended: by entry.

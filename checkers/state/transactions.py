@@ -11,7 +11,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Generic, NamedTuple, TypeVar
 
 from fencepost.checkers.core.observations import polls_of
-from fencepost.checkers.core.routing import Consumer, handles
+from fencepost.checkers.core.routing import EventRouter, handles
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE, OK, Event
@@ -89,7 +89,7 @@ class FinalReadCommitted(NamedTuple):
         return range(0 if self.stable == self.start else self.stable, self.stable + 1)
 
 
-class Transactions(Consumer):
+class Transactions(EventRouter):
     """Takes no events unless the header announces transactions.
 
     all: the transactions, in the order of their completions.

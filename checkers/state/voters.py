@@ -10,14 +10,14 @@ Otherwise the voters are those in the history's header.
 
 from typing import Any
 
-from fencepost.checkers.core.routing import Consumer, handles
+from fencepost.checkers.core.routing import EventRouter, handles
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.header import Header
 
 VOTERS = "raft-voters"
 
 
-class VoterSets(Consumer):
+class VoterSets(EventRouter):
     """Follows which controllers are the quorum's voters.
 
     known: every node that has ever been a voter.

@@ -1,7 +1,7 @@
 """The base class of the checkers that follow what each consumer owns, from the events of clients."""
 
 from fencepost.checkers.kafka.checker import BaseChecker
-from fencepost.checkers.state.roles import Consumer
+from fencepost.checkers.state.roles import ConsumerInstance
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.header import Header
 
@@ -15,6 +15,6 @@ class ConsumerChecker(BaseChecker):
     def is_wanted(cls, header: Header) -> bool:
         return bool(header.reports_rebalances) or header.is_real_kafka
 
-    def consumers_of(self, group: str) -> list[Consumer]:
+    def consumers_of(self, group: str) -> list[ConsumerInstance]:
         """Return the consumers of a group that exist after the current event."""
         return [consumer for consumer in self.state.timeline.consumers.now.values() if consumer.group == group]

@@ -53,7 +53,7 @@ from fencepost.checkers.policy.causes import (
 )
 from fencepost.checkers.state.group_losses import loss_of_member
 from fencepost.checkers.state.metadata_view import identity
-from fencepost.checkers.state.roles import Consumer
+from fencepost.checkers.state.roles import ConsumerInstance
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.survivors import Survivors, first_expected
 from fencepost.checkers.state.znode_writes import DELETIONS_ZNODE
@@ -364,7 +364,7 @@ class Convergence(ConsumerChecker):
             self.skip(CONVERGES, reason)
         return reason is not None
 
-    def _is_present(self, consumer: Consumer, group: _Group, now_us: int) -> bool:
+    def _is_present(self, consumer: ConsumerInstance, group: _Group, now_us: int) -> bool:
         """Whether the consumer should be a member now. One whose classic JoinGroup may still be open need not."""
         state = consumer.state
         if state is None or consumer.status not in ("subscribed", "joining", "joined"):
@@ -376,7 +376,7 @@ class Convergence(ConsumerChecker):
             return False
         return True
 
-    def _is_noticed(self, partition: str, group: _Group, consumers: list[Consumer], now_us: int) -> bool:
+    def _is_noticed(self, partition: str, group: _Group, consumers: list[ConsumerInstance], now_us: int) -> bool:
         """Return whether the group must know the partition. A coordinator looks for it in the consumer protocol."""
         topic, index = split_partition(partition)
         # The successor of a static member only inherits its partitions.
@@ -393,7 +393,7 @@ class Convergence(ConsumerChecker):
         )
 
     @staticmethod
-    def _target_problem(snapshot: ev.ConsumerGroupChanged, consumers: list[Consumer]) -> str | None:
+    def _target_problem(snapshot: ev.ConsumerGroupChanged, consumers: list[ConsumerInstance]) -> str | None:
         for consumer in consumers:
             if consumer.member not in snapshot.members:
                 return f"{consumer} believes that it has joined, but it is not a member"

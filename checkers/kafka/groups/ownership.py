@@ -27,7 +27,7 @@ from fencepost.checkers.kafka.groups.consumers import ConsumerChecker
 from fencepost.checkers.kafka.groups.rules import DOUBLE_OWNER, LEAVES, SPURIOUS
 from fencepost.checkers.policy.causes import DELETED_TOPIC, NOT_OBSERVED
 from fencepost.checkers.state.group_losses import loss_of_member
-from fencepost.checkers.state.roles import Consumer
+from fencepost.checkers.state.roles import ConsumerInstance
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
@@ -101,12 +101,12 @@ class Ownership(ConsumerChecker):
         if event.of is None and event.error is None:
             self._void_in_group.pop(event.key, None)
 
-    def _is_void(self, consumer: Consumer) -> bool:
+    def _is_void(self, consumer: ConsumerInstance) -> bool:
         return consumer.generation <= max(
             self._void.get((consumer.group, consumer.member), -1), self._void_in_group.get(consumer.group, -1)
         )
 
-    def _is_in_consumer_group(self, consumer: Consumer) -> bool:
+    def _is_in_consumer_group(self, consumer: ConsumerInstance) -> bool:
         return consumer.generation in self._sent.get((consumer.group, consumer.member), ())
 
     @handles()
@@ -141,7 +141,9 @@ class Ownership(ConsumerChecker):
         ids.update(one.topics[topic][0] for one in changes if one.group_epoch >= first_epoch and topic in one.topics)
         return len(ids - {None}) > 1 or self.state.may_be_deleted(topic, earlier.index)
 
-    def _check_gain(self, partition: str, gain: ev.ConsumerRebalanced, consumer: Consumer, other: Consumer) -> None:
+    def _check_gain(
+        self, partition: str, gain: ev.ConsumerRebalanced, consumer: ConsumerInstance, other: ConsumerInstance
+    ) -> None:
         """Check a consumer's gain of a partition that `other` still holds.
 
         If the two are in different generations of a classic group, the check waits for the next rebalance of `other`.
@@ -158,7 +160,7 @@ class Ownership(ConsumerChecker):
             self.skip(DOUBLE_OWNER, NOT_OBSERVED)
 
     def _report_double(
-        self, partition: str, gain: ev.ConsumerRebalanced, owner: Consumer, event: Event, *others: int
+        self, partition: str, gain: ev.ConsumerRebalanced, owner: ConsumerInstance, event: Event, *others: int
     ) -> None:
         message = (
             f"At {seconds(gain.time_us)} consumer {gain.consumer} of group {gain.key} got {partition} in epoch "

@@ -12,7 +12,7 @@ from operator import attrgetter
 from typing import NamedTuple
 
 from fencepost.checkers.core.observations import NEVER
-from fencepost.checkers.core.routing import Consumer
+from fencepost.checkers.core.routing import EventRouter
 from fencepost.checkers.policy.causes import NO_CAUSE, Cause
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
@@ -202,7 +202,7 @@ class Partition:
         return topic_of(self.key)
 
 
-class Reader(Consumer):
+class Reader(EventRouter):
     """Takes events, and returns the partitions at the end.
 
     gaps: why the record is incomplete.

@@ -24,7 +24,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from fencepost.checkers.core.routing import Consumer, Handler, handles
+from fencepost.checkers.core.routing import EventRouter, Handler, handles
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.deadlines import timed_rule
 from fencepost.checkers.state.event_index import NOW
@@ -157,7 +157,7 @@ class Attempts:
         return failed, sum(created_us <= began_us <= until_us for began_us in self.open.values())
 
 
-class LateOperations(Consumer):
+class LateOperations(EventRouter):
     """Collects the late operations.
 
     clients: a process id modulo this number is its client.

@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 
 from fencepost.harness.application.deployment.description import Deployment
-from fencepost.harness.application.effects.expected import Consumer
+from fencepost.harness.application.effects.expected import ServiceInput
 from fencepost.harness.application.effects.places import INTERNAL_TOPIC, is_for_failures
 from fencepost.harness.application.effects.traces import REQUESTS
 from fencepost.histories.event import Event
@@ -11,7 +11,7 @@ from fencepost.histories.partition_names import topic_of
 from fencepost.histories.vocabulary import OWN_CLIENT_ID, AppFetch, AppProduce
 
 
-def consumers_in(events: Sequence[Event], deployment: Deployment) -> list[Consumer]:
+def consumers_in(events: Sequence[Event], deployment: Deployment) -> list[ServiceInput]:
     """Return the services with each source from which they got input. `events` begin after the setup."""
     services = [service.name for service in deployment.instances]
     written = {topic_of(event.key) for event in events if isinstance(event, AppProduce)}
@@ -20,9 +20,9 @@ def consumers_in(events: Sequence[Event], deployment: Deployment) -> list[Consum
         if isinstance(event, AppFetch) and event.client_id != OWN_CLIENT_ID and topic_of(event.key) in written:
             reads.add((services[event.instance], topic_of(event.key)))
     has_pipeline = any(not pipeline.inputs for pipeline in deployment.expected.pipelines)
-    handlers = [Consumer(endpoint.service or "", REQUESTS, has_pipeline) for endpoint in deployment.endpoints[:1]]
+    handlers = [ServiceInput(endpoint.service or "", REQUESTS, has_pipeline) for endpoint in deployment.endpoints[:1]]
     return handlers + [
-        Consumer(service, topic, _is_declared(service, topic, deployment)) for service, topic in sorted(reads)
+        ServiceInput(service, topic, _is_declared(service, topic, deployment)) for service, topic in sorted(reads)
     ]
 
 

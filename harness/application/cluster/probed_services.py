@@ -13,7 +13,7 @@ from fencepost.harness.application.cluster.watch import Status
 from fencepost.harness.application.deployment.course import Course
 from fencepost.harness.application.deployment.feeds import Feed
 from fencepost.harness.application.deployment.unusual import NO_FIELDS, UNPARSABLE
-from fencepost.harness.application.effects.expected import Consumer
+from fencepost.harness.application.effects.expected import ServiceInput
 from fencepost.harness.application.processes.cluster_server import ClusterServer
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.wire.codec.batches import ClientRecord
@@ -67,7 +67,7 @@ class ProbedServices(RunningServices):
 
     def _send(self, probe: Probe) -> bool:
         """Return whether the services are still running after it."""
-        self._stages.begin_stage(Consumer("", probe.records[0][0]), self._stages.dump())
+        self._stages.begin_stage(ServiceInput("", probe.records[0][0]), self._stages.dump())
         for topic, record in probe.records:
             Writer(self._server).write(topic, [record], None)
         sent_us = busy_us = self._server.execution.cluster.now_us

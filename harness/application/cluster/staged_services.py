@@ -7,7 +7,7 @@ from fencepost.harness.application.cluster.tracer import Tracer
 from fencepost.harness.application.cluster.watch import Status
 from fencepost.harness.application.deployment.course import Course
 from fencepost.harness.application.deployment.script import Script
-from fencepost.harness.application.effects.expected import Consumer
+from fencepost.harness.application.effects.expected import ServiceInput
 from fencepost.harness.application.effects.places import Kind
 from fencepost.harness.application.effects.traces import REQUESTS
 from fencepost.harness.application.processes.cluster_server import ClusterServer
@@ -27,7 +27,7 @@ class StagedServices(ScriptedServices):
         watch: ProgressListener,
         tracer: Tracer,
         script: Script,
-        consumers: Sequence[Consumer],
+        consumers: Sequence[ServiceInput],
     ) -> None:
         super().__init__(server, course, watch, tracer, script)
         self._stages = tracer

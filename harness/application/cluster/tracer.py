@@ -11,7 +11,7 @@ from fencepost.harness.application.dependencies.running import RunningDependenci
 from fencepost.harness.application.deployment.course import Course
 from fencepost.harness.application.deployment.run_records import FeedRecord
 from fencepost.harness.application.effects.databases import names_of
-from fencepost.harness.application.effects.expected import Consumer
+from fencepost.harness.application.effects.expected import ServiceInput
 from fencepost.harness.application.effects.files import data_files_in
 from fencepost.harness.application.effects.items import Dump
 from fencepost.harness.application.effects.learning import Control, Stage, Surroundings
@@ -62,7 +62,7 @@ class Tracer:
         #: The places at the last look, if nothing more was to be expected then.
         self._settled: Traces | None = None
         #: Each consumer that was released, with the places at that moment.
-        self._releases: list[tuple[Consumer, Dump]] = []
+        self._releases: list[tuple[ServiceInput, Dump]] = []
         #: By service, the databases that it has used although they are no dependencies.
         self._other_stores: dict[str, set[str]] = {}
         self.begin_waiting()
@@ -79,7 +79,7 @@ class Tracer:
             committed = self._topics.committed(is_final=False)
         return self._topics.dump(committed) | OutsideDump(self._course, self._dependencies, self._directory).places
 
-    def begin_stage(self, consumer: Consumer, dump: Dump | None = None) -> None:
+    def begin_stage(self, consumer: ServiceInput, dump: Dump | None = None) -> None:
         """Take all changes since this dump, or since the start, as the work of one consumer."""
         self._releases.append((consumer, dump or self._before or {}))
 

@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 from fencepost.harness.application.deployment.description import Pipeline
 from fencepost.harness.application.deployment.feeds import Feed
 from fencepost.harness.application.discovery.sample import GivenInput
-from fencepost.harness.application.effects.expected import Consumer, ExpectedEffects
+from fencepost.harness.application.effects.expected import ExpectedEffects, ServiceInput
 from fencepost.harness.application.effects.places import Demands, Kind, kind_of, name_of
 from fencepost.harness.wire.spec import Topic
 
@@ -55,7 +55,7 @@ class Discovery:
     output: list[str] = field(default_factory=list)
 
     @property
-    def work(self) -> list[tuple[Consumer, str]]:
+    def work(self) -> list[tuple[ServiceInput, str]]:
         """Each consumer with each place that shows its work."""
         effects = self.effects or ExpectedEffects()
         pairs = ((consumer, place) for consumer in effects.consumers for place in effects.places_of(consumer))

@@ -4,7 +4,7 @@ from collections.abc import Mapping, Set
 from dataclasses import dataclass, field
 from functools import cached_property
 
-from fencepost.harness.application.effects.expected import Consumer, Effect, ExpectedEffects
+from fencepost.harness.application.effects.expected import Effect, ExpectedEffects, ServiceInput
 from fencepost.harness.application.effects.places import (
     Demand,
     Demands,
@@ -92,7 +92,7 @@ class ConsumerAccounts:
     inputs: by their numbers.
     """
 
-    def __init__(self, run: RunView, consumer: Consumer) -> None:
+    def __init__(self, run: RunView, consumer: ServiceInput) -> None:
         self._run, self._consumer = run, consumer
         self._effects = run.expected.effects_of(consumer)
         self.inputs = {number: InputAccount() for number in run.traces.given(consumer.source)}

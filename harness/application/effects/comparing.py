@@ -17,7 +17,7 @@ from fencepost.checkers.kafka.application.effects import (
     effects_line,
 )
 from fencepost.harness.application.effects.accounts import ConsumerAccounts, RunView
-from fencepost.harness.application.effects.expected import EACH, Consumer, Effect, State, values_in
+from fencepost.harness.application.effects.expected import EACH, Effect, ServiceInput, State, values_in
 from fencepost.harness.application.effects.places import Demand, Kind, kind_of, name_of
 from fencepost.harness.application.effects.traces import Traces
 from fencepost.histories.plurals import count
@@ -92,10 +92,10 @@ class Comparison(RunView):
                 yield self._other_state(state)
 
     @cached_property
-    def _accounts(self) -> dict[Consumer, ConsumerAccounts]:
+    def _accounts(self) -> dict[ServiceInput, ConsumerAccounts]:
         return {consumer: ConsumerAccounts(self, consumer) for consumer in self.expected.consumers}
 
-    def _aside(self, consumer: Consumer) -> dict[int, str]:
+    def _aside(self, consumer: ServiceInput) -> dict[int, str]:
         return self._accounts[consumer].aside
 
     def _pipeline(self, effect: Effect, hashed: Callable[[int], str]) -> FoundPipeline:
@@ -123,7 +123,7 @@ class Comparison(RunView):
         """A repeated call may have an idempotency key, and a repeated log line does no harm."""
         return kind_of(effect.place) not in (Kind.CALLS, Kind.QUERIES, Kind.LOG, Kind.CACHE)
 
-    def _has_same_input(self, consumer: Consumer) -> bool:
+    def _has_same_input(self, consumer: ServiceInput) -> bool:
         usual = self.expected.inputs[consumer.source]
         return not (self.has_odd_input or self._aside(consumer)) and self.traces.given(consumer.source).keys() == set(
             usual

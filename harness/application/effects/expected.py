@@ -13,7 +13,7 @@ from fencepost.harness.application.effects.traces import REQUESTS, Traces
 EACH = "*"
 
 
-class Consumer(NamedTuple):
+class ServiceInput(NamedTuple):
     """The work of one service on one source: a topic, or the HTTP requests.
 
     is_declared: a pipeline of the user's is about it.
@@ -50,7 +50,7 @@ class Effect(NamedTuple):
     is_long_lived: its keys expire, but not within a day.
     """
 
-    consumer: Consumer
+    consumer: ServiceInput
     place: str
     writers: Sequence[str | None]
     earlier: int
@@ -110,7 +110,7 @@ class State(NamedTuple):
     least: the fewest records of a topic.
     """
 
-    consumer: Consumer
+    consumer: ServiceInput
     place: str
     fields: Sequence[str]
     digest: str
@@ -143,10 +143,10 @@ class ExpectedEffects(NamedTuple):
     rejected: the consumers whose input goes only there.
     """
 
-    consumers: Sequence[Consumer] = ()
+    consumers: Sequence[ServiceInput] = ()
     effects: Sequence[Effect] = ()
     states: Sequence[State] = ()
-    unchecked: Sequence[Consumer] = ()
+    unchecked: Sequence[ServiceInput] = ()
     usual_places: Sequence[str] = ()
     inputs: Mapping[str, Sequence[int]] = {}
     input_us: int | None = None
@@ -156,12 +156,12 @@ class ExpectedEffects(NamedTuple):
     names: Mapping[str, str] = {}
     changing: Sequence[str] = ()
     rejecting: Sequence[str] = ()
-    rejected: Sequence[Consumer] = ()
+    rejected: Sequence[ServiceInput] = ()
 
-    def effects_of(self, consumer: Consumer) -> list[Effect]:
+    def effects_of(self, consumer: ServiceInput) -> list[Effect]:
         return [effect for effect in self.effects if effect.consumer == consumer]
 
-    def places_of(self, consumer: Consumer) -> list[str]:
+    def places_of(self, consumer: ServiceInput) -> list[str]:
         traced = [place for effect in self.effects_of(consumer) for place in effect.places]
         return traced + [state.place for state in self.states if state.consumer == consumer]
 
@@ -170,19 +170,19 @@ def effects_from_json(data: Sequence[Any]) -> ExpectedEffects:
     """Return what JSON has turned into lists. Raises TypeError or ValueError for other data."""
     plain = ExpectedEffects(*data)
     return plain._replace(
-        consumers=[Consumer(*fields) for fields in plain.consumers],
+        consumers=[ServiceInput(*fields) for fields in plain.consumers],
         effects=list(map(_effect_from_json, plain.effects)),
-        states=[State(*fields)._replace(consumer=Consumer(*fields[0])) for fields in plain.states],
-        unchecked=[Consumer(*fields) for fields in plain.unchecked],
+        states=[State(*fields)._replace(consumer=ServiceInput(*fields[0])) for fields in plain.states],
+        unchecked=[ServiceInput(*fields) for fields in plain.unchecked],
         doubts=[Doubt(_effect_from_json(effect), question) for effect, question in plain.doubts],
-        rejected=[Consumer(*fields) for fields in plain.rejected],
+        rejected=[ServiceInput(*fields) for fields in plain.rejected],
     )
 
 
 def _effect_from_json(data: Sequence[Any]) -> Effect:
     plain = Effect(*data)
     return plain._replace(
-        consumer=Consumer(*plain.consumer), alternatives=list(map(_effect_from_json, plain.alternatives))
+        consumer=ServiceInput(*plain.consumer), alternatives=list(map(_effect_from_json, plain.alternatives))
     )
 
 

@@ -13,10 +13,10 @@ from typing import NamedTuple
 from fencepost.checkers.kafka.application.effects import both_answers, effects_line
 from fencepost.harness.application.effects.expected import (
     EACH,
-    Consumer,
     Doubt,
     Effect,
     ExpectedEffects,
+    ServiceInput,
     State,
     column_of,
     digest_of,
@@ -48,7 +48,7 @@ _SHORT_NUMBER = re.compile(r"-?\d{1,7}(?:\.\d+)?")
 class Stage(NamedTuple):
     """The places before a consumer was released, and when it had finished."""
 
-    consumer: Consumer
+    consumer: ServiceInput
     before: Traces
     after: Traces
 
@@ -77,7 +77,7 @@ class Control(NamedTuple):
     """
 
     traces: Traces
-    consumers: Sequence[Consumer]
+    consumers: Sequence[ServiceInput]
     services: Mapping[str, Surroundings] = {}
     input_us: int = 0
     passed: frozenset[str] = frozenset()
@@ -100,7 +100,7 @@ class _Learner:
         self._effects: list[Effect] = []
         self._states: list[State] = []
         #: The places that a consumer changes in a way that cannot be predicted, each with the reason.
-        self._unsteady: dict[tuple[Consumer, str], str] = {}
+        self._unsteady: dict[tuple[ServiceInput, str], str] = {}
         #: The places with tokens for which no rule says which inputs they get.
         self._partial: list[Effect] = []
         self._doubts: list[Doubt] = []
@@ -191,7 +191,7 @@ class _Learner:
             self._learn_state(stage, place)
             self._unsteady.pop((effect.consumer, place), None)
 
-    def _learn_alternatives(self, consumer: Consumer) -> None:
+    def _learn_alternatives(self, consumer: ServiceInput) -> None:
         """Join the places that together get each input once. One that is left over must get all, or is a question."""
         partial = [effect for effect in self._partial if effect.consumer == consumer]
         by_reader = {effect.place for effect in partial if is_decided_by_reader(effect, self._both)}
@@ -318,7 +318,7 @@ class _Learner:
 
     # --- questions ----------------------------------------------------------------------------------------------------
 
-    def _is_checked(self, consumer: Consumer, found: ExpectedEffects) -> bool:
+    def _is_checked(self, consumer: ServiceInput, found: ExpectedEffects) -> bool:
         """Return whether a consumer has a lasting effect, and ask about what is unclear."""
         if self._demands.of(consumer.setting) in (Demand.IGNORED, Demand.OPTIONAL):
             return False
@@ -350,7 +350,7 @@ class _Learner:
             self._ask_about_idle(consumer, [*places, *unsteady], around)
         return False
 
-    def _ask_about_idle(self, consumer: Consumer, places: Sequence[str], around: Surroundings) -> None:
+    def _ask_about_idle(self, consumer: ServiceInput, places: Sequence[str], around: Surroundings) -> None:
         if any(self._demands.of(place) is Demand.OPTIONAL for place in places):
             return
         if not (around.stores or any(map(self._demands.counts, places)) or consumer.source == REQUESTS):
@@ -372,7 +372,7 @@ class _Learner:
             parts.append(f"if not, add {effects_line(consumer.setting, Demand.IGNORED)}")
         self._questions.append("; ".join(parts))
 
-    def _ask_about_failing_store(self, consumer: Consumer, places: Sequence[str], around: Surroundings) -> None:
+    def _ask_about_failing_store(self, consumer: ServiceInput, places: Sequence[str], around: Surroundings) -> None:
         """If each input gives an error and the database stays as it was, a file or a topic may only report that."""
         work = list(filter(self._demands.is_work, places))
         may_only_report = all(

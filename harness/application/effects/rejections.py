@@ -9,7 +9,7 @@ from collections.abc import Collection, Sequence
 from typing import NamedTuple
 
 from fencepost.checkers.kafka.application.effects import effects_line
-from fencepost.harness.application.effects.expected import Consumer, ExpectedEffects, digest_of
+from fencepost.harness.application.effects.expected import ExpectedEffects, ServiceInput, digest_of
 from fencepost.harness.application.effects.items import Item, has_garbage, without_tokens
 from fencepost.harness.application.effects.learning import Control, Stage, Surroundings
 from fencepost.harness.application.effects.places import Demand, Demands, Kind, is_for_failures, kind_of
@@ -31,7 +31,7 @@ class Probed(NamedTuple):
     topics: Sequence[str]
 
 
-def unproven(expected: ExpectedEffects, demands: Demands, fed: Collection[str]) -> list[Consumer]:
+def unproven(expected: ExpectedEffects, demands: Demands, fed: Collection[str]) -> list[ServiceInput]:
     """Return the consumers of fed topics of which the user has not said what their work is."""
     return [
         consumer
@@ -43,7 +43,7 @@ def unproven(expected: ExpectedEffects, demands: Demands, fed: Collection[str]) 
 
 
 def with_rejections(
-    expected: ExpectedEffects, consumers: Sequence[Consumer], first: Control, probed: Probed, demands: Demands
+    expected: ExpectedEffects, consumers: Sequence[ServiceInput], first: Control, probed: Probed, demands: Demands
 ) -> ExpectedEffects:
     """Add a question for each of these consumers whose input in the `first` control fared as the probes did."""
     for consumer in consumers:
@@ -82,7 +82,9 @@ def _left_by_probe(place: str, stage: Stage, expected: ExpectedEffects, usual: T
     return new
 
 
-def _sign_of_parsing(consumer: Consumer, first: Control, probed: Probed, fates: Sequence[dict[str, list[Item]]]) -> str:
+def _sign_of_parsing(
+    consumer: ServiceInput, first: Control, probed: Probed, fates: Sequence[dict[str, list[Item]]]
+) -> str:
     around = first.services.get(consumer.service, Surroundings())
     if around.errors:
         return f"it logged: {around.error}" if around.error else "it logs errors"

@@ -33,7 +33,7 @@ from fencepost.harness.application.deployment.course import Outputs
 from fencepost.harness.application.deployment.description import Deployment
 from fencepost.harness.application.deployment.scenarios import Occurrence, PlannedFault
 from fencepost.harness.application.deployment.script import Script
-from fencepost.harness.application.effects.expected import Consumer, ExpectedEffects
+from fencepost.harness.application.effects.expected import ExpectedEffects, ServiceInput
 from fencepost.harness.application.processes.output_tail import without_secrets
 from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
@@ -81,7 +81,7 @@ class Run(NamedTuple):
     only: Sequence[int] = ()
     script: Script | None = None
     effects: ExpectedEffects | None = None
-    staged: Sequence[Consumer] = ()
+    staged: Sequence[ServiceInput] = ()
     reading: Sequence[str] = ()
     removes_dead_members: bool = False
     probes: Sequence[Probe] = ()

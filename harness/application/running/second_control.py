@@ -11,7 +11,7 @@ from pathlib import Path
 from fencepost.harness.application.cluster.probed_services import probes_for
 from fencepost.harness.application.deployment.course import Course
 from fencepost.harness.application.deployment.script import Action, Script, ScriptStep
-from fencepost.harness.application.effects.expected import Consumer, ExpectedEffects
+from fencepost.harness.application.effects.expected import ExpectedEffects, ServiceInput
 from fencepost.harness.application.effects.items import text_of, tokens_in
 from fencepost.harness.application.effects.learning import Control, learn
 from fencepost.harness.application.effects.rejections import Probed, unproven, with_rejections
@@ -104,7 +104,7 @@ def _unfinished(course: Course, which: str) -> str:
 
 
 def _perform(
-    plan: Plan, run: Run, first: Control, staged: Sequence[Consumer], watch: ProgressListener
+    plan: Plan, run: Run, first: Control, staged: Sequence[ServiceInput], watch: ProgressListener
 ) -> ApplicationResult:
     """Its verdict does not count, so a failure needs no confirmation."""
     period_us = max(1, first.input_us // _REQUEST_SPEED) if plan.deployment.endpoints else 1

@@ -2,12 +2,12 @@
 
 import pytest
 
-from fencepost.checkers.core.routing import Consumer, handles
+from fencepost.checkers.core.routing import EventRouter, handles
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAULT, INVOKE, OBSERVE, OK, Event
 
 
-class Example(Consumer):
+class Example(EventRouter):
     def __init__(self) -> None:
         self.calls: list[str] = []
 

@@ -9,7 +9,7 @@ import pytest
 from fencepost.checkers.kafka.application.effects import FoundEffects
 from fencepost.harness.application.effects.comparing import Comparison
 from fencepost.harness.application.effects.databases import location_of, names_of
-from fencepost.harness.application.effects.expected import Consumer, ExpectedEffects, effects_from_json
+from fencepost.harness.application.effects.expected import ExpectedEffects, ServiceInput, effects_from_json
 from fencepost.harness.application.effects.items import GARBAGE, Item, fields_of
 from fencepost.harness.application.effects.learning import Control, Stage, Surroundings, learn
 from fencepost.harness.application.effects.places import Demand, Demands, read_demands
@@ -42,7 +42,7 @@ def demands_of(*texts: str) -> Demands:
 
 
 def learnt(first: Places, second: Places, *demands: str, source: str = "in") -> ExpectedEffects:
-    consumer = Consumer("", source)
+    consumer = ServiceInput("", source)
     stage = Stage(consumer, traces_of({}, source), traces_of(second, source))
     controls = Control(traces_of(first, source), [consumer]), Control(stage.after, [consumer], stages=[stage])
     return effects_from_json(json.loads(json.dumps(learn(*controls, demands_of(*demands)))))

@@ -17,7 +17,7 @@ from fencepost.harness.application.discovery.sample import read_input
 from fencepost.harness.application.effects import files
 from fencepost.harness.application.effects.comparing import Comparison
 from fencepost.harness.application.effects.databases import names_of
-from fencepost.harness.application.effects.expected import Consumer, effects_from_json
+from fencepost.harness.application.effects.expected import ServiceInput, effects_from_json
 from fencepost.harness.application.effects.items import Item, fields_of
 from fencepost.harness.application.effects.learning import Control, Stage, learn
 from fencepost.harness.application.effects.places import Demand, Demands
@@ -27,7 +27,7 @@ from fencepost.harness.application.effects.traces import REQUESTS, Input, Traces
 
 IDS = list(range(100_000_000, 100_000_008))
 UUID = uuid.UUID(int=7 << 100 | 12345, version=4)
-CONSUMER = Consumer("", "in")
+CONSUMER = ServiceInput("", "in")
 Places = dict[str, Iterable[object]]
 
 
