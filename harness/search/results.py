@@ -24,7 +24,7 @@ from fencepost.harness.runtime.text.words import joined
 from fencepost.harness.search.branching.counts import BranchCounts
 from fencepost.harness.search.journal import Journal
 from fencepost.harness.search.outcome import ReasonKind, SeedOutcome
-from fencepost.harness.search.subject import About, Case, Finding, Keeping, Round
+from fencepost.harness.search.subject import About, AnnouncedFailure, Case, Keeping, Round
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.errors import FencepostError
 from fencepost.histories.plurals import count
@@ -69,7 +69,7 @@ class Subject(ABC):
         """Return the case of a seed."""
         return Case()
 
-    def finding_of(self, failure: SeedOutcome) -> Finding | None:
+    def finding_of(self, failure: SeedOutcome) -> AnnouncedFailure | None:
         """Return what is said about a failure at once, or None. Only such a failure can be repeated alone."""
         return None
 

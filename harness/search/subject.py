@@ -50,7 +50,7 @@ class Case(NamedTuple):
     perform: Callable[[Keeping], SeedOutcome] | None = None
 
 
-class Finding(NamedTuple):
+class AnnouncedFailure(NamedTuple):
     """A failure as it is announced. Of those with one cause, only the first is."""
 
     cause: Hashable

@@ -31,7 +31,7 @@ from fencepost.checkers.kafka.application.pipelines import order
 from fencepost.checkers.kafka.application.pipelines.account import Account
 from fencepost.checkers.kafka.application.pipelines.baseline import Comparison
 from fencepost.checkers.kafka.application.pipelines.dead_letters import is_repeated_dead_letter, missing_dead_letter
-from fencepost.checkers.kafka.application.pipelines.findings import Finding, findings_in
+from fencepost.checkers.kafka.application.pipelines.findings import PipelineDamage, findings_in
 from fencepost.checkers.kafka.application.pipelines.found import found_accounts
 from fencepost.checkers.kafka.application.pipelines.members import MixedGroup, mixed_groups
 from fencepost.checkers.kafka.application.pipelines.recovery import Flow, change_in, flows_of
@@ -241,7 +241,7 @@ class Application(Guarantees):
             if is_repeated_dead_letter(self.reader, topic)
         ]
         missing = missing_dead_letter(self.reader, accounts)
-        if isinstance(missing, Finding):
+        if isinstance(missing, PipelineDamage):
             self.found(*missing)
         elif missing is not None and not self.violations:
             self.gap(with_story(missing.question, self.reader, missing.damage))
@@ -290,7 +290,7 @@ class Application(Guarantees):
         """Report a finding, or note it if `--allow` accepts it.
 
         topics: by default that of its partition.
-        is_unexplained: as in a pipeline's `Finding`.
+        is_unexplained: as in a pipeline's `PipelineDamage`.
         teller: has the ids for its story, if those are tokens.
         """
         if damage is None:
@@ -418,7 +418,7 @@ class Application(Guarantees):
                     explained[found.question] = as_question(finding, found, account)
         self.compared(rules.PARTIAL, len(effects.unsure) if effects.pipelines[1:] else 0)
         for partial in partial_requests(progress, end):
-            if isinstance(partial, Finding):
+            if isinstance(partial, PipelineDamage):
                 self.found(*partial, self.reader.by_tokens)
             elif not self.violations:
                 self._ask(partial)
@@ -456,7 +456,7 @@ class Application(Guarantees):
         place = sides.sink if sides.alternatives else sides.pipeline.place
         claim.covers.append(f"{sides.source} to {place} ({count(compared, 'record')})")
 
-    def _weigh(self, finding: Finding, found: FoundPipeline, account: Account) -> None:
+    def _weigh(self, finding: PipelineDamage, found: FoundPipeline, account: Account) -> None:
         """Report a finding in a place that nobody has declared."""
         rule, damage, topics, is_unexplained = finding
         topics = [*topics, *found.places]

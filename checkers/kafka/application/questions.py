@@ -9,7 +9,7 @@ from collections.abc import Iterator
 
 from fencepost.checkers.kafka.application.effects import FoundPipeline, PartialRequest, both_answers, effects_line
 from fencepost.checkers.kafka.application.pipelines.account import Account
-from fencepost.checkers.kafka.application.pipelines.findings import Finding
+from fencepost.checkers.kafka.application.pipelines.findings import PipelineDamage
 from fencepost.checkers.kafka.application.progress import Progress
 from fencepost.checkers.kafka.application.requests import ApplicationReader
 from fencepost.checkers.kafka.application.rules import PARTIAL, SKIPPED
@@ -20,7 +20,7 @@ from fencepost.histories.event import Event
 from fencepost.histories.plurals import count
 
 
-def as_violation(finding: Finding, found: FoundPipeline) -> Damage:
+def as_violation(finding: PipelineDamage, found: FoundPipeline) -> Damage:
     """Return a finding's damage. It offers to accept a loss only where no required or only output has it."""
     blame = finding.damage.blame
     if finding.rule is SKIPPED and found.may_be_optional:
@@ -33,7 +33,7 @@ def as_violation(finding: Finding, found: FoundPipeline) -> Damage:
     return finding.damage._replace(blame=blame)
 
 
-def as_question(finding: Finding, found: FoundPipeline, account: Account) -> str:
+def as_question(finding: PipelineDamage, found: FoundPipeline, account: Account) -> str:
     """Return the question about a finding, with the counts and the story of its first input."""
     damage, sides = finding.damage, account.sides
     parts = [damage.what]
@@ -51,7 +51,7 @@ def with_story(question: str, reader: ApplicationReader, damage: Damage | None) 
     return f"{question}. The first such input: {steps}" if steps else question
 
 
-def partial_requests(progress: Progress, end: Event) -> Iterator[Finding | str]:
+def partial_requests(progress: Progress, end: Event) -> Iterator[PipelineDamage | str]:
     """Yield a finding or a question for the failed requests that have reached the same places."""
     reader = progress.reader
     # A service that cannot write one output of an input may keep or give up its others.
@@ -84,7 +84,7 @@ def partial_requests(progress: Progress, end: Event) -> Iterator[Finding | str]:
         elif reader.facts.has_failed or reader.facts.halted_by is not None:
             continue  # its next process might have finished them
         elif first.is_violation or reader.facts.allows(PARTIAL, *topics):
-            yield Finding(PARTIAL, damage, topics)
+            yield PipelineDamage(PARTIAL, damage, topics)
         else:
             line = effects_line(min(first.doubtful, key=lambda place: place not in first.reached), "optional")
             question = (

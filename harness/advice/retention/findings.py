@@ -21,7 +21,7 @@ class Harm(StrEnum):
 
 
 @dataclass(frozen=True, slots=True)
-class Finding:
+class RetentionRisk:
     """A harm with its sentence."""
 
     harm: Harm

@@ -19,7 +19,7 @@ from fencepost.harness.advice.names import SHORT_NAME, some_topics
 from fencepost.harness.advice.results.outcome import UNTIL_REPAIRED_US, DataLoss, FailureOutcome
 from fencepost.harness.advice.results.rows import EXPIRED_RECORDS, FULL_DISK
 from fencepost.harness.advice.results.table import RowResult, Table
-from fencepost.harness.advice.retention.findings import Finding, Harm
+from fencepost.harness.advice.retention.findings import Harm, RetentionRisk
 from fencepost.harness.advice.retention.fitting import Limits, Load, fitting_limits
 from fencepost.harness.advice.retention.policies import POLICY, SIZE, TIME, Policy, names_of, number_of, stated_words
 from fencepost.harness.advice.retention.purposes import purpose_findings
@@ -53,7 +53,7 @@ class RetentionOptions:
 class Outlook:
     """What retention will do to the cluster. The findings are sorted by their harm."""
 
-    findings: Sequence[Finding] = ()
+    findings: Sequence[RetentionRisk] = ()
     #: The policies of all topics, once for each way in which brokers are configured.
     variants: Sequence[Sequence[Policy]] = field(default=(), repr=False)
     volumes: Sequence[BrokerVolumes] = ()
@@ -70,7 +70,7 @@ class Outlook:
         """Those of all variants."""
         return [policy for variant in self.variants for policy in variant]
 
-    def having(self, *harms: Harm) -> list[Finding]:
+    def having(self, *harms: Harm) -> list[RetentionRisk]:
         """The findings with one of these harms."""
         return [finding for finding in self.findings if finding.harm in harms]
 
@@ -109,7 +109,7 @@ class Outlook:
             if all(Space(policies, self.volumes, number).fits for policies, number in planned):
                 return self
             shortage = "with more replicas, retention keeps more than the disks hold"
-            findings.append(Finding(Harm.WARNING, f"first add space: {shortage}", shortage=shortage))
+            findings.append(RetentionRisk(Harm.WARNING, f"first add space: {shortage}", shortage=shortage))
         if (limits := fitting_limits([*self._loads(), *planned], self.volumes)) is not None:
             findings = [_with_limits(finding, limits) if finding.shortage else finding for finding in findings]
         return replace(self, findings=findings)
@@ -158,7 +158,7 @@ class Outlook:
         return f"a consumer that is away loses {records}its offsets after {time_words(offsets_ms)}"
 
 
-def _with_limits(finding: Finding, limits: Limits) -> Finding:
+def _with_limits(finding: RetentionRisk, limits: Limits) -> RetentionRisk:
     verb = "first set" if finding.harm is Harm.WARNING else "Set"
     text = f"{verb} {limits.words}, or add space: {finding.shortage}"
     return replace(
@@ -187,14 +187,14 @@ def outlook_of(description: Description, options: RetentionOptions) -> Outlook:
     ]
     distinct = {frozenset(values_of(one.values()).items()): one for one in reversed(settings)}
     variants = [list(_policies(description, options, one)) for one in distinct.values()]
-    findings: list[Finding] = []
+    findings: list[RetentionRisk] = []
     for policies in variants:
         space = Space(_on_disks(policies), volumes, brokers)
         findings += (*purpose_findings(policies), *space.findings(), *_without_effect(policies))
     findings += _of_undescribed(description, settings[0])
     if description.topics:
         findings += (
-            Finding(Harm.MAY_DELETE, f"Check {_PERMANENT} {one.topic.name}: no described topic has that name")
+            RetentionRisk(Harm.MAY_DELETE, f"Check {_PERMANENT} {one.topic.name}: no described topic has that name")
             for one in variants[0]
             if one.topic.origin == _PERMANENT
         )
@@ -229,13 +229,13 @@ def _policies(description: Description, options: RetentionOptions, brokers: dict
             yield Policy(DescribedTopic(name, origin=_PERMANENT), own, brokers, Purpose.PERMANENT)
 
 
-def _of_undescribed(description: Description, brokers: dict[str, Property]) -> Iterator[Finding]:
+def _of_undescribed(description: Description, brokers: dict[str, Property]) -> Iterator[RetentionRisk]:
     """Warn of stores whose settings are not known. One that a client uses first gets the brokers' defaults."""
     described, defaults = {topic.name for topic in description.topics}, Policy(DescribedTopic(""), {}, brokers)
     names = list(dict.fromkeys(store.topic for store in description.stores if store.topic not in described))
     if names and (time_ms := defaults.limit(TIME)) is not None:
         text = f"{some_topics(names)} must last, but the brokers' default retention is {time_words(time_ms)}"
-        yield Finding(
+        yield RetentionRisk(
             Harm.WARNING,
             f"{text}; give the output of kafka-topics --describe to check",
             tuple(map(DescribedTopic, names)),
@@ -246,27 +246,27 @@ def _matches(topic: DescribedTopic, patterns: Sequence[str]) -> bool:
     return bool(topic.name) and any(fnmatchcase(topic.name, pattern) for pattern in patterns)
 
 
-def _without_effect(policies: Sequence[Policy]) -> Iterator[Finding]:
+def _without_effect(policies: Sequence[Policy]) -> Iterator[RetentionRisk]:
     """Yield the settings of retention that do not do what they seem to."""
     if not policies:
         return
     cleaner = policies[0].brokers.get("log.cleaner.enable")
     if cleaner and cleaner.value.lower() == "false":
         text = f"Remove {stated_words(cleaner)}: without compaction, __consumer_offsets grows until the disks are full"
-        yield Finding(Harm.MAY_FILL, text)
+        yield RetentionRisk(Harm.MAY_FILL, text)
     first, *hidden = policies[0].inherited(TIME)
     if hidden[1:] and number_of(first) != number_of(hidden[0]):
-        yield Finding(Harm.WARNING, f"{stated_words(first)} overrides {hidden[0].name}={hidden[0].value}")
+        yield RetentionRisk(Harm.WARNING, f"{stated_words(first)} overrides {hidden[0].name}={hidden[0].value}")
     misnamed = (item for one in policies for name, item in one.own.items() if name not in OF_RETENTION)
     if item := next((item for item in misnamed if item.name.startswith(("log.", "retention", "cleanup"))), None):
-        yield Finding(Harm.UNFIT, f"Rename {item.name} ({item.origin}): topics have {TIME}, {SIZE} and {POLICY}")
+        yield RetentionRisk(Harm.UNFIT, f"Rename {item.name} ({item.origin}): topics have {TIME}, {SIZE} and {POLICY}")
     plain = [one for one in policies if one.purpose is None and one.topic.name not in KAFKAS_TOPICS]
     if unlimited := [one for one in plain if one.compacts and not one.deletes and _expects_deletion(one)]:
         text = f"with {stated_words(unlimited[0].setting(POLICY))}, no retention applies to {names_of(unlimited)}"
-        yield Finding(Harm.WARNING, f"{text}; new keys fill the disks", tuple(one.topic for one in unlimited))
+        yield RetentionRisk(Harm.WARNING, f"{text}; new keys fill the disks", tuple(one.topic for one in unlimited))
     if cut := [one for one in plain if one.limit(TIME) is None and one.limit(SIZE) and not one.is_overridden(SIZE)]:
         text = f"{stated_words(cut[0].setting(SIZE))} deletes records of {names_of(cut)}, although time does not"
-        yield Finding(Harm.WARNING, text, tuple(one.topic for one in cut))
+        yield RetentionRisk(Harm.WARNING, text, tuple(one.topic for one in cut))
 
 
 def _expects_deletion(policy: Policy) -> bool:

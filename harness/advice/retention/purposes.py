@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from enum import Enum, auto
 
 from fencepost.harness.advice.cluster_files.described.stores import Purpose
-from fencepost.harness.advice.retention.findings import Finding, Harm
+from fencepost.harness.advice.retention.findings import Harm, RetentionRisk
 from fencepost.harness.advice.retention.policies import POLICY, SIZE, TIME, Policy, names_of, stated_words
 from fencepost.harness.advice.retention.units import size_words, time_words
 from fencepost.harness.runtime.text.words import joined
@@ -50,7 +50,7 @@ _REQUIREMENTS = {
 _Settings = tuple[tuple[str, str], ...]
 
 
-def purpose_findings(policies: Sequence[Policy]) -> Iterator[Finding]:
+def purpose_findings(policies: Sequence[Policy]) -> Iterator[RetentionRisk]:
     """Yield what the stores lack. Those with the same requirement and the same remedy share a finding."""
     alike: dict[tuple[_Requirement, _Settings, bool], list[Policy]] = {}
     for policy in policies:
@@ -62,7 +62,7 @@ def purpose_findings(policies: Sequence[Policy]) -> Iterator[Finding]:
         if required.has_one_partition and policy.partitions > 1:
             text = f"Recreate {names_of([policy])} with 1 partition ({policy.topic.origin})"
             reason = f"{policy.purpose.value} must be in one order (source: {required.source})"
-            yield Finding(Harm.UNFIT, f"{text}: {reason}", (policy.topic,), source=required.source)
+            yield RetentionRisk(Harm.UNFIT, f"{text}: {reason}", (policy.topic,), source=required.source)
     for (required, settings, loses), own in alike.items():
         first = own[0]
         held = joined(dict.fromkeys(one.purpose.value for one in own if one.purpose))
@@ -70,14 +70,14 @@ def purpose_findings(policies: Sequence[Policy]) -> Iterator[Finding]:
         values = joined(f"{name}={value}" for name, value in settings)
         text = f"Set {values} for {names_of(own)}: {reason} {held} (source: {required.source})"
         topics = tuple(one.topic for one in own)
-        yield Finding(Harm.DELETES if loses else Harm.UNFIT, text, topics, settings, required.source)
+        yield RetentionRisk(Harm.DELETES if loses else Harm.UNFIT, text, topics, settings, required.source)
     yield from _of_remote_metadata(policies)
     if compacted := [one for one in policies if one.purpose is Purpose.PERMANENT and one.compacts]:
         text = f"compaction keeps only the last record of each key in {names_of(compacted)}"
-        yield Finding(Harm.WARNING, text, tuple(one.topic for one in compacted))
+        yield RetentionRisk(Harm.WARNING, text, tuple(one.topic for one in compacted))
 
 
-def _of_remote_metadata(policies: Sequence[Policy]) -> Iterator[Finding]:
+def _of_remote_metadata(policies: Sequence[Policy]) -> Iterator[RetentionRisk]:
     """The record of a segment in tiered storage must outlast that segment."""
     for metadata in policies:
         if metadata.topic.name != REMOTE_METADATA_TOPIC or (kept_ms := metadata.limit(TIME)) is None:
@@ -86,7 +86,7 @@ def _of_remote_metadata(policies: Sequence[Policy]) -> Iterator[Finding]:
             settings = ((TIME, "-1"),)
             reason = f"{_loss(metadata, settings)} the records that locate the remote segments of {names_of(longer)}"
             text = f"Set {TIME}=-1 for {REMOTE_METADATA_TOPIC}: {reason}"
-            yield Finding(
+            yield RetentionRisk(
                 Harm.DELETES, text, (metadata.topic,), settings, "Kafka's TopicBasedRemoteLogMetadataManagerConfig"
             )
 

@@ -9,7 +9,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 
 from fencepost.harness.advice.cluster_files.described.volumes import BrokerVolumes
-from fencepost.harness.advice.retention.findings import Finding, Harm
+from fencepost.harness.advice.retention.findings import Harm, RetentionRisk
 from fencepost.harness.advice.retention.policies import SEGMENT, SIZE, TIME, Policy, names_of, stated_words
 from fencepost.harness.advice.retention.units import size_words, time_words
 
@@ -107,7 +107,7 @@ class Space:
         """Whether each broker has room for the limits and the open segments of its replicas."""
         return not any(broker.overflows() for broker in self._sized)
 
-    def overflow(self) -> Finding | None:
+    def overflow(self) -> RetentionRisk | None:
         """Say that the limits of the topics exceed the volumes, if they do."""
         full = [one for one in self._sized if one.overflows()]
         if not full:
@@ -137,17 +137,17 @@ class Space:
                 f"{stated_words(largest.setting(SIZE))} counts for each partition. A broker keeps {size_words(kept)} "
                 f"({size_words(worst.held_bytes)} with open segments) on {volume}, {effect}"
             )
-        return Finding(harm, f"Add space: {shortage}", (largest.topic,), shortage=shortage)
+        return RetentionRisk(harm, f"Add space: {shortage}", (largest.topic,), shortage=shortage)
 
-    def findings(self) -> Iterator[Finding]:
+    def findings(self) -> Iterator[RetentionRisk]:
         """Yield what the known sizes show."""
         for one in self._volumes:
             if not one.sizes_bytes:
-                yield Finding(Harm.MAY_FILL, f"Give --volume-size: the size in {one.origin} cannot be read")
+                yield RetentionRisk(Harm.MAY_FILL, f"Give --volume-size: the size in {one.origin} cannot be read")
         if full := sorted((one for one in self._volumes if one.used >= _NEARLY_FULL), key=lambda one: -one.used):
             others = f", and {len(full) - 1} more are above {_NEARLY_FULL:.0%}" if full[1:] else ""
             text = f"Add space or lower the retention: broker {full[0].broker_id} is {full[0].used:.0%} full{others}"
-            yield Finding(Harm.MAY_FILL if others else Harm.WARNING, text)
+            yield RetentionRisk(Harm.MAY_FILL if others else Harm.WARNING, text)
         if overflow := self.overflow():
             yield overflow
         else:
@@ -162,7 +162,7 @@ class Space:
             if (policy.deletes or not policy.compacts) and not peak_bytes(policy)
         ]
 
-    def _endless(self) -> Iterator[Finding]:
+    def _endless(self) -> Iterator[RetentionRisk]:
         """A topic without any limit fills the disks at any rate. That is its user's choice if it is meant to last."""
         endless = [one for one in self._unbounded() if one[0].limit(TIME, on_brokers=True) is None]
         endless = [one for one in endless if one[0].purpose is None] or endless
@@ -179,11 +179,11 @@ class Space:
         topics = tuple(one.topic for one in policies)
         if policy.purpose is None and broker.size_bytes:
             shortage = f"{text}; if that is meant, give --permanent"
-            yield Finding(Harm.MAY_FILL, f"Set {SIZE}: {shortage}", topics, shortage=shortage)
+            yield RetentionRisk(Harm.MAY_FILL, f"Set {SIZE}: {shortage}", topics, shortage=shortage)
         else:
-            yield Finding(Harm.WARNING, text, topics)
+            yield RetentionRisk(Harm.WARNING, text, topics)
 
-    def _by_rate(self) -> Iterator[Finding]:
+    def _by_rate(self) -> Iterator[RetentionRisk]:
         rates = [
             (_filling_rate(policy, number, broker.size_bytes - broker.peak_bytes), policy, broker.volumes)
             for policy, number, broker in self._unbounded()
@@ -198,7 +198,7 @@ class Space:
                 f"{size_words(rate)}/s of writes to {topic} can fill the disks of {_volume_words(volumes)}; "
                 f"no {SIZE} limits {whom}"
             )
-            yield Finding(Harm.WARNING, text, (policy.topic,))
+            yield RetentionRisk(Harm.WARNING, text, (policy.topic,))
 
     def store_outage(self) -> str:
         """Say how long the disks last if tiered storage is down, or what is missing to know that."""

@@ -20,7 +20,7 @@ from fencepost.harness.application.sweep.planner import SweepPlanner
 from fencepost.harness.search import subject
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign
-from fencepost.harness.search.subject import About, Finding, Round
+from fencepost.harness.search.subject import About, AnnouncedFailure, Round
 from fencepost.histories.errors import InputError
 from fencepost.histories.suggestions import did_you_mean
 
@@ -68,9 +68,9 @@ class Sweep(ApplicationSubject):
         if letters := quick.within_budget(second, (), quick.DEAD_LETTER_BUDGET):
             yield self._round("dead letters", [quick.shortened(case, self.plan) for case in letters])
 
-    def finding_of(self, failure: SeedOutcome) -> Finding:
+    def finding_of(self, failure: SeedOutcome) -> AnnouncedFailure:
         cell = Cell(self._cases[failure.name], failure)
-        return Finding(cause_of(cell), f"{failure.name} has failed. When {cell.what}: {cell.reason}")
+        return AnnouncedFailure(cause_of(cell), f"{failure.name} has failed. When {cell.what}: {cell.reason}")
 
     def grid(self, campaign: Campaign) -> Grid:
         """Return the cases so far with their outcomes."""

@@ -11,7 +11,7 @@ from fencepost.harness.runtime.pool import NotYet, TaskResult
 from fencepost.harness.search.campaign import run_campaign
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign, CampaignConfig, Subject
-from fencepost.harness.search.subject import About, Case, Finding, Round
+from fencepost.harness.search.subject import About, AnnouncedFailure, Case, Round
 
 
 @dataclass
@@ -33,8 +33,8 @@ class Scripted(Subject):
     def rounds(self, campaign: Campaign) -> Iterator[Round]:
         yield Round.of("cases", [Case(name, print) for name in self.runs])
 
-    def finding_of(self, failure: SeedOutcome) -> Finding:
-        return Finding(failure.name[0], failure.name)
+    def finding_of(self, failure: SeedOutcome) -> AnnouncedFailure:
+        return AnnouncedFailure(failure.name[0], failure.name)
 
     def run(self, items: Iterator[Any], deadline: float | None = None) -> Iterator[TaskResult]:
         for first in items:

@@ -18,7 +18,7 @@ from fencepost.checkers.core.outcomes import Outcome
 from fencepost.checkers.kafka.application.groups import Standing
 from fencepost.checkers.kafka.application.pipelines.account import Account
 from fencepost.checkers.kafka.application.pipelines.blame import crash_after_commit
-from fencepost.checkers.kafka.application.pipelines.findings import Finding
+from fencepost.checkers.kafka.application.pipelines.findings import PipelineDamage
 from fencepost.checkers.kafka.application.pipelines.sides import IDS, incomplete_output, other_outputs, stored_in
 from fencepost.checkers.kafka.application.rules import KEY_ORDER, REPEATED, SAME_OUTPUT, SKIPPED
 from fencepost.checkers.kafka.guarantees.damage import NAMED_RECORDS, Damage, Party
@@ -111,7 +111,7 @@ class Comparison:
             for one in stored_in(self._reader, [topic])
         ]
 
-    def findings(self) -> Iterator[Finding]:
+    def findings(self) -> Iterator[PipelineDamage]:
         """Yield the differences from the baseline. A run without faults has none."""
         facts = self._reader.facts
         if facts.baseline is None:
@@ -125,7 +125,7 @@ class Comparison:
             else:
                 yield from self._compare_records(topic, pairs, expected)
 
-    def _compare_other_keys(self, topic: str, pairs: list[_Pair], expected: list[_Pair]) -> Iterator[Finding]:
+    def _compare_other_keys(self, topic: str, pairs: list[_Pair], expected: list[_Pair]) -> Iterator[PipelineDamage]:
         """Compare what an unusual input cannot rightly change. It is written in addition to the usual input."""
         facts = self._reader.facts
         keys = {key for key, _ in (*pairs, *expected)}.difference(filter(None, facts.unusual_keys))
@@ -146,7 +146,7 @@ class Comparison:
             )
         return self._is_done and self._is_sure
 
-    def _compare_last_values(self, topic: str, pairs: list[_Pair], expected: list[_Pair]) -> Iterator[Finding]:
+    def _compare_last_values(self, topic: str, pairs: list[_Pair], expected: list[_Pair]) -> Iterator[PipelineDamage]:
         last, wanted = dict(pairs), dict(expected)
         if None in wanted:
             self.gaps.append(
@@ -155,9 +155,9 @@ class Comparison:
         wrong = [key for key in {**wanted, **last} if key is not None and last.get(key) != wanted.get(key)]
         if wrong and self._has_finished():
             what = f"In {topic}, the last value of {count(len(wrong), 'key')} differs from that"
-            yield Finding(SAME_OUTPUT, self._changed(what, topic, wrong, expected), [topic])
+            yield PipelineDamage(SAME_OUTPUT, self._changed(what, topic, wrong, expected), [topic])
 
-    def _compare_records(self, topic: str, pairs: list[_Pair], expected: list[_Pair]) -> Iterator[Finding]:
+    def _compare_records(self, topic: str, pairs: list[_Pair], expected: list[_Pair]) -> Iterator[PipelineDamage]:
         have = Counter(pairs)
         want = Counter(expected)
         topics = [*self._sources, topic]
@@ -165,19 +165,21 @@ class Comparison:
         new = [pair for pair in extra.elements() if pair not in want]
         if new:
             what = f"{topic} has {count(len(new), 'record')} with a key and a value that are not in the output"
-            yield Finding(SAME_OUTPUT, self._changed(what, topic, [key for key, _ in new], expected), topics)
+            yield PipelineDamage(SAME_OUTPUT, self._changed(what, topic, [key for key, _ in new], expected), topics)
         # Each new record may be a changed form of a missing one.
         if missing.total() > len(new) and self._has_finished():
             what = f"{topic} lacks {count(missing.total(), 'record')} of the output"
-            yield Finding(SKIPPED, self._damage(what, [key for key, _ in missing]), topics)
+            yield PipelineDamage(SKIPPED, self._damage(what, [key for key, _ in missing]), topics)
         if extra.total() > len(new):
             what = f"{topic} has {count(extra.total() - len(new), 'record')} more often than the output"
             damage = self._damage(what, [key for key, value in extra if (key, value) in want])
-            yield Finding(REPEATED, damage, topics, not self._account.failures.came_between(None, self._account.end))
+            yield PipelineDamage(
+                REPEATED, damage, topics, not self._account.failures.came_between(None, self._account.end)
+            )
         keys = _reordered_keys([pair for pair in expected if pair not in missing], pairs)
         if keys:
             what = f"In {topic}, the records of {count(len(keys), 'key')} are reordered, compared with the output"
-            yield Finding(KEY_ORDER, self._damage(what, keys), topics)
+            yield PipelineDamage(KEY_ORDER, self._damage(what, keys), topics)
 
     def _changed(self, what: str, topic: str, keys: Sequence[str | None], expected: list[_Pair]) -> Damage:
         """Describe other values, with the first record that the baseline lacks, or else has less often."""

@@ -14,7 +14,7 @@ from typing import NamedTuple
 from fencepost.checkers.core.outcomes import Outcome
 from fencepost.checkers.kafka.application.effects import effects_line
 from fencepost.checkers.kafka.application.pipelines.account import Account
-from fencepost.checkers.kafka.application.pipelines.findings import Finding, damage_to
+from fencepost.checkers.kafka.application.pipelines.findings import PipelineDamage, damage_to
 from fencepost.checkers.kafka.application.requests import ApplicationReader
 from fencepost.checkers.kafka.application.rules import SKIPPED
 from fencepost.checkers.kafka.guarantees.damage import NO_BLAME, Damage, Party
@@ -27,7 +27,7 @@ class OpenFate(NamedTuple):
     damage: Damage | None = None
 
 
-def missing_dead_letter(reader: ApplicationReader, accounts: Sequence[Account]) -> Finding | OpenFate | None:
+def missing_dead_letter(reader: ApplicationReader, accounts: Sequence[Account]) -> PipelineDamage | OpenFate | None:
     """Return the finding if the unusual input was passed without its dead letter, or a gap if its fate is open."""
     if not reader.facts.dead_letter:
         return None
@@ -63,7 +63,7 @@ def missing_dead_letter(reader: ApplicationReader, accounts: Sequence[Account]) 
                 "Wait for the acknowledgement of a dead letter before you commit",
             )
             damage = damage_to(account, [entry], "skipped", blame, attempts[-1:])
-            return Finding(SKIPPED, damage, [*account.sides.pipeline.sources, topic])
+            return PipelineDamage(SKIPPED, damage, [*account.sides.pipeline.sources, topic])
     if reader.facts.allows(SKIPPED, topic):
         return None
     return OpenFate(

@@ -28,7 +28,7 @@ from fencepost.histories.plurals import count
 from fencepost.histories.vocabulary import AppFetch
 
 
-class Finding(NamedTuple):
+class PipelineDamage(NamedTuple):
     """Damage that a pipeline has done, with the rule that it breaks.
 
     topics: an allowance for one of them accepts it.
@@ -41,7 +41,7 @@ class Finding(NamedTuple):
     is_unexplained: bool = False
 
 
-def findings_in(account: Account, mixed_groups: Sequence[MixedGroup] = ()) -> Iterator[Finding]:
+def findings_in(account: Account, mixed_groups: Sequence[MixedGroup] = ()) -> Iterator[PipelineDamage]:
     """Yield the skipped, aborted and repeated inputs."""
     sides, pipeline = account.sides, account.sides.pipeline
     allowed = [one for one in account.having(Outcome.DROPPED) if one.is_unexplained]
@@ -57,10 +57,12 @@ def findings_in(account: Account, mixed_groups: Sequence[MixedGroup] = ()) -> It
         if sides.keeps_last:
             words = _why_stale(account, skipped[0], words)
         words = next((group.blame for group in mixed_groups if group.explains(account)), words)
-        yield Finding(SKIPPED, damage_to(account, skipped, "skipped", words, events), pipeline.sources + pipeline.sinks)
+        yield PipelineDamage(
+            SKIPPED, damage_to(account, skipped, "skipped", words, events), pipeline.sources + pipeline.sinks
+        )
     if overdue := account.overdue:
         damage = damage_to(account, overdue, "made no progress with", ONLY_AT_THE_STOP, (), " within the time limit")
-        yield Finding(
+        yield PipelineDamage(
             CONSUMER_PROGRESS if pipeline.sources else PRODUCER_PROGRESS, damage, pipeline.sources + pipeline.sinks
         )
     if early := share_groups.accepts_of(account).early:
@@ -69,14 +71,14 @@ def findings_in(account: Account, mixed_groups: Sequence[MixedGroup] = ()) -> It
         damage = damage_to(
             account, [one for one, _ in early], "accepted", words, events, " before the output was durable"
         )
-        yield Finding(EARLY_ACCEPT, damage, pipeline.sources + pipeline.sinks)
+        yield PipelineDamage(EARLY_ACCEPT, damage, pipeline.sources + pipeline.sinks)
     if sides.aborted and account.is_traced:
-        yield Finding(ABORTED, _processed_aborted(account), pipeline.sources)
+        yield PipelineDamage(ABORTED, _processed_aborted(account), pipeline.sources)
     alike: dict[tuple[str, bool], list[Entry]] = {}
     for entry in account.having(Outcome.REPEATED):
         alike.setdefault((entry.topic, entry.is_unexplained), []).append(entry)
     for (topic, is_unexplained), entries in alike.items():
-        yield Finding(REPEATED, _repeated(account, entries), [*pipeline.sources, topic], is_unexplained)
+        yield PipelineDamage(REPEATED, _repeated(account, entries), [*pipeline.sources, topic], is_unexplained)
 
 
 def _lost_with_group(account: Account, record: Stored | None) -> tuple[Blame, tuple[int, ...]] | None:

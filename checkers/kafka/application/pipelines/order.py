@@ -11,7 +11,7 @@ from fencepost.checkers.core.notes import Note, NoteKind
 from fencepost.checkers.core.observations import NEVER
 from fencepost.checkers.kafka.application.pipelines import blame
 from fencepost.checkers.kafka.application.pipelines.account import Account, Entry
-from fencepost.checkers.kafka.application.pipelines.findings import Finding, damage_to
+from fencepost.checkers.kafka.application.pipelines.findings import PipelineDamage, damage_to
 from fencepost.checkers.kafka.application.pipelines.sides import Sides, stored_in, stored_topic
 from fencepost.checkers.kafka.application.rules import KEY_ORDER
 from fencepost.checkers.kafka.guarantees.damage import NAMED_RECORDS, Damage, Party, reference
@@ -23,7 +23,7 @@ from fencepost.histories.plurals import count
 _CREATION_US = 100_000
 
 
-def reordered(account: Account) -> Iterator[Finding]:
+def reordered(account: Account) -> Iterator[PipelineDamage]:
     """Yield the inputs whose outputs have overtaken others, and the keys that are spread over partitions."""
     sides, pipeline = account.sides, account.sides.pipeline
     for topic, found in _overtaking(account).items():
@@ -35,10 +35,10 @@ def reordered(account: Account) -> Iterator[Finding]:
         words = blame.reordered(sides.reader, early, passed)._replace(lead=lead)
         events = [*early.send.events, *passed.send.events]
         damage = damage_to(account, [entry for entry, *_ in found], "reordered", words, events)
-        yield Finding(KEY_ORDER, damage, [*pipeline.sources, topic])
+        yield PipelineDamage(KEY_ORDER, damage, [*pipeline.sources, topic])
     for topic in pipeline.sinks:
         if topic not in pipeline.dead_letters and (pairs := _spread_keys(sides, topic)):
-            yield Finding(KEY_ORDER, _spread(account, topic, pairs), [*pipeline.sources, topic])
+            yield PipelineDamage(KEY_ORDER, _spread(account, topic, pairs), [*pipeline.sources, topic])
 
 
 def keyless_notes(account: Account) -> list[str]:

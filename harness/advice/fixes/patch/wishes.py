@@ -27,7 +27,7 @@ from fencepost.harness.advice.cluster_files.described.slots import Slot
 from fencepost.harness.advice.cluster_files.described.topics import DescribedTopic
 from fencepost.harness.advice.cluster_files.syntax.positions import position_of
 from fencepost.harness.advice.names import some
-from fencepost.harness.advice.retention.findings import Finding
+from fencepost.harness.advice.retention.findings import RetentionRisk
 from fencepost.harness.simulation.spec import config_of
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
 from fencepost.model.configuration.cluster.precedence import ELR, MIN_ISR, REPLICATION, TRANSACTIONS_MIN_ISR, UNCLEAN
@@ -95,7 +95,7 @@ def wishes(change: SettingChange, subject: AdviceSubject, given: Given) -> list[
     return [*_of_nodes(change, subject, given), *_of_topics(change, [*topics, *offsets])]
 
 
-def retention_wishes(finding: Finding) -> Iterator[Wish]:
+def retention_wishes(finding: RetentionRisk) -> Iterator[Wish]:
     """Yield the places for the settings that remove a finding."""
     if finding.shortage:
         return
