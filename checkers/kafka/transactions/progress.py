@@ -79,7 +79,7 @@ CLEANUP_INTERVAL: TimingName = "transaction_abort_interval_us"
 _KAFKAS_CLEANUP_INTERVAL_US = 10_000_000
 
 
-class _Failure(NamedTuple):
+class _FailedTransaction(NamedTuple):
     """A late operation that has not succeeded."""
 
     invocation: Event
@@ -168,7 +168,7 @@ class TransactionProgress(AfterFaults):
         super().__init__(header, state)
         self._late: dict[int | None, Event] = {}
         #: transactional id -> its late failures since its last late commit. `_committed` has the ids with one.
-        self._failures: dict[str, list[_Failure]] = {}
+        self._failures: dict[str, list[_FailedTransaction]] = {}
         self._committed: set[str] = set()
 
     def is_due(self, event: Event) -> bool:
@@ -195,7 +195,7 @@ class TransactionProgress(AfterFaults):
             if is_own or (not self.is_real and event.error in STATE_ERRORS):
                 return
             if self.is_real or not self.lacks_topic(ENDS, invocation, event):
-                self._failures.setdefault(key, []).append(_Failure(invocation, event))
+                self._failures.setdefault(key, []).append(_FailedTransaction(invocation, event))
         elif isinstance(event, ev.Txn) and event.sends:
             self._committed.add(key)
             self._failures.pop(key, None)
@@ -217,13 +217,13 @@ class TransactionProgress(AfterFaults):
                 self._check_hanging(partition, final, heal)
         return super().finish() if self._committed or self._failures or finals else self.not_applicable()
 
-    def _is_stuck(self, key: str, failures: list[_Failure], heal: ev.Heal) -> bool:
+    def _is_stuck(self, key: str, failures: list[_FailedTransaction], heal: ev.Heal) -> bool:
         last = failures[-1].completion
         if self.is_real:
             return key not in self._committed and last.time_us >= heal.time_us + heal.quiet_us
         return len(failures) >= _ATTEMPTS or last.error == "TIMED_OUT"
 
-    def _report_id(self, key: str, failures: list[_Failure], heal: Event) -> None:
+    def _report_id(self, key: str, failures: list[_FailedTransaction], heal: Event) -> None:
         last = failures[-1].completion
         first = failures[0].invocation
         partitions = [each for _, failure in failures for each in self.state.needed_by(failure)]

@@ -29,7 +29,7 @@ from fencepost.harness.cli.commands.application_options import ApplicationOption
 from fencepost.harness.cli.commands.campaigns import campaign_config, run_with_progress
 from fencepost.harness.cli.commands.ending import Results, conclude
 from fencepost.harness.cli.options import refuse, remark
-from fencepost.harness.results.terminal.failure import Failure
+from fencepost.harness.results.terminal.failure import FailureSummary
 from fencepost.harness.results.terminal.junit import JunitCase, remove_junit
 from fencepost.harness.results.terminal.layout import Rank
 from fencepost.harness.results.terminal.progress import Progress
@@ -215,14 +215,14 @@ def _add_checked(screen: Screen, campaign: Campaign, reference: ApplicationResul
     screen.listed("faults", [faults or "none were injected"], Rank.CONFIG)
 
 
-def _smallest(campaign: Campaign, reduced: Mapping[str, Reduced]) -> dict[str, Failure]:
+def _smallest(campaign: Campaign, reduced: Mapping[str, Reduced]) -> dict[str, FailureSummary]:
     """Return each failure that was repeated, in its smallest form."""
     failures = {}
     for rule, one in reduced.items():
         first = campaign.failures_by_rule()[rule][0]
         failure = campaign_output.failure_of(campaign, first)
         if (data := application_output.shrunk_data(one, first.run_directory)) is not None:
-            failure = Failure(
+            failure = FailureSummary(
                 summary.shown_violations(data)[0], summary.details(data), data["replay"], one.run_directory
             )
         faults = len(one.faults) if data is not None else None

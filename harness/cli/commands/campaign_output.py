@@ -28,7 +28,7 @@ from fencepost.harness.results.analysis.coverage import checked_words, coverage_
 from fencepost.harness.results.analysis.skips import skip_counts
 from fencepost.harness.results.runs.cluster_under_test import cluster_under_test
 from fencepost.harness.results.terminal import guarantees, junit, output, totals
-from fencepost.harness.results.terminal.failure import Failure
+from fencepost.harness.results.terminal.failure import FailureSummary
 from fencepost.harness.results.terminal.layout import Rank
 from fencepost.harness.results.terminal.screen import Screen
 from fencepost.harness.results.terminal.violations import add_details, rules
@@ -155,7 +155,7 @@ def _runs_words(campaign: Campaign) -> str:
 def add_verdict(
     screen: Screen,
     campaign: Campaign,
-    smallest: Mapping[str, Failure],
+    smallest: Mapping[str, FailureSummary],
     notes: Sequence[str],
     warnings: Sequence[str] = (),
     add_table: Callable[[], object] = lambda: None,
@@ -215,14 +215,14 @@ def add_last_details(screen: Screen, campaign: Campaign) -> None:
         screen.heading("To continue, repeat the command with --resume.")
 
 
-def failure_of(campaign: Campaign, outcome: SeedOutcome) -> Failure:
+def failure_of(campaign: Campaign, outcome: SeedOutcome) -> FailureSummary:
     """Return the failure of a seed as it was found."""
-    return Failure(
+    return FailureSummary(
         lowest_first(outcome.violations)[0], outcome.details, replay_of(campaign, outcome), outcome.run_directory
     )
 
 
-def _add_failures(screen: Screen, campaign: Campaign, smallest: dict[str, Failure]) -> None:
+def _add_failures(screen: Screen, campaign: Campaign, smallest: dict[str, FailureSummary]) -> None:
     """Tell the first rule's failure in full. The other rules get their message and command, unless --verbose."""
     for place, (rule, outcomes) in enumerate(campaign.failures_by_rule().items()):
         first = outcomes[0]
@@ -245,7 +245,7 @@ def _add_failures(screen: Screen, campaign: Campaign, smallest: dict[str, Failur
             screen.command(f"seed {outcome.seed}", replay_of(campaign, outcome), Rank.VERBOSE)
 
 
-def _add_failures_as_released(screen: Screen, campaign: Campaign, smallest: Mapping[str, Failure]) -> None:
+def _add_failures_as_released(screen: Screen, campaign: Campaign, smallest: Mapping[str, FailureSummary]) -> None:
     """Tell the failures that no flaw explains, or else the first one. Then add a row for each flaw."""
     for rule, outcome in campaign.failures_to_tell().items():
         violation = next(violation for violation in outcome.violations if violation["rule"] == rule)

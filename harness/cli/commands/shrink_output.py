@@ -9,7 +9,7 @@ from functools import partial
 
 from fencepost.harness.results.runs.run import report
 from fencepost.harness.results.terminal import output
-from fencepost.harness.results.terminal.failure import Failure
+from fencepost.harness.results.terminal.failure import FailureSummary
 from fencepost.harness.results.terminal.layout import Rank
 from fencepost.harness.results.terminal.screen import Screen
 from fencepost.harness.runtime.progress_listener import ProgressListener
@@ -64,12 +64,12 @@ def print_shrunk(shrunk: Shrunk, verbose: bool = False) -> None:
     screen.show("invalid")
 
 
-def failure_of(shrunk: Shrunk) -> Failure:
+def failure_of(shrunk: Shrunk) -> FailureSummary:
     """Return the minimal failure. If it could not be stored, it has no command."""
     violation = next(one for one in report(shrunk.result)["violations"] if one["rule"] == shrunk.rule)
     directory = shrunk.result.run_directory
     replay = None if directory is None else output.replay_line(str(directory))
-    return Failure(violation, (), replay, directory, partial(_add_size, shrunk))
+    return FailureSummary(violation, (), replay, directory, partial(_add_size, shrunk))
 
 
 def _add_size(shrunk: Shrunk, screen: Screen) -> None:

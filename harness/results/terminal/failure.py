@@ -15,7 +15,7 @@ from fencepost.harness.results.terminal.violations import add_details, add_expla
 from fencepost.harness.runtime.text.details import Detail
 
 
-class Failure(NamedTuple):
+class FailureSummary(NamedTuple):
     """What is shown of a failing run.
 
     violation: as `--json` prints it.

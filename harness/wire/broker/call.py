@@ -67,7 +67,7 @@ class Refusal(NamedTuple):
     records: tuple[int, ...] = ()
 
 
-class _Failure(NamedTuple):
+class _InjectedError(NamedTuple):
     cause: ActiveFault
     error: str
     is_applied: bool
@@ -107,7 +107,7 @@ class Call:
         self.principal = frame.session.principal
         self.points: dict[str, Iterable[str]] = {}
         #: The error that a fault has given this request.
-        self._failure: _Failure | None = None
+        self._failure: _InjectedError | None = None
         #: The errors for which it is too late.
         self._ruled_out: Container[str] = ()
         self._throttle_us: int | None = None
@@ -155,7 +155,7 @@ class Call:
         failure = self._failure_for(applied=True, topic=topic)
         return failure is not None and failure.error in _BEFORE_REPLICATION
 
-    def _failure_for(self, applied: bool, topic: str | None) -> _Failure | None:
+    def _failure_for(self, applied: bool, topic: str | None) -> _InjectedError | None:
         """Return the injected error for this phase and topic. Once a request has got one, it gets no other."""
         candidates = [self._failure] if self._failure else self._due_failures()
         for failure in candidates:
@@ -163,7 +163,7 @@ class Call:
                 return failure
         return None
 
-    def _due_failures(self) -> Iterator[_Failure]:
+    def _due_failures(self) -> Iterator[_InjectedError]:
         api = self.frame.api
         for one in self.hitting(Fail.name):
             asked = Asked(
@@ -172,7 +172,7 @@ class Call:
             error = one.fault.error or ""
             sent = api.errors.as_sent(asked, error) if one.fault.realistic else error
             if sent and sent not in self._ruled_out and not one.fault.sticky:
-                yield _Failure(one, sent, asked.is_applied)
+                yield _InjectedError(one, sent, asked.is_applied)
 
     def _has_member_epoch(self) -> bool:
         if not (member_id := self.request.get("member_id")):

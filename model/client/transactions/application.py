@@ -32,7 +32,7 @@ from fencepost.histories.workload import Op
 from fencepost.model.client.client_process import ClientProcess
 from fencepost.model.client.consumer import Consumer
 from fencepost.model.client.operation import Operation
-from fencepost.model.client.transactions.failures import ABORTABLE, TRANSACTION_ABORTED, Failure
+from fencepost.model.client.transactions.failures import ABORTABLE, TRANSACTION_ABORTED, TransactionError
 from fencepost.model.client.transactions.producer import TransactionalProducer
 from fencepost.model.protocol.group import TopicPartition, partition_name
 
@@ -139,7 +139,7 @@ class TransactionalApplication:
         api.init_transactions(self._on_initialised, operation, _Producer(name, api), is_for_txn)
 
     def _on_initialised(
-        self, failure: Failure | None, operation: Operation, producer: _Producer, is_for_txn: bool
+        self, failure: TransactionError | None, operation: Operation, producer: _Producer, is_for_txn: bool
     ) -> None:
         client, api = self._client, producer.api
         self._initialising = None
@@ -188,7 +188,7 @@ class TransactionalApplication:
         }
         self._continue(producer.api.begin(), transaction)
 
-    def _continue(self, failure: Failure | None, transaction: _Transaction) -> None:
+    def _continue(self, failure: TransactionError | None, transaction: _Transaction) -> None:
         """Run steps until one has to wait."""
         if transaction is not self._open:
             return
@@ -325,7 +325,7 @@ class TransactionalApplication:
         call = transaction.producer.commit if end == "commit" else transaction.producer.abort
         call(self._on_ended, transaction)
 
-    def _on_ended(self, failure: Failure | None, transaction: _Transaction) -> None:
+    def _on_ended(self, failure: TransactionError | None, transaction: _Transaction) -> None:
         if transaction is not self._open:
             return
         if failure is not None:
@@ -333,7 +333,7 @@ class TransactionalApplication:
         else:
             self._complete(transaction, None if transaction.did["end"] == "commit" else ABORTED, closes=False)
 
-    def _on_failure(self, failure: Failure, transaction: _Transaction) -> None:
+    def _on_failure(self, failure: TransactionError, transaction: _Transaction) -> None:
         if failure.kind == ABORTABLE and transaction.did["end"] != "abort":
             transaction.error = transaction.error or failure.error
             self._end(transaction, "abort")

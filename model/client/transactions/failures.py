@@ -53,18 +53,18 @@ _ABORTABLE_FROM_A_COORDINATOR = (
 )
 
 
-class Failure(NamedTuple):
+class TransactionError(NamedTuple):
     """Why a call has failed. kind: ABORTABLE, FATAL or TIMEOUT."""
 
     error: str
     kind: str
 
 
-def batch_failure(error: str) -> Failure:
+def batch_failure(error: str) -> TransactionError:
     """Return the failure for a batch that is given up. INVALID_PRODUCER_EPOCH is abortable here (KAFKA-10687)."""
-    return Failure(error, FATAL if error in _FATAL_FOR_A_BATCH else ABORTABLE)
+    return TransactionError(error, FATAL if error in _FATAL_FOR_A_BATCH else ABORTABLE)
 
 
-def coordinator_failure(error: str) -> Failure:
+def coordinator_failure(error: str) -> TransactionError:
     """Return the failure for an error of either coordinator that is not retriable. Unknown errors are fatal."""
-    return Failure(error, ABORTABLE if error in _ABORTABLE_FROM_A_COORDINATOR else FATAL)
+    return TransactionError(error, ABORTABLE if error in _ABORTABLE_FROM_A_COORDINATOR else FATAL)

@@ -24,7 +24,7 @@ from fencepost.model.client.transactions.failures import (
     RECORD_TOO_LARGE,
     TIMEOUT,
     TRANSACTION_ABORTED,
-    Failure,
+    TransactionError,
     batch_failure,
     coordinator_failure,
 )
@@ -56,7 +56,7 @@ class _Call:
     def __init__(self, name: str) -> None:
         self.name = name
         self.is_done = False
-        self.failure: Failure | None = None
+        self.failure: TransactionError | None = None
         self.waiter: tuple[Callable[..., None], tuple[Any, ...], Timer] | None = None
 
 
@@ -78,7 +78,7 @@ class TransactionalProducer:
         self.transaction_version = 1
         self._requests = CoordinatorRequests(client, channel, self._on_request_end, self._advance)
         self._sender = Sender(client, self, channel)
-        self._failure: Failure | None = None
+        self._failure: TransactionError | None = None
         self._call: _Call | None = None
         self._is_closed = False
         #: The coordinator may know of the transaction, so it needs an EndTxn.
@@ -104,7 +104,7 @@ class TransactionalProducer:
         if self._begin_call("init", (UNINITIALIZED,), then, args):
             self._ask_epoch()
 
-    def begin(self) -> Failure | None:
+    def begin(self) -> TransactionError | None:
         """Begin a transaction. Nothing is sent."""
         if self._failure is None:
             self._require("begin", (READY,))
@@ -184,7 +184,7 @@ class TransactionalProducer:
     def close(self) -> None:
         """Stop at once, like `close(Duration.ZERO)`. No callback follows, and an open transaction stays open."""
         self._is_closed = True
-        self._fail(Failure(errors.DISCONNECTED, FATAL))
+        self._fail(TransactionError(errors.DISCONNECTED, FATAL))
 
     # --- blocking -------------------------------------------------------------------------------------------------
 
@@ -211,9 +211,9 @@ class TransactionalProducer:
     def _time_out(self, call: _Call) -> None:
         assert call.waiter is not None
         (then, args, _), call.waiter = call.waiter, None
-        self.deliver(then, Failure(errors.TIMED_OUT, TIMEOUT), *args)
+        self.deliver(then, TransactionError(errors.TIMED_OUT, TIMEOUT), *args)
 
-    def _end_call(self, failure: Failure | None) -> None:
+    def _end_call(self, failure: TransactionError | None) -> None:
         call = self._call
         if call is None:
             return
@@ -306,7 +306,7 @@ class TransactionalProducer:
             is_last_resort = isinstance(request, InitProducerIdRequest) or (
                 isinstance(request, EndTxnRequest) and not request.commit
             )
-            self._fail(Failure(error, FATAL) if is_last_resort else coordinator_failure(error))
+            self._fail(TransactionError(error, FATAL) if is_last_resort else coordinator_failure(error))
         elif isinstance(request, InitProducerIdRequest):
             self.transaction_version = min(
                 response.transaction_version, self._client.producer_config.max_transaction_version
@@ -342,7 +342,7 @@ class TransactionalProducer:
             self.state = READY
             self._end_call(None)
 
-    def _fail(self, failure: Failure) -> None:
+    def _fail(self, failure: TransactionError) -> None:
         """Enter a state of error. An abortable error changes nothing while the transaction is being aborted."""
         if self.state == FATAL_ERROR or (failure.kind == ABORTABLE and self.state in (ABORTING, ABORTABLE_ERROR)):
             return

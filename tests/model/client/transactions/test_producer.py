@@ -7,7 +7,7 @@ import pytest
 from live_cluster import MS, SECOND
 from transactional_cluster import GROUP, ID, ORDERS, TransactionalCluster
 
-from fencepost.model.client.transactions.failures import ABORTABLE, FATAL, TIMEOUT, Failure
+from fencepost.model.client.transactions.failures import ABORTABLE, FATAL, TIMEOUT, TransactionError
 from fencepost.model.protocol import errors
 
 
@@ -20,8 +20,8 @@ class Application:
         self.sent: list[str | None] = []
         assert self.call(self.producer.init_transactions) is None
 
-    def call(self, method: Callable[..., None], *args: Any) -> Failure | None:
-        results: list[Failure | None] = []
+    def call(self, method: Callable[..., None], *args: Any) -> TransactionError | None:
+        results: list[TransactionError | None] = []
         method(*args, results.append)
         while not results:
             self.live.run(5 * MS)
@@ -63,7 +63,7 @@ def test_an_empty_transaction_sends_nothing_and_calls_keep_their_order() -> None
 def test_a_send_that_fails_in_the_client_fails_the_commit() -> None:
     application = Application(TransactionalCluster())
     application.begin_and_send("a", too_large=True)
-    assert application.call(application.producer.commit) == Failure("RECORD_TOO_LARGE", ABORTABLE)
+    assert application.call(application.producer.commit) == TransactionError("RECORD_TOO_LARGE", ABORTABLE)
     assert application.call(application.producer.abort) is None
     assert application.producer.begin() is None
 
@@ -74,7 +74,7 @@ def test_a_fenced_producer_fails_for_good() -> None:
     zombie.begin_and_send("a")
     live.run(100 * MS)
     Application(live)
-    fenced = Failure(errors.PRODUCER_FENCED, FATAL)
+    fenced = TransactionError(errors.PRODUCER_FENCED, FATAL)
     assert zombie.call(zombie.producer.commit) == zombie.call(zombie.producer.abort) == fenced
     assert zombie.producer.begin() == fenced
 
@@ -85,7 +85,7 @@ def test_a_commit_goes_on_after_its_timeout() -> None:
     application.begin_and_send("a")
     live.run(100 * MS)
     live.cluster.nodes[live.coordinator()].kill()
-    assert application.call(application.producer.commit) == Failure(errors.TIMED_OUT, TIMEOUT)
+    assert application.call(application.producer.commit) == TransactionError(errors.TIMED_OUT, TIMEOUT)
     live.run(2 * SECOND)
     assert application.call(application.producer.commit) is None
     assert set(live.markers()) == {(True, 1)}
@@ -98,7 +98,7 @@ def test_version_1_takes_the_next_epoch_after_an_expired_batch() -> None:
     live.run(100 * MS)
     live.isolate(live.cluster.client_ids[0], *live.cluster.brokers)
     application.producer.send(*ORDERS, ("b",), lambda error, offset: application.sent.append(error))
-    assert application.call(application.producer.commit) == Failure(errors.TIMED_OUT, ABORTABLE)
+    assert application.call(application.producer.commit) == TransactionError(errors.TIMED_OUT, ABORTABLE)
     live.cluster.network.heal()
     assert application.call(application.producer.abort) is None
     assert application.producer.producer_epoch == 1
