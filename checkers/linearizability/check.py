@@ -22,7 +22,7 @@ from fencepost.checkers.linearizability.counterexample import Counterexample
 from fencepost.checkers.linearizability.evidence import evidence_of
 from fencepost.checkers.linearizability.operation import Model, Operation, PartOutcome, Recorded
 from fencepost.checkers.linearizability.search.explanation import build_counterexample
-from fencepost.checkers.linearizability.search.interface import Progress
+from fencepost.checkers.linearizability.search.interface import SearchStatus
 from fencepost.checkers.linearizability.search.portfolio import PartSearch, Portfolio, SearchablePart, SearchEngine
 
 #: A quick search (the probe) usually decides a part with fewer than `_SMALL_PART` operations. The probe may explore
@@ -72,8 +72,8 @@ def linearizable(
     try:
         parts = chosen.parts(given, model, per_key, budget.spend)
         for place, part in enumerate(paced(parts, budget.spend)):
-            probe = chosen.probe(part, _PROBE_WORK * part.size) if part.size < _SMALL_PART else Progress.RUNNING
-            if probe is Progress.REJECTED:
+            probe = chosen.probe(part, _PROBE_WORK * part.size) if part.size < _SMALL_PART else SearchStatus.RUNNING
+            if probe is SearchStatus.REJECTED:
                 # The verdict is known. The other parts and the counterexample are computed only if the caller asks.
                 left += parts[place:]
                 return Analysis(
@@ -82,7 +82,7 @@ def linearizable(
             if probes_all and _SMALL_PART <= part.size <= _LARGEST_PROBED:
                 budget.spend(0)
                 probe = chosen.probe(part, _LONG_PROBE_WORK * part.size)
-            if probe is not Progress.ACCEPTED:
+            if probe is not SearchStatus.ACCEPTED:
                 left.append(part)
     except Exhausted as exhausted:
         undecided = Undecided(part=None, operations=len(given), placed=0, explored=0, reason=str(exhausted))
@@ -141,7 +141,7 @@ def _check_parts(
             if outcome is not None:
                 outcomes[place] = outcome
                 if outcome.valid:
-                    task.decided = Progress.ACCEPTED
+                    task.decided = SearchStatus.ACCEPTED
                 else:
                     portfolio.mark_invalid()
         portfolio.close()
@@ -168,16 +168,16 @@ def _report(task: PartSearch, found: PartOutcome | None, model: Model, limit: st
     """
     part = task.part
     findings.explored += task.explored
-    failed_search = task.by if task.decided is Progress.REJECTED else task.refuter
+    failed_search = task.by if task.decided is SearchStatus.REJECTED else task.refuter
     if found is not None and found.valid:
         return
     if failed_search is not None:
         counterexample = build_counterexample(failed_search.failure_point(), part.operations, model)
         findings.deaths.append((part.key, replace(counterexample, related=() if found is None else found.operations)))
     elif found is not None:
-        assert task.decided is not Progress.ACCEPTED, f"{found.checker} and the search disagree: {found.reason}"
+        assert task.decided is not SearchStatus.ACCEPTED, f"{found.checker} and the search disagree: {found.reason}"
         findings.deaths.append((part.key, _contradiction(part.operations, found)))
-    elif task.decided is not Progress.ACCEPTED:
+    elif task.decided is not SearchStatus.ACCEPTED:
         findings.undecided.append(Undecided(part.key, part.size, task.placed, task.explored, limit))
 
 

@@ -13,7 +13,7 @@ from fencepost.checkers.core.budget import Spend
 from fencepost.checkers.linearizability.models.base import SequentialModel
 from fencepost.checkers.linearizability.models.effects import EffectModel
 from fencepost.checkers.linearizability.operation import Model
-from fencepost.checkers.linearizability.search.interface import Progress
+from fencepost.checkers.linearizability.search.interface import SearchStatus
 from fencepost.checkers.linearizability.search.portfolio import SearchablePart, SearchEngine, strategies
 
 #: Increase this whenever the extension's interface changes. A stale build with another number is ignored.
@@ -54,7 +54,7 @@ def _parts(operations: Any, model: Model, per_key: bool, spend: Spend) -> list[S
     return _search.parts(operations, model, effect, init_part, per_key, by_key, spend)  # type: ignore[no-any-return]
 
 
-def _probe(part: Any, work: int) -> Progress:
+def _probe(part: Any, work: int) -> SearchStatus:
     """Try to decide a part with a short depth-first search of about `work` configurations."""
     return part.probe(work)  # type: ignore[no-any-return]
 

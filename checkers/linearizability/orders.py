@@ -15,7 +15,7 @@ from fencepost.checkers.linearizability.check import search_engine
 from fencepost.checkers.linearizability.counterexample import Counterexample
 from fencepost.checkers.linearizability.models.base import SequentialModel
 from fencepost.checkers.linearizability.operation import Inconsistent, Model, Operation
-from fencepost.checkers.linearizability.search.interface import FailurePoint, Progress
+from fencepost.checkers.linearizability.search.interface import FailurePoint, SearchStatus
 
 #: The function of an operation that no state allows. A search that reaches it has ordered all before it.
 _END = "the end of the history"
@@ -116,9 +116,9 @@ def _furthest(operations: Sequence[Operation], model: PartModel, goal: int, spen
         search = depth_first.begin(part)
         for _ in range(0, _WORK + _WORK_PER_OPERATION * len(operations), engine.slice_work):
             spend(0)
-            if (progress := search.advance(engine.slice_work)) is Progress.ACCEPTED:
+            if (progress := search.advance(engine.slice_work)) is SearchStatus.ACCEPTED:
                 break
-            if progress is Progress.REJECTED or search.placed >= goal:
+            if progress is SearchStatus.REJECTED or search.placed >= goal:
                 return list(_dead_ends(search.failure_point(), operations))
     return []
 

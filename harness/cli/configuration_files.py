@@ -122,10 +122,10 @@ def _running_cluster(bootstrap_server: str, command_config: Path | None) -> Desc
     from fencepost.harness.advice.cluster_files.reading.command_config import read_command_config
     from fencepost.harness.advice.cluster_files.reports.live import read_running_cluster
     from fencepost.harness.real.kafka.connection.bootstrap import addresses
-    from fencepost.harness.results.terminal.progress import Progress
+    from fencepost.harness.results.terminal.progress import ProgressDisplay
 
     security = {} if command_config is None else read_command_config(command_config)
-    with Progress() as progress:
+    with ProgressDisplay() as progress:
         return read_running_cluster(addresses(bootstrap_server), security, progress)
 
 

@@ -37,7 +37,7 @@ from fencepost.checkers.kafka.application.pipelines.members import MixedGroup, m
 from fencepost.checkers.kafka.application.pipelines.recovery import Flow, change_in, flows_of
 from fencepost.checkers.kafka.application.pipelines.share_groups import accepts_of, exhausted_inputs
 from fencepost.checkers.kafka.application.pipelines.sides import Sides, stored_in, without_id_words
-from fencepost.checkers.kafka.application.progress import Progress
+from fencepost.checkers.kafka.application.progress import ApplicationProgress
 from fencepost.checkers.kafka.application.questions import as_question, as_violation, partial_requests, with_story
 from fencepost.checkers.kafka.application.requests import ApplicationReader
 from fencepost.checkers.kafka.application.rules import ALLOWANCES as ALLOWANCES
@@ -256,7 +256,7 @@ class Application(Guarantees):
             for damage, _ in dropped:
                 self.found(rules.EXHAUSTED_INPUT, damage)
 
-    def _check_verification(self, progress: Progress, end: Event) -> None:
+    def _check_verification(self, progress: ApplicationProgress, end: Event) -> None:
         facts = self._facts
         if facts.verified is None:
             return
@@ -401,7 +401,7 @@ class Application(Guarantees):
             claim.covers.append(f"{claim.title} ({count(compared, 'record')}, {flags.expect(expect)})")
 
     def _check_effects(
-        self, undeclared: Sequence[tuple[FoundPipeline, Account]], progress: Progress, end: Event
+        self, undeclared: Sequence[tuple[FoundPipeline, Account]], progress: ApplicationProgress, end: Event
     ) -> list[Account]:
         """Check the places that the harness has found, and return the accounts of those that count."""
         effects = self.reader.effects
@@ -476,7 +476,7 @@ class Application(Guarantees):
         else:
             self.gap(question)
 
-    def _check_flows(self, flows: Sequence[Flow], progress: Progress, end: Event) -> None:
+    def _check_flows(self, flows: Sequence[Flow], progress: ApplicationProgress, end: Event) -> None:
         facts = self._facts
         if not (self.reader.faults or facts.disturbed_us) or facts.halted_by is not None:
             return
@@ -496,14 +496,14 @@ class Application(Guarantees):
         ]
         self.notes += [f"{words}; their order was not checked" for words in without_id_words(self.reader, records)]
 
-    def _check_progress(self, end: Event) -> Progress:
+    def _check_progress(self, end: Event) -> ApplicationProgress:
         """Report stalled consumers and producers.
 
         `progress.standings` has each group's steps forward (`advances`), and how many records it has `left`. The
         `unseen` groups never commit, so their progress is not known.
         """
         claim = self.turn_to(ClaimId(ClaimKind.RECOVERY, APPLICATION))
-        progress = Progress(self.reader, self._facts.ended_us or end.time_us)
+        progress = ApplicationProgress(self.reader, self._facts.ended_us or end.time_us)
         claim.covers += coverage.covered_groups(progress)
         claim.count(Count.CHALLENGES, len(self.reader.faults))
         if self._facts.halted_by is not None:
@@ -528,7 +528,7 @@ class Application(Guarantees):
             claim.waive(NOTHING_TO_COMPARE.name)
         return progress
 
-    def _report_progress(self, progress: Progress, end: Event) -> None:
+    def _report_progress(self, progress: ApplicationProgress, end: Event) -> None:
         progress.stalls += stalls_before_stop(progress)
         if self._facts.was_stalled and not progress.stalls:
             why = "the application made no progress within the time limit, and went on only when it was stopped"

@@ -14,7 +14,7 @@ from itertools import chain
 
 from fencepost.checkers.kafka.application.groups import Standing
 from fencepost.checkers.kafka.application.logins import first_expiry_us
-from fencepost.checkers.kafka.application.progress import Progress, end_of
+from fencepost.checkers.kafka.application.progress import ApplicationProgress, end_of
 from fencepost.checkers.kafka.application.requests import ApplicationReader
 from fencepost.checkers.kafka.guarantees.losses import Losses
 from fencepost.checkers.kafka.guarantees.traffic import Partition, Send
@@ -43,12 +43,12 @@ def covered_writes(losses: Mapping[Partition, Losses]) -> list[str]:
     return [f"writes to {_few(topics)}"] if topics else []
 
 
-def checked_groups(progress: Progress) -> list[Standing]:
+def checked_groups(progress: ApplicationProgress) -> list[Standing]:
     """Return the groups whose progress can be seen."""
     return [one for one in progress.standings if one.partitions and one not in progress.unseen]
 
 
-def covered_groups(progress: Progress) -> list[str]:
+def covered_groups(progress: ApplicationProgress) -> list[str]:
     """Return a phrase for the groups whose progress was checked, if there are any."""
     groups = [
         f"{one.group.name} ({f'{one.left:,} left' if one.left else 'caught up'})" for one in checked_groups(progress)
@@ -56,7 +56,9 @@ def covered_groups(progress: Progress) -> list[str]:
     return [f"progress of group {_few(groups)}"] if groups else []
 
 
-def not_covered(reader: ApplicationReader, losses: Mapping[Partition, Losses], progress: Progress) -> list[str]:
+def not_covered(
+    reader: ApplicationReader, losses: Mapping[Partition, Losses], progress: ApplicationProgress
+) -> list[str]:
     """Return what the run says nothing about."""
     facts = reader.facts
     limits = chain(_unchecked_reads(reader), _unchecked_writes(reader, losses), _other_limits(reader, losses, progress))
@@ -98,7 +100,7 @@ def _unchecked_writes(reader: ApplicationReader, losses: Mapping[Partition, Loss
 
 
 def _other_limits(
-    reader: ApplicationReader, losses: Mapping[Partition, Losses], progress: Progress
+    reader: ApplicationReader, losses: Mapping[Partition, Losses], progress: ApplicationProgress
 ) -> Iterator[_Limit]:
     failed = {call.key for call in reader.failed_calls}
     never_failed = [name for name in reader.dependencies if name not in failed]

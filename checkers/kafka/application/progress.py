@@ -76,7 +76,7 @@ _FINAL_ERRORS = frozenset(
 
 
 @dataclass(slots=True)
-class Progress:
+class ApplicationProgress:
     """What is known about the application's progress at `now_us`.
 
     reader: has the application's requests, and the `facts` about how it was run and how it ended.

@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from fencepost.checkers.kafka.application.effects import FoundPipeline, PartialRequest, both_answers, effects_line
 from fencepost.checkers.kafka.application.pipelines.account import Account
 from fencepost.checkers.kafka.application.pipelines.findings import PipelineDamage
-from fencepost.checkers.kafka.application.progress import Progress
+from fencepost.checkers.kafka.application.progress import ApplicationProgress
 from fencepost.checkers.kafka.application.requests import ApplicationReader
 from fencepost.checkers.kafka.application.rules import PARTIAL, SKIPPED
 from fencepost.checkers.kafka.application.story import story_of
@@ -51,7 +51,7 @@ def with_story(question: str, reader: ApplicationReader, damage: Damage | None) 
     return f"{question}. The first such input: {steps}" if steps else question
 
 
-def partial_requests(progress: Progress, end: Event) -> Iterator[PipelineDamage | str]:
+def partial_requests(progress: ApplicationProgress, end: Event) -> Iterator[PipelineDamage | str]:
     """Yield a finding or a question for the failed requests that have reached the same places."""
     reader = progress.reader
     # A service that cannot write one output of an input may keep or give up its others.

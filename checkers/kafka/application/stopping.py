@@ -9,7 +9,7 @@ import copy
 from dataclasses import replace
 
 from fencepost.checkers.core.rule import Rule
-from fencepost.checkers.kafka.application.progress import Progress
+from fencepost.checkers.kafka.application.progress import ApplicationProgress
 from fencepost.checkers.kafka.application.rules import CONSUMER_PROGRESS, PRODUCER_PROGRESS
 from fencepost.checkers.kafka.guarantees.damage import Damage, Party
 from fencepost.checkers.kafka.guarantees.traffic import Partition
@@ -20,7 +20,7 @@ ONLY_AT_THE_STOP = Party.APPLICATION.blamed(
 )
 
 
-def stalls_before_stop(progress: Progress) -> list[tuple[Rule, Damage]]:
+def stalls_before_stop(progress: ApplicationProgress) -> list[tuple[Rule, Damage]]:
     """Return the stalls that the application's shutdown has hidden from this view of the whole history."""
     reader = progress.reader
     if progress.stalls or not reader.facts.was_stopped:
@@ -34,7 +34,7 @@ def stalls_before_stop(progress: Progress) -> list[tuple[Rule, Damage]]:
     }
     return [
         (rule, damage._replace(blame=ONLY_AT_THE_STOP))
-        for rule, damage in Progress(earlier, progress.now_us).stalls
+        for rule, damage in ApplicationProgress(earlier, progress.now_us).stalls
         if rule in (CONSUMER_PROGRESS, PRODUCER_PROGRESS)
     ]
 

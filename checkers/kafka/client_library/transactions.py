@@ -17,7 +17,7 @@ from fencepost.checkers.kafka.application.facts import Pipeline
 from fencepost.checkers.kafka.application.pipelines.account import Account
 from fencepost.checkers.kafka.application.pipelines.findings import findings_in
 from fencepost.checkers.kafka.application.pipelines.sides import Sides
-from fencepost.checkers.kafka.application.progress import Progress
+from fencepost.checkers.kafka.application.progress import ApplicationProgress
 from fencepost.checkers.kafka.client_library import rules
 from fencepost.checkers.kafka.client_library.facts import INPUT, OUTPUT, partitions_of
 from fencepost.checkers.kafka.client_library.reports import Comparison, Identity, Reports, Transaction
@@ -51,7 +51,7 @@ def compare_transactions(reports: Reports, end: Event) -> Comparison:
         return result
     visible = {identity for key in partitions_of(OUTPUT) for _, identity in reports.committed(key)}
     result.compared[rules.ONCE] = len(visible)
-    for rule, damage, *_ in findings_in(Account(sides, Progress(wire, end.time_us), end)):
+    for rule, damage, *_ in findings_in(Account(sides, ApplicationProgress(wire, end.time_us), end)):
         if rule in (application_rules.SKIPPED, application_rules.REPEATED):
             result.findings.append((rules.ONCE, damage._replace(key=OUTPUT)))
     flawed = {identity: cause for send, cause in wire.flawed.items() for identity in reports.identities(send)}

@@ -49,7 +49,7 @@ FENCED = share_rule(
 
 
 @dataclass(slots=True)
-class _Progress:
+class _DeliveryState:
     """A share-partition in one state epoch.
 
     owed_from: the group has had its chance for all below this offset. None before the first loading.
@@ -83,7 +83,7 @@ class ShareRecords(BaseChecker):
     def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
         #: By share-partition and state epoch.
-        self._progress: dict[tuple[str, int], _Progress] = {}
+        self._progress: dict[tuple[str, int], _DeliveryState] = {}
         self._is_added: dict[tuple[str, int], bool] = {}
         #: share-partition -> its loadings since its state was last deleted
         self._loaded: dict[str, list[ev.ShareLoaded]] = {}
@@ -91,8 +91,8 @@ class ShareRecords(BaseChecker):
         self._begun: dict[tuple[int, ...], Event] = {}
         self._reads: list[ev.ShareAcquired | ev.ShareReleased] = []
 
-    def _of(self, event: ev.ShareLeaderEvent) -> _Progress:
-        return self._progress.setdefault((_share_partition(event), event.state_epoch), _Progress())
+    def _of(self, event: ev.ShareLeaderEvent) -> _DeliveryState:
+        return self._progress.setdefault((_share_partition(event), event.state_epoch), _DeliveryState())
 
     def _report(
         self, rule: Rule, did: str, event: ev.ShareLeaderEvent, since: Event | None, cause: Cause | None = None

@@ -15,7 +15,7 @@ from fencepost.checkers.linearizability.pure.expansion import IDLE, Configuratio
 from fencepost.checkers.linearizability.pure.failure_point import failure_point_at
 from fencepost.checkers.linearizability.pure.preparation import Part
 from fencepost.checkers.linearizability.pure.window import Window
-from fencepost.checkers.linearizability.search.interface import FailurePoint, Progress, SteppedSearch, Steps
+from fencepost.checkers.linearizability.search.interface import FailurePoint, SearchStatus, SteppedSearch, Steps
 
 #: The approximate size of a visited configuration, with its share of the path and the stack.
 _CONFIGURATION_BYTES = 400
@@ -57,14 +57,14 @@ class DepthFirst(SteppedSearch):
             place = window.place
             configuration = self._settle(configuration)
             if window.returning is None:
-                return Progress.ACCEPTED
+                return SearchStatus.ACCEPTED
             if self._remember(configuration, entered or window.place > place):
                 stack.append((window.place, iter(self._moves(configuration))))
             if self._spent >= self._allowed:
                 yield
             entered = False
             configuration = self._next(stack)
-        return Progress.REJECTED
+        return SearchStatus.REJECTED
 
     def _settle(self, configuration: Configuration) -> Configuration:
         """Skip the returns of operations that are already linearized."""

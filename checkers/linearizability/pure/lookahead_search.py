@@ -16,7 +16,7 @@ from fencepost.checkers.linearizability.pure.depth_first import DepthFirst
 from fencepost.checkers.linearizability.pure.expansion import Configuration
 from fencepost.checkers.linearizability.pure.lookahead import Lookahead
 from fencepost.checkers.linearizability.pure.preparation import Part
-from fencepost.checkers.linearizability.search.interface import Progress, Steps
+from fencepost.checkers.linearizability.search.interface import SearchStatus, Steps
 
 #: The number of returns between two checkpoints.
 _SPAN = 32
@@ -56,14 +56,14 @@ class LookaheadSearch(DepthFirst):
                 self._spent += 1 + next(learning) // _MODEL_CALLS_PER_WORK
             except StopIteration as stop:
                 if not stop.value:
-                    return Progress.GAVE_UP
+                    return SearchStatus.GAVE_UP
                 break
             if self._spent >= self._allowed:
                 yield
         progress = yield from super()._steps()
-        while progress is Progress.REJECTED:
+        while progress is SearchStatus.REJECTED:
             if not self._has_left or self._tries == _TRIES:
-                return Progress.GAVE_UP
+                return SearchStatus.GAVE_UP
             progress = yield from self._search_from(self._restart())
         return progress
 

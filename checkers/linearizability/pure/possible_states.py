@@ -15,7 +15,7 @@ from fencepost.checkers.linearizability.pure.failure_point import failure_point_
 from fencepost.checkers.linearizability.pure.preparation import Part
 from fencepost.checkers.linearizability.pure.transitions import REFUSED
 from fencepost.checkers.linearizability.pure.window import Window
-from fencepost.checkers.linearizability.search.interface import FailurePoint, Progress, SteppedSearch, Steps
+from fencepost.checkers.linearizability.search.interface import FailurePoint, SearchStatus, SteppedSearch, Steps
 
 #: The search gives up if there are more states.
 _MAX_STATES = 2_000
@@ -59,12 +59,12 @@ class PossibleStates(SteppedSearch):
             self._open = {state: self._open[state] & ~bit for state, done in self._done.items() if done & bit}
             self._done = {state: self._done[state] & ~bit for state in self._open}
             if not self._done:
-                return Progress.REFUTED
+                return SearchStatus.REFUTED
             self._known = pending & ~bit
             self.placed += 1
             self._spent += 1
             window.advance()
-        return Progress.GAVE_UP
+        return SearchStatus.GAVE_UP
 
     def _close(self) -> Steps:
         """Apply all moves until a fixed point is reached."""
@@ -96,4 +96,4 @@ class PossibleStates(SteppedSearch):
             if self._spent + self._looks // _LOOKS >= self._allowed:
                 self._spent, self._looks = self._spent + self._looks // _LOOKS, 0
                 yield
-        return Progress.RUNNING
+        return SearchStatus.RUNNING

@@ -10,7 +10,7 @@ from enum import Enum
 from typing import Any, NamedTuple, Protocol
 
 
-class Progress(Enum):
+class SearchStatus(Enum):
     """The status of a search after a slice of work.
 
     GAVE_UP: the search can no longer decide.
@@ -25,7 +25,7 @@ class Progress(Enum):
 
 
 #: The members by value, for the compiled engine.
-PROGRESS = tuple(Progress)
+PROGRESS = tuple(SearchStatus)
 
 
 class FrontierEntry(NamedTuple):
@@ -76,7 +76,7 @@ class Search(Protocol):
     def memory_bytes(self) -> int:
         """The approximate memory use."""
 
-    def advance(self, work: int) -> Progress:
+    def advance(self, work: int) -> SearchStatus:
         """Explore about `work` configurations."""
 
     def failure_point(self) -> FailurePoint:
@@ -87,7 +87,7 @@ class Search(Protocol):
 
 
 #: A search written as a generator. It yields at the end of each slice, and returns its outcome.
-Steps = Generator[None, None, Progress]
+Steps = Generator[None, None, SearchStatus]
 
 
 class SteppedSearch:
@@ -103,10 +103,10 @@ class SteppedSearch:
     def _steps(self) -> Steps:
         raise NotImplementedError
 
-    def advance(self, work: int) -> Progress:
+    def advance(self, work: int) -> SearchStatus:
         self._allowed = self._spent + work
         try:
             next(self._running)
         except StopIteration as stop:
             return stop.value  # type: ignore[no-any-return]
-        return Progress.RUNNING
+        return SearchStatus.RUNNING

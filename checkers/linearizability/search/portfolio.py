@@ -19,7 +19,7 @@ from typing import Any, NamedTuple, Protocol
 
 from fencepost.checkers.core.budget import Budget, Exhausted, Spend
 from fencepost.checkers.linearizability.operation import Model, Operation
-from fencepost.checkers.linearizability.search.interface import Progress, Search
+from fencepost.checkers.linearizability.search.interface import Search, SearchStatus
 
 #: The length of the first turn, in configurations: a constant, plus an amount per operation.
 _FIRST_TURN = 500
@@ -89,7 +89,7 @@ class SearchEngine(NamedTuple):
 
     name: str
     parts: Callable[[Any, Model, bool, Spend], Sequence[SearchablePart]]
-    probe: Callable[[Any, int], Progress]
+    probe: Callable[[Any, int], SearchStatus]
     slice_work: int
     strategies: tuple[SearchStrategy, ...]
 
@@ -118,7 +118,7 @@ class PartSearch:
     """
 
     part: SearchablePart
-    decided: Progress = Progress.RUNNING
+    decided: SearchStatus = SearchStatus.RUNNING
     by: Search | None = None
     refuter: Search | None = None
     explored: int = 0
@@ -169,7 +169,7 @@ class Portfolio:
 
     def close(self) -> None:
         """Remove the decided parts from `open`."""
-        self.open = [task for task in self.open if task.decided is Progress.RUNNING]
+        self.open = [task for task in self.open if task.decided is SearchStatus.RUNNING]
 
     def _turn(self, task: PartSearch) -> None:
         for search, strategy in list(task.begun):
@@ -194,33 +194,33 @@ class Portfolio:
             progress = search.advance(work)
             left -= work
             explored = search.explored - explored
-            self._spent += work if progress is Progress.RUNNING else explored
+            self._spent += work if progress is SearchStatus.RUNNING else explored
             task.explored += explored
             if not strategy.only_refutes:
                 task.placed = max(task.placed, search.placed)
             # The verdict is now known. Drop this search, and let the others look for a counterexample.
-            if progress is Progress.REFUTED:
-                task.refuter, progress = search, Progress.GAVE_UP
+            if progress is SearchStatus.REFUTED:
+                task.refuter, progress = search, SearchStatus.GAVE_UP
                 self.mark_invalid()
             by = self._explaining_search(task)
             if by is not None:
-                progress = Progress.REJECTED
-            if progress in (Progress.ACCEPTED, Progress.REJECTED):
+                progress = SearchStatus.REJECTED
+            if progress in (SearchStatus.ACCEPTED, SearchStatus.REJECTED):
                 task.decided, task.by = progress, by or search
                 task.begun.clear()
                 task.waiting.clear()
                 self._update_memory(task)
-                if progress is Progress.REJECTED:
+                if progress is SearchStatus.REJECTED:
                     self.mark_invalid()
                 return True
-            gone = search if progress is Progress.GAVE_UP else self._search_to_evict(task)
+            gone = search if progress is SearchStatus.GAVE_UP else self._search_to_evict(task)
             if gone is not None:
                 self._drop(task, gone)
             self._budget.spend(explored)
             if self._work_limit is not None and self._spent > self._work_limit:
                 raise Exhausted("the work limit that applies after the first violation")
             if gone is search:
-                return task.decided is Progress.GAVE_UP
+                return task.decided is SearchStatus.GAVE_UP
         return False
 
     @staticmethod
@@ -252,4 +252,4 @@ class Portfolio:
         task.begun = [(search, strategy) for search, strategy in task.begun if search is not gone]
         self._update_memory(task)
         if not task.begun and not task.waiting:
-            task.decided = Progress.GAVE_UP
+            task.decided = SearchStatus.GAVE_UP

@@ -5,7 +5,7 @@ from dataclasses import replace
 from typing import Any
 
 from fencepost.checkers.kafka.application.pipelines.sides import stored_in
-from fencepost.checkers.kafka.application.progress import Progress
+from fencepost.checkers.kafka.application.progress import ApplicationProgress
 from fencepost.checkers.kafka.application.requests import ApplicationReader
 from fencepost.checkers.policy.policy import Policy
 from fencepost.checkers.state.shared import SharedState
@@ -64,14 +64,14 @@ class LiveHistory:
             self._observe("app-log", node, partition, value)
         self.has_all_logs = len(logs) == len(written)
 
-    def progress(self) -> Progress:
+    def progress(self) -> ApplicationProgress:
         """Return where each group stood at the last `update`."""
-        progress = Progress(self.reader, self._now_us, has_ended=False)
+        progress = ApplicationProgress(self.reader, self._now_us, has_ended=False)
         if not (progress.has_late_output and self._unopened):
             return progress
         # Only the ids can show whether an output that seems overdue is missing.
         self._open_batches()
-        return Progress(self.reader, self._now_us, has_ended=False)
+        return ApplicationProgress(self.reader, self._now_us, has_ended=False)
 
     def ids_in(self, topics: list[str]) -> set[str | None]:
         """Return the hashed ids of the records in these topics."""

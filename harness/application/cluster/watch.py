@@ -1,6 +1,6 @@
 """Watches an application while it runs, to know when to stop it: when it has caught up, or has stalled.
 
-Each look asks the checkers' `Progress` where each consumer group stands (its *standing*), and lists the reasons to
+Each look asks the checkers' `ApplicationProgress` where each consumer group stands (its *standing*), and lists the reasons to
 keep waiting, from which `waiting.awaited` decides:
 
 1. `_known_work` yields what is certainly left, such as uncommitted records. No quiet time ends that.
@@ -16,7 +16,7 @@ from typing import NamedTuple
 
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.kafka.application.groups import Standing
-from fencepost.checkers.kafka.application.progress import Progress, end_of
+from fencepost.checkers.kafka.application.progress import ApplicationProgress, end_of
 from fencepost.harness.application.cluster.live_history import LiveHistory
 from fencepost.harness.application.cluster.waiting import State, Wait, awaited
 from fencepost.harness.application.deployment.course import Course
@@ -194,7 +194,7 @@ class ProgressWatch:
         ]
         return max(waiting, default=None) if not self._history.healed_us else None
 
-    def _assess(self, progress: Progress, group: str | None, next_fault_us: int | None) -> Status:
+    def _assess(self, progress: ApplicationProgress, group: str | None, next_fault_us: int | None) -> Status:
         now_us = progress.now_us
         reader = self._history.reader
         for standing in progress.standings:
@@ -237,7 +237,7 @@ class ProgressWatch:
         """When the last request of a finished feed succeeded, which starts the recovery timeout; 0 without one."""
         return max((request.answered_us for request in self._course.fed.requests if request.is_accepted), default=0)
 
-    def _quiet_us(self, progress: Progress, standings: Sequence[Standing], calm_from_us: int) -> int:
+    def _quiet_us(self, progress: ApplicationProgress, standings: Sequence[Standing], calm_from_us: int) -> int:
         """Return for how long it has been quiet. Time under a fault does not count, because it could not work then."""
         quiet_us = progress.now_us - max(self._history.active_us, self._accepted_us, calm_from_us)
         idle_us = progress.now_us - (self._idle_from_us or progress.now_us)
@@ -247,7 +247,7 @@ class ProgressWatch:
         return quiet_us
 
     def _known_work(
-        self, progress: Progress, group: str | None, standings: Sequence[Standing], is_calm: bool
+        self, progress: ApplicationProgress, group: str | None, standings: Sequence[Standing], is_calm: bool
     ) -> Iterator[Wait]:
         """Yield what has yet to happen. `standings` are those of `group`, or of all groups."""
         limit = rough_duration(progress.limit_us)
@@ -271,7 +271,7 @@ class ProgressWatch:
         if not self._history.has_all_logs:
             yield Wait(State.NO_LEADER, words="waiting for a partition to get a leader")
 
-    def _possible_work(self, progress: Progress, standings: Sequence[Standing]) -> Iterator[Wait]:
+    def _possible_work(self, progress: ApplicationProgress, standings: Sequence[Standing]) -> Iterator[Wait]:
         """Yield what may still happen although no work is known."""
         # An output may follow the commit of its input.
         yield _until_quiet(State.SETTLING, _SETTLED_US)
@@ -305,7 +305,7 @@ class ProgressWatch:
         # If no record has the id of a request, the ids are probably not the same, and waiting would not help.
         return bool(accepted & written and accepted - written)
 
-    def _has_hidden_work(self, progress: Progress) -> bool:
+    def _has_hidden_work(self, progress: ApplicationProgress) -> bool:
         """Whether an input has not been read, or is read without commits and without an output that can be seen."""
         pipelines = self._history.reader.facts.topics
         visible = {topic for sources, sinks in pipelines if sinks for topic in sources}
@@ -315,7 +315,7 @@ class ProgressWatch:
         uncommitted = {partition.topic for standing in progress.unseen for partition in standing.partitions}
         return bool(progress.unread or uncommitted - visible)
 
-    def _is_sink_done(self, progress: Progress, inputs: list[str]) -> bool:
+    def _is_sink_done(self, progress: ApplicationProgress, inputs: list[str]) -> bool:
         """Whether `--output-ids` has each record of these topics."""
         ask = self._course.output_ids_now
         if ask is None or not self._server.is_real_time:  # in virtual time the whole wait is cheap
@@ -336,17 +336,17 @@ def _until_quiet(state: State, quiet_us: int) -> Wait:
     return Wait(state, quiet_us, f"it counts as done after {rough_duration(quiet_us)} without a read or a write")
 
 
-def _behind(progress: Progress, standings: Sequence[Standing]) -> list[Standing]:
+def _behind(progress: ApplicationProgress, standings: Sequence[Standing]) -> list[Standing]:
     """Return the groups with records left. An `unseen` group never commits, so it would always seem to have some."""
     return [standing for standing in standings if standing.left and standing not in progress.unseen]
 
 
-def _has_offsets(progress: Progress, standings: Sequence[Standing]) -> bool:
+def _has_offsets(progress: ApplicationProgress, standings: Sequence[Standing]) -> bool:
     """Whether committed offsets show the progress of each of these groups."""
     return bool(standings) and all(standing.partitions and standing not in progress.unseen for standing in standings)
 
 
-def _is_back(progress: Progress, behind: Sequence[Standing], healed_us: int) -> bool:
+def _is_back(progress: ApplicationProgress, behind: Sequence[Standing], healed_us: int) -> bool:
     if progress.now_us >= healed_us + progress.limit_us:  # more input would show nothing new
         return True
     if any(standing.restarting for standing in progress.standings):  # its return will cause another rebalance

@@ -220,7 +220,7 @@ def _advise_planned(options: AdviseOptions, form: str) -> int:
     from fencepost.harness.cli.configuration_files import describe_cluster
     from fencepost.harness.results.runs.store import check_store
     from fencepost.harness.results.terminal.junit import remove_junit
-    from fencepost.harness.results.terminal.progress import Progress
+    from fencepost.harness.results.terminal.progress import ProgressDisplay
 
     refuse(
         (*_OF_TABLE, "show_input", "migration", "bootstrap_server", "mode"),
@@ -231,7 +231,7 @@ def _advise_planned(options: AdviseOptions, form: str) -> int:
     )
     check_store(options.store)
     remove_junit(options.junit)
-    with pools(options.dask, options.jobs) as make_pool, Progress() as watch:
+    with pools(options.dask, options.jobs) as make_pool, ProgressDisplay() as watch:
         rehearsal = rehearse(change, options.must_roll_back, options.jobs, make_pool, watch)
     return planned_advice.print_rehearsal(rehearsal, options, form)
 
@@ -250,7 +250,7 @@ def _advise_failures(options: AdviseOptions, form: str) -> int:
     from fencepost.harness.results.runs.store import check_store
     from fencepost.harness.results.terminal import output
     from fencepost.harness.results.terminal.junit import remove_junit, write_junit
-    from fencepost.harness.results.terminal.progress import Progress
+    from fencepost.harness.results.terminal.progress import ProgressDisplay
     from fencepost.harness.simulation.as_released import model_of
     from fencepost.model.configuration.effective import SHORTENED_BY
 
@@ -291,7 +291,7 @@ def _advise_failures(options: AdviseOptions, form: str) -> int:
     check_store(plan.store)
     remove_junit(options.junit)
     # Simulate the failures of each row, and shrink a run that loses data.
-    with pools(options.dask, options.jobs) as make_pool, Progress() as watch:
+    with pools(options.dask, options.jobs) as make_pool, ProgressDisplay() as watch:
         advice = assessment.advise(
             groups, release, replace(plan, make_pool=make_pool), watch, shrink_output.progress_callback(watch), known
         )
@@ -300,7 +300,7 @@ def _advise_failures(options: AdviseOptions, form: str) -> int:
     # Only the long answer says how long consumers stall. Ctrl-C skips that measurement.
     stalls = None
     if not is_short and not advice.interrupted:
-        with contextlib.suppress(KeyboardInterrupt), Progress() as watch:
+        with contextlib.suppress(KeyboardInterrupt), ProgressDisplay() as watch:
             watch.begin("simulating an open transaction and rebalances")
             stalls = measure_stalls(groups[0].spec, is_shortened=times > 1)
     # Turn the proposed changes into edits of the user's files and a reassignment, and print the answer.

@@ -427,7 +427,7 @@ def cluster(options: ApplicationOptions) -> int:
     from fencepost.harness.cli.commands import application_output
     from fencepost.harness.real.system.signals import interruptible
     from fencepost.harness.results.terminal.junit import remove_junit
-    from fencepost.harness.results.terminal.progress import Progress
+    from fencepost.harness.results.terminal.progress import ProgressDisplay
     from fencepost.harness.runtime.text.printer import Printer
 
     schedules, deployment = read_deployment(options)
@@ -465,7 +465,7 @@ def cluster(options: ApplicationOptions) -> int:
             say(*(f"KAFKA_BOOTSTRAP_SERVERS={one}" for one in servers), *variables)
             say("Type a fault, `help` or `quit`.")
         converse(live, Printer(sys.stderr if as_json else None))
-    with Progress() as progress:
+    with ProgressDisplay() as progress:
         live.result(progress).store(live.store, "cluster", live.keeps_records)
     result = reported(Run("cluster", options.seed), live.result(), time.monotonic() - began)
     return application_output.conclude(None, [ScheduleOutcome("cluster", result)], options)

@@ -32,7 +32,7 @@ from fencepost.harness.cli.options import refuse, remark
 from fencepost.harness.results.terminal.failure import FailureSummary
 from fencepost.harness.results.terminal.junit import JunitCase, remove_junit
 from fencepost.harness.results.terminal.layout import Rank
-from fencepost.harness.results.terminal.progress import Progress
+from fencepost.harness.results.terminal.progress import ProgressDisplay
 from fencepost.harness.results.terminal.screen import Screen
 from fencepost.harness.runtime.text.plain import say
 from fencepost.harness.search.campaign import available_cpus
@@ -75,7 +75,7 @@ def run_and_print(plan: Plan, schedules: Sequence[Schedule], options: Applicatio
     refusals, reduced = _refusals(done, watched.result), dict[str, Reduced]()
 
     def shrink() -> None:
-        with Progress() as watch:
+        with ProgressDisplay() as watch:
             reduced.update(reduce_failures(done, options.budget / 1_000_000, options.shrinks, watch))
 
     def data() -> dict[str, Any]:
@@ -98,7 +98,7 @@ def run_and_print(plan: Plan, schedules: Sequence[Schedule], options: Applicatio
     return conclude(Results(plan.name, done.conclusion(), data, add_rows, junit_cases, done, shrink), options)
 
 
-def progress_of_run(options: ApplicationOptions, is_quiet: bool, title: str | None) -> Progress:
+def progress_of_run(options: ApplicationOptions, is_quiet: bool, title: str | None) -> ProgressDisplay:
     """Return the display for a run in this process. The old --junit goes once the run has accepted its arguments.
 
     is_quiet: the run is named only in the progress line.
@@ -109,7 +109,7 @@ def progress_of_run(options: ApplicationOptions, is_quiet: bool, title: str | No
         if title is not None and not is_quiet:
             say(f"fencepost: {title}", err=True)
 
-    return Progress(on_start=announce, title=title if is_quiet else None)
+    return ProgressDisplay(on_start=announce, title=title if is_quiet else None)
 
 
 def wanted_jobs(plan: Plan, options: ApplicationOptions) -> int:

@@ -39,7 +39,7 @@ from fencepost.harness.cli.values import TIME
 from fencepost.harness.real.system.signals import interruptible
 from fencepost.harness.results.terminal import output
 from fencepost.harness.results.terminal.layout import Rank
-from fencepost.harness.results.terminal.progress import Progress
+from fencepost.harness.results.terminal.progress import ProgressDisplay
 from fencepost.harness.results.terminal.screen import Screen
 from fencepost.harness.runtime.text.plain import say
 from fencepost.histories.durations import duration
@@ -160,7 +160,7 @@ def _watch(plan: Plan, given: GivenInput, options: ExecOptions) -> tuple[Deploym
         deployment = replace(deployment, feeds=tuple(own))
     folder = Path() if deployment.file is None else deployment.file.parent
     candidates = [] if deployment.feeds or given.feed else candidates_in(folder)
-    with interruptible(), Progress() as watch:
+    with interruptible(), ProgressDisplay() as watch:
         seen = discover(
             on_its_clock(replace(plan, deployment=deployment), options), options.seed, sample, candidates, watch
         )

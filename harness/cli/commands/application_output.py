@@ -28,7 +28,7 @@ from fencepost.harness.cli.commands.application_options import ApplicationOption
 from fencepost.harness.results.runs.replay import stored_results
 from fencepost.harness.results.terminal import guarantees, junit, output
 from fencepost.harness.results.terminal.layout import Rank
-from fencepost.harness.results.terminal.progress import Progress
+from fencepost.harness.results.terminal.progress import ProgressDisplay
 from fencepost.harness.results.terminal.screen import Screen
 from fencepost.harness.results.terminal.violations import rules
 from fencepost.harness.runtime.text.fault_words import scheduled_fault_words
@@ -87,7 +87,7 @@ def _reduce_exact_failures(plan: Plan | None, outcomes: Sequence[ScheduleOutcome
         return
     for outcome in outcomes:
         if outcome.run is not None and outcome.result is not None and (rule := outcome.result.first_rule):
-            with Progress() as watch:
+            with ProgressDisplay() as watch:
                 failure = Attempt(plan, outcome.run._replace(is_quiet=True), rule, repeats=outcome.result.run_directory)
                 outcome.reduced = reduce_failure(failure, options.budget / 1_000_000, options.shrinks, watch)
             if outcome.reduced.interrupted:

@@ -166,7 +166,7 @@ def hunt(options: HuntOptions) -> int:
     from fencepost.harness.cli.commands import bug_output, shrink_output
     from fencepost.harness.results.runs.store import check_store
     from fencepost.harness.results.terminal import output
-    from fencepost.harness.results.terminal.progress import Progress
+    from fencepost.harness.results.terminal.progress import ProgressDisplay
     from fencepost.harness.search import hunt as hunts
     from fencepost.model.bugs.catalogue import all_bugs, all_entries, find_bug
 
@@ -180,7 +180,11 @@ def hunt(options: HuntOptions) -> int:
     branches = shared.branches_asked(options.branches, options.guide)
     check_store(options.store)
     done: list[hunts.Hunted] = []
-    with contextlib.suppress(KeyboardInterrupt), pools(options.dask, options.jobs) as make_pool, Progress() as watch:
+    with (
+        contextlib.suppress(KeyboardInterrupt),
+        pools(options.dask, options.jobs) as make_pool,
+        ProgressDisplay() as watch,
+    ):
         for one in hunts.hunt(
             hunted,
             options.jobs,

@@ -69,7 +69,7 @@ def campaign(options: CampaignOptions) -> int:
     from fencepost.harness.results.runs.cluster_under_test import cluster_under_test
     from fencepost.harness.results.terminal import output
     from fencepost.harness.results.terminal.junit import write_junit
-    from fencepost.harness.results.terminal.progress import Progress
+    from fencepost.harness.results.terminal.progress import ProgressDisplay
     from fencepost.harness.search.branching.rarity import default_plain_seeds
     from fencepost.harness.search.shrinking import shrink_failures
     from fencepost.model.bugs.catalogue import all_entries
@@ -101,7 +101,7 @@ def campaign(options: CampaignOptions) -> int:
     shrunk = {}
     try:
         if options.shrinks and not done.interrupted:
-            with interruptible(), Progress() as watch:
+            with interruptible(), ProgressDisplay() as watch:
                 show = shrink_output.progress_callback(watch)
                 shrunk = shrink_failures(done, options.budget / 1e6, show, config.jobs)
     finally:  # whatever becomes of the shrinking, the verdict is printed
@@ -154,11 +154,11 @@ def run_with_progress(
     """
     from fencepost.harness.cli.commands.campaign_output import progress_callback
     from fencepost.harness.results.terminal.junit import remove_junit
-    from fencepost.harness.results.terminal.progress import Progress
+    from fencepost.harness.results.terminal.progress import ProgressDisplay
     from fencepost.harness.runtime.pool import Pool, ThisProcess
     from fencepost.harness.search.campaign import run_campaign
 
-    with pools(options.dask, config.jobs) as make_pool, Progress(hidden=is_here) as watch:
+    with pools(options.dask, config.jobs) as make_pool, ProgressDisplay(hidden=is_here) as watch:
         # An old report must not pass for the result of this campaign.
         remove_junit(None if is_here else options.junit)
         show = progress_callback(watch, "campaign", config)
@@ -228,7 +228,7 @@ def soak(options: SoakOptions) -> int:
     from fencepost.harness.cli.chosen_model import with_chosen_model
     from fencepost.harness.cli.commands import campaign_output, soak_output
     from fencepost.harness.results.terminal import output
-    from fencepost.harness.results.terminal.progress import Progress
+    from fencepost.harness.results.terminal.progress import ProgressDisplay
     from fencepost.harness.search import soak as soaks
     from fencepost.harness.search.results import CampaignConfig
     from fencepost.harness.simulation.spec import RunSpec
@@ -250,7 +250,7 @@ def soak(options: SoakOptions) -> int:
         options.jobs,
         options.store,
     )
-    with pools(options.dask, options.jobs) as make_pool, Progress() as watch:
+    with pools(options.dask, options.jobs) as make_pool, ProgressDisplay() as watch:
         show = campaign_output.progress_callback(watch, f"soak {options.mode}", config)
         done, unlogged = soaks.soak(options.ledger, config, show, make_pool)
     soak_output.print_soak(done, unlogged, soaks.totals(soaks.read_ledger(options.ledger).batches), options.as_json)

@@ -119,7 +119,7 @@ def _recheck(history: Path, options: CheckOptions) -> int:
     from fencepost.harness.results.runs import recheck
     from fencepost.harness.results.terminal import output
     from fencepost.harness.results.terminal.junit import case_of, remove_junit, write_junit
-    from fencepost.harness.results.terminal.progress import Progress
+    from fencepost.harness.results.terminal.progress import ProgressDisplay
     from fencepost.histories.formats import RUN, format_of
 
     found = format_of(history)
@@ -128,7 +128,7 @@ def _recheck(history: Path, options: CheckOptions) -> int:
             f"{history}: this is a history in {found}, not a run of Fencepost; choose a model to check it "
             "against, such as --model register (`fencepost check --models` lists them all)"
         )
-    with Progress(on_start=lambda: remove_junit(options.junit)) as watch:
+    with ProgressDisplay(on_start=lambda: remove_junit(options.junit)) as watch:
         data = recheck.recheck(history, False if options.no_excuses else None, watch, options.user_rules)
         if options.report is not None:
             watch.begin(f"writing the report of {history}")
@@ -145,13 +145,13 @@ def _recheck(history: Path, options: CheckOptions) -> int:
 def _check_against_model(history: Path, model: str, options: CheckOptions) -> int:
     from fencepost.harness.cli.commands import check_output
     from fencepost.harness.results import history_check
-    from fencepost.harness.results.terminal.progress import Progress
+    from fencepost.harness.results.terminal.progress import ProgressDisplay
     from fencepost.harness.runtime.text.results import print_json
 
     fields = mapping_of("--field", options.field)
     functions = mapping_of("--function", options.function)
     timeout_s = history_check.TIMEOUT_S if options.timeout is None else options.timeout / 1_000_000
-    with Progress(limit_s=timeout_s, on_start=lambda: _remove_junit(options.junit)) as watch:
+    with ProgressDisplay(limit_s=timeout_s, on_start=lambda: _remove_junit(options.junit)) as watch:
         data = history_check.check_history(
             history,
             model,

@@ -65,7 +65,7 @@ def compare(options: CompareOptions) -> int:
     from fencepost.harness.advice.compare import plot as plots
     from fencepost.harness.cli.commands import compare_output
     from fencepost.harness.results.terminal import output
-    from fencepost.harness.results.terminal.progress import Progress
+    from fencepost.harness.results.terminal.progress import ProgressDisplay
     from fencepost.model.configuration.releases import named_release
 
     plot = options.plot
@@ -73,7 +73,7 @@ def compare(options: CompareOptions) -> int:
         plots.check_plot(plot)
     release = None if options.kafka_version is None else named_release(options.kafka_version, "kraft")
     config = comparisons.ComparisonConfig(options.partitions, options.what, options.seed, options.jobs, release)
-    with Progress() as watch:
+    with ProgressDisplay() as watch:
         done = comparisons.compare(config, compare_output.progress_callback(watch, config))
     unstored = []
     if plot is not None:

@@ -39,11 +39,11 @@ def conform(options: ConformOptions) -> int:
     from fencepost.harness.real.conform.real_run import read_real_run
     from fencepost.harness.real.conform.simulation import simulate
     from fencepost.harness.results.terminal import output
-    from fencepost.harness.results.terminal.progress import Progress
+    from fencepost.harness.results.terminal.progress import ProgressDisplay
 
     run_dir = chosen_run(options.run_dir, options.store)
     real = read_real_run(run_dir)
-    with Progress() as watch:
+    with ProgressDisplay() as watch:
         simulated = simulate(real.spec, options.runs, options.jobs, watch)
     comparison = compare(real, facts(real.events, real.faults), simulated)
     if options.as_json:

@@ -71,7 +71,7 @@ def convert(options: ConvertOptions) -> int:
                 f"--to {options.to}: --field and --function are for --to edn and --to jsonl; leave them out"
             )
         return _write_for_viewer(options.history, options.to, options.output)
-    from fencepost.harness.results.terminal.progress import Progress
+    from fencepost.harness.results.terminal.progress import ProgressDisplay
     from fencepost.histories.formats import read_operations, write_edn, write_json_lines
     from fencepost.histories.formats.in_order import as_in_jepsen, in_order
     from fencepost.histories.pairing import has_only_session_order
@@ -79,7 +79,7 @@ def convert(options: ConvertOptions) -> int:
     reading = ReadContext(NameMapping(mapping_of("--field", options.field), mapping_of("--function", options.function)))
     notes = reading.notes
     with (
-        Progress(hidden=options.output is None and sys.stdout.isatty()) as watch,
+        ProgressDisplay(hidden=options.output is None and sys.stdout.isatty()) as watch,
         memory_error_as_input_error(options.history),
     ):
 
@@ -110,12 +110,12 @@ def _write_for_viewer(history: Path, to: str, output: Path | None) -> int:
     from fencepost.harness.results.report.perfetto import write_perfetto
     from fencepost.harness.results.report.shiviz import write_shiviz
     from fencepost.harness.results.report.writing import read_with_results
-    from fencepost.harness.results.terminal.progress import Progress
+    from fencepost.harness.results.terminal.progress import ProgressDisplay
     from fencepost.histories.formats import RUN, format_of
 
     if str(history) == "-" or format_of(history) not in (RUN, None):
         raise InputError(f"--to {to}: {history} is not a Fencepost run; give a run directory, such as store/kraft-7")
-    with Progress(hidden=output is None and sys.stdout.isatty()) as watch:
+    with ProgressDisplay(hidden=output is None and sys.stdout.isatty()) as watch:
         watch.begin(f"converting {history}")
         _write({"perfetto": write_perfetto, "shiviz": write_shiviz}[to], read_with_results(history, {}), output)
     return 0

@@ -28,7 +28,7 @@ from fencepost.harness.cli.run_spec import RunOptions
 from fencepost.harness.results.runs.cluster_under_test import cluster_under_test
 from fencepost.harness.results.terminal import output
 from fencepost.harness.results.terminal.junit import JunitCase, remove_junit, write_junit
-from fencepost.harness.results.terminal.progress import Progress
+from fencepost.harness.results.terminal.progress import ProgressDisplay
 from fencepost.harness.runtime.text.plain import say
 from fencepost.harness.runtime.text.printer import Printer
 from fencepost.histories.durations import measured_duration
@@ -92,7 +92,7 @@ def advise_migration(
         Printer().line(example.sentence)
     if form == "text":
         output.print_cluster(cluster, asked.warnings)
-    with pools(dask, jobs) as make_pool, Progress() as watch:
+    with pools(dask, jobs) as make_pool, ProgressDisplay() as watch:
         advice = migration.advise_migration(benchmark, jobs, watch, make_pool)
     if form == "json":
         readiness = {"ready": not is_blocked, "preconditions": [each._asdict() for each in asked.preconditions]}

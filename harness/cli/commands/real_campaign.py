@@ -22,7 +22,7 @@ from fencepost.harness.real.campaign.subject import RealSubject
 from fencepost.harness.real.run.course import RealTarget, RunRequest
 from fencepost.harness.real.system.signals import interruptible
 from fencepost.harness.results.terminal.layout import Rank
-from fencepost.harness.results.terminal.progress import Progress
+from fencepost.harness.results.terminal.progress import ProgressDisplay
 from fencepost.harness.results.terminal.screen import Screen
 from fencepost.harness.search.results import Campaign
 from fencepost.histories.durations import clock
@@ -57,7 +57,7 @@ def run_and_print(
 def _shrink(campaign: Campaign, subject: RealSubject, budget_s: float, shrinks: bool) -> dict[str, Shrinking]:
     """Repeat the first failure of each rule, and shrink it."""
     shrunk = {}
-    with interruptible(), Progress() as watch:
+    with interruptible(), ProgressDisplay() as watch:
         for rule, (first, *_) in campaign.failures_by_rule().items():
             shrunk[rule] = shrinking = Shrinking(subject.job_of(first.seed), first, budget_s, watch)
             try:

@@ -65,7 +65,7 @@ def run_and_print(asked: "RunOptions", options: VerdictOptions) -> int:
     from fencepost.harness.results.runs.store import check_store
     from fencepost.harness.results.terminal import output
     from fencepost.harness.results.terminal.junit import case_of, remove_junit, write_junit
-    from fencepost.harness.results.terminal.progress import Progress
+    from fencepost.harness.results.terminal.progress import ProgressDisplay
     from fencepost.harness.search.shrinking.attribution import name_flaws
     from fencepost.harness.simulation.generated_cluster import with_generated_cluster
 
@@ -73,7 +73,7 @@ def run_and_print(asked: "RunOptions", options: VerdictOptions) -> int:
     check_store(options.store)
     remove_junit(options.junit)
     started = time.monotonic()
-    with Progress() as watch:
+    with ProgressDisplay() as watch:
         result = runs.run(spec, watch=watch)
         explain(result, watch=watch)
         name_flaws(result, watch=watch)
@@ -133,7 +133,7 @@ def replay(options: ReplayOptions) -> int:
         return open_session(run_dir)
     from fencepost.harness.results.runs import replay as replays
     from fencepost.harness.results.terminal import output, replay_output
-    from fencepost.harness.results.terminal.progress import Progress
+    from fencepost.harness.results.terminal.progress import ProgressDisplay
 
     if options.pdb or options.runs_application or (options.at is None and replays.is_virtual(run_dir)):
         from fencepost.harness.cli.commands.virtual_runs import replay_application
@@ -144,7 +144,7 @@ def replay(options: ReplayOptions) -> int:
         if code is not None:
             return code
     if options.at is not None:
-        with Progress() as watch:
+        with ProgressDisplay() as watch:
             moment = replays.moment(
                 run_dir, options.at, None if options.at == "violation" else read_duration(options.at), watch
             )
@@ -153,7 +153,7 @@ def replay(options: ReplayOptions) -> int:
         else:
             replay_output.print_moment(moment)
         return EXIT_VALID
-    with Progress() as watch:
+    with ProgressDisplay() as watch:
         result = replays.replay(run_dir, watch)
     if options.as_json:
         output.print_json(replay_output.replay_data(result))
@@ -184,13 +184,13 @@ def open_session(run_dir: Path, user_rules: "tuple[UserRule, ...]" = ()) -> int:
     from fencepost.harness.results.debugger.session import Session
     from fencepost.harness.results.debugger.stored_run import open_run
     from fencepost.harness.results.debugger.terminal import run_session
-    from fencepost.harness.results.terminal.progress import Progress
+    from fencepost.harness.results.terminal.progress import ProgressDisplay
     from fencepost.harness.runtime.text.printer import Printer
 
-    with Progress() as watch:
+    with ProgressDisplay() as watch:
         run = open_run(run_dir, watch)
     run.spec = run.spec.with_user_rules(user_rules)
-    session = Session(run, Printer(), Progress)
+    session = Session(run, Printer(), ProgressDisplay)
     session.begin()
     return run_session(session)
 
@@ -218,11 +218,11 @@ def report(options: ReportOptions) -> int:
     """
     run_dir = chosen_run(options.run_dir, options.store)
     from fencepost.harness.results.report.writing import check_report, stored_run, write_report
-    from fencepost.harness.results.terminal.progress import Progress
+    from fencepost.harness.results.terminal.progress import ProgressDisplay
 
     if options.output is not None:
         check_report(options.output, "--output")
-    with Progress() as watch:
+    with ProgressDisplay() as watch:
         watch.begin(f"writing the report of {run_dir}")
         path = write_report(stored_run(run_dir), options.output)
     say(f"report   {shlex.quote(str(path))}")
@@ -255,7 +255,7 @@ def shrink(options: ShrinkOptions) -> int:
     from fencepost.harness.results.runs.replay import is_virtual
     from fencepost.harness.results.runs.store import check_store
     from fencepost.harness.results.terminal import output
-    from fencepost.harness.results.terminal.progress import Progress
+    from fencepost.harness.results.terminal.progress import ProgressDisplay
     from fencepost.harness.search.shrinking import shrink_run
 
     store = options.store
@@ -272,7 +272,7 @@ def shrink(options: ShrinkOptions) -> int:
             run_dir, store, options.rule, options.budget, options.as_json, options.runs_application, options.verbose
         )
     shared.refuse(["runs_application"], "use it with a run in virtual time")
-    with Progress() as watch:
+    with ProgressDisplay() as watch:
         shrunk = shrink_run(
             run_dir,
             store,

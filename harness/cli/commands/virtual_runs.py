@@ -32,7 +32,7 @@ from fencepost.harness.cli.options import remark
 from fencepost.harness.real.system.signals import interruptible
 from fencepost.harness.results.runs import replay as replays
 from fencepost.harness.results.terminal import output, replay_output
-from fencepost.harness.results.terminal.progress import Progress
+from fencepost.harness.results.terminal.progress import ProgressDisplay
 from fencepost.harness.results.terminal.screen import Screen
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS
 from fencepost.histories.durations import read_duration, seconds
@@ -81,7 +81,7 @@ def shrink_application(
     def shrink(plan: Plan, _: VirtualTime) -> int:
         plan = replace(plan, deployment=replace(plan.deployment, store=store))
         failure = Attempt(plan, command.run._replace(is_quiet=True), rule or broken[0], repeats=directory)
-        with Progress() as watch:
+        with ProgressDisplay() as watch:
             reduced = reduce_failure(failure, budget_us / 1_000_000, True, watch)
         if as_json:
             output.print_json(reduced.to_data())
@@ -140,7 +140,7 @@ def _compare(plan: Plan, time: VirtualTime, command: StoredCommand, run_dir: Pat
     The same history is `valid`. Another one is `unknown` if the code of the application or of Fencepost has changed
     since. Otherwise it is `invalid`: the run is not deterministic.
     """
-    with Progress() as watch:
+    with ProgressDisplay() as watch:
         result = plan.run(command.run._replace(is_quiet=True), watch)
         compared = replays.replay(run_dir, watch, result.run)
         where = time.difference(run_dir, result)

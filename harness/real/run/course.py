@@ -24,7 +24,7 @@ from fencepost.harness.real.system.signals import deferred, interruptible
 from fencepost.harness.results.report.writing import report_failure
 from fencepost.harness.results.runs.run import report, store_run
 from fencepost.harness.results.terminal.output import warn_unstored
-from fencepost.harness.results.terminal.progress import Progress
+from fencepost.harness.results.terminal.progress import ProgressDisplay
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS
 from fencepost.harness.simulation.schedules.schedule_file import GivenSchedule, is_spec, own_duration_us
 from fencepost.harness.simulation.spec import DEFAULT_DURATION_US
@@ -150,7 +150,7 @@ def real_run(
             faults = [parse_fault(fault, "generated") for fault in target.generate_schedule(seed, duration_us, kinds)]
         spec = RealRunSpec(target.name, target.mode, target.nodes, seed, duration_us, faults, target.setup)
         announce(cluster, spec)
-        with nullcontext(NO_PROGRESS) if request.is_one_of_many else Progress() as watch:
+        with nullcontext(NO_PROGRESS) if request.is_one_of_many else ProgressDisplay() as watch:
             clients = target.clients(cluster, spec)
             watch.begin("starting the servers")
             _start(cluster, clients, target.secrets)

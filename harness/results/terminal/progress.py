@@ -44,7 +44,7 @@ class Done(NamedTuple):
     before: float = 0
 
 
-class Progress(ProgressListener):
+class ProgressDisplay(ProgressListener):
     """A context manager that shows progress. It has its own thread, so the working code never waits for the display.
 
     hidden: show nothing, because other output on the terminal already shows progress.

@@ -24,7 +24,7 @@ from fencepost.checkers.linearizability import (
 )
 from fencepost.checkers.linearizability.pure import engine as pure
 from fencepost.checkers.linearizability.search.explanation import build_counterexample
-from fencepost.checkers.linearizability.search.interface import Progress
+from fencepost.checkers.linearizability.search.interface import SearchStatus
 from fencepost.checkers.linearizability.search.portfolio import SearchablePart, SearchEngine
 
 EXAMPLES = int(os.environ.get("FENCEPOST_SOAK_EXAMPLES", "40"))
@@ -102,16 +102,16 @@ def small_histories(draw: st.DrawFn) -> tuple[Model, list[Operation]]:
     return model, operations
 
 
-def outcomes(engine: SearchEngine, part: SearchablePart, work: int) -> Iterator[tuple[Progress, Any]]:
+def outcomes(engine: SearchEngine, part: SearchablePart, work: int) -> Iterator[tuple[SearchStatus, Any]]:
     """Return each search's decision and failure point. Searches that reach the work limit are omitted."""
     for strategy in engine.strategies:
         search = strategy.begin(part)
-        progress, left = Progress.RUNNING, work
-        while progress is Progress.RUNNING and left > 0:
+        progress, left = SearchStatus.RUNNING, work
+        while progress is SearchStatus.RUNNING and left > 0:
             progress, left = search.advance(7), left - 7
-        if progress is Progress.ACCEPTED:
+        if progress is SearchStatus.ACCEPTED:
             yield progress, None
-        elif progress is Progress.REJECTED or progress is Progress.REFUTED:
+        elif progress is SearchStatus.REJECTED or progress is SearchStatus.REFUTED:
             yield progress, search.failure_point()
 
 
@@ -119,14 +119,14 @@ def outcomes(engine: SearchEngine, part: SearchablePart, work: int) -> Iterator[
 @given(small_histories())
 def test_small_histories(history: tuple[Model, list[Operation]]) -> None:
     model, operations = history
-    expected = Progress.ACCEPTED if brute_force(operations, model) else Progress.REJECTED
+    expected = SearchStatus.ACCEPTED if brute_force(operations, model) else SearchStatus.REJECTED
     failure_points = set()
     refuted: list[int] = []
     for engine in ENGINES:
         (part,) = engine.parts(operations, model, True, Unlimited().spend)
         for progress, failure in outcomes(engine, part, 10**6):
-            if progress is Progress.REFUTED:
-                assert expected is Progress.REJECTED
+            if progress is SearchStatus.REFUTED:
+                assert expected is SearchStatus.REJECTED
                 refuted.append(failure.returned)
                 continue
             assert progress is expected
@@ -134,9 +134,9 @@ def test_small_histories(history: tuple[Model, list[Operation]]) -> None:
                 failure_points.add((failure.operation, failure.returned))
                 for order in build_counterexample(failure, operations, model).partial_linearizations():
                     check_order(order, model)
-    assert len(failure_points) == (expected is Progress.REJECTED)
+    assert len(failure_points) == (expected is SearchStatus.REJECTED)
     assert all(returned >= place for returned in refuted for _, place in failure_points), "a refutation may come late"
-    verdict = "valid" if expected is Progress.ACCEPTED else "invalid"
+    verdict = "valid" if expected is SearchStatus.ACCEPTED else "invalid"
     assert linearizable(operations, model).verdict == verdict, "with near-linear checkers"
 
 
@@ -157,12 +157,12 @@ def test_longer_histories(seed: int, clients: int, count: int, values: int, cras
     for engine in ENGINES:
         (part,) = engine.parts(operations, model, True, Unlimited().spend)
         for progress, failure in outcomes(engine, part, 1_000):
-            if progress is Progress.REFUTED:
+            if progress is SearchStatus.REFUTED:
                 refuted = True
             else:
                 found.add((progress, None if failure is None else (failure.operation, failure.returned)))
     assert len(found) <= 1, "those that decide agree"
-    assert not (refuted and any(progress is Progress.ACCEPTED for progress, _ in found))
+    assert not (refuted and any(progress is SearchStatus.ACCEPTED for progress, _ in found))
     verdicts = {
         linearizable(operations, model, engine=name, budget=WorkBudget(4_000)).verdict for name in ("pure", "compiled")
     }

@@ -26,7 +26,7 @@ from fencepost.checkers.linearizability import (
 from fencepost.checkers.linearizability.operation import NEVER
 from fencepost.checkers.linearizability.pure import engine as pure
 from fencepost.checkers.linearizability.search.explanation import build_counterexample
-from fencepost.checkers.linearizability.search.interface import Progress, Search
+from fencepost.checkers.linearizability.search.interface import Search, SearchStatus
 
 built = pytest.mark.skipif(not compiled.is_available(), reason="the compiled engine is not built")
 
@@ -53,10 +53,10 @@ def test_without_the_extension_the_compiled_engine_is_rejected_when_asked_for(mo
         linearizable([], models.REGISTER, engine="compiled")
 
 
-def run(search: Search) -> Progress:
+def run(search: Search) -> SearchStatus:
     """Run the search to its end, in small slices."""
-    progress = Progress.RUNNING
-    while progress is Progress.RUNNING:
+    progress = SearchStatus.RUNNING
+    while progress is SearchStatus.RUNNING:
         progress = search.advance(3)
     return progress
 
@@ -76,10 +76,10 @@ def _agree(operations: list[Operation], model: Model, possible: bool) -> None:
     for strategy in compiled.ENGINE.strategies:
         search = strategy.begin(part)
         progress = run(search)
-        if progress is Progress.GAVE_UP or (progress is Progress.REFUTED and not possible):
+        if progress is SearchStatus.GAVE_UP or (progress is SearchStatus.REFUTED and not possible):
             continue
-        assert progress is (Progress.ACCEPTED if possible else Progress.REJECTED), operations
-        if progress is Progress.REJECTED:
+        assert progress is (SearchStatus.ACCEPTED if possible else SearchStatus.REJECTED), operations
+        if progress is SearchStatus.REJECTED:
             counterexample = build_counterexample(search.failure_point(), operations, model)
             assert (counterexample.operation, counterexample.returned) == (
                 plain.counterexamples[0][1].operation,

@@ -20,7 +20,7 @@ from fencepost.checkers.core.outcomes import Outcome, OutcomeCount
 from fencepost.checkers.kafka.application.pipelines.failures import Failures
 from fencepost.checkers.kafka.application.pipelines.position import QUIET_US, Position
 from fencepost.checkers.kafka.application.pipelines.sides import IDS, Sides, incomplete_output, stored_topic
-from fencepost.checkers.kafka.application.progress import Progress
+from fencepost.checkers.kafka.application.progress import ApplicationProgress
 from fencepost.checkers.kafka.application.rules import SKIPPED
 from fencepost.checkers.kafka.guarantees.traffic import Stored
 from fencepost.histories import flags
@@ -58,7 +58,7 @@ class Account:
     gaps: why the absence of damage proves nothing.
     """
 
-    def __init__(self, sides: Sides, progress: Progress, end: Event) -> None:
+    def __init__(self, sides: Sides, progress: ApplicationProgress, end: Event) -> None:
         self.sides, self.progress, self.end = sides, progress, end
         reader, pipeline = sides.reader, sides.pipeline
         self._is_each = reader.facts.expect == "each"

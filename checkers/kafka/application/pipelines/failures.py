@@ -7,14 +7,14 @@ because clients can fail without a request. `--allow duplicates-after-failure` a
 """
 
 from fencepost.checkers.core.observations import NEVER
-from fencepost.checkers.kafka.application.progress import Progress, end_of
+from fencepost.checkers.kafka.application.progress import ApplicationProgress, end_of
 from fencepost.histories.event import Event
 
 
 class Failures:
     """The times in which the application had a crash or an error."""
 
-    def __init__(self, progress: Progress) -> None:
+    def __init__(self, progress: ApplicationProgress) -> None:
         reader = progress.reader
         self._spans_us = [(one.time_us, one.time_us) for one in reader.errors]
         for window in reader.faults.values():

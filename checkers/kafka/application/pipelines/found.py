@@ -6,7 +6,7 @@ from fencepost.checkers.kafka.application.effects import FoundPipeline
 from fencepost.checkers.kafka.application.facts import Pipeline
 from fencepost.checkers.kafka.application.pipelines.account import Account
 from fencepost.checkers.kafka.application.pipelines.sides import Sides, stored_in
-from fencepost.checkers.kafka.application.progress import Progress
+from fencepost.checkers.kafka.application.progress import ApplicationProgress
 from fencepost.checkers.kafka.application.requests import ApplicationReader
 from fencepost.checkers.kafka.guarantees.damage import reference
 from fencepost.histories.event import Event
@@ -65,7 +65,7 @@ class FoundSides(Sides):
         return None  # the runs without faults have shown that this is the right place
 
 
-def found_accounts(progress: Progress, end: Event) -> list[tuple[FoundPipeline, Account]]:
+def found_accounts(progress: ApplicationProgress, end: Event) -> list[tuple[FoundPipeline, Account]]:
     """Return each found place with its account, unless a declared pipeline has the same sides."""
     reader = progress.reader
     return [

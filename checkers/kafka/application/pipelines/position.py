@@ -4,7 +4,7 @@ from collections.abc import Sequence
 
 from fencepost.checkers.kafka.application import expiry
 from fencepost.checkers.kafka.application.groups import fetch_position
-from fencepost.checkers.kafka.application.progress import Progress
+from fencepost.checkers.kafka.application.progress import ApplicationProgress
 from fencepost.checkers.kafka.guarantees.traffic import Partition, Read
 
 #: A consumer that has got no record for this long is not about to go back, and a relay is not about to retry.
@@ -19,7 +19,9 @@ class Position:
     shares: the share groups in which the service reads the partition.
     """
 
-    def __init__(self, progress: Progress, partition: Partition, instances: Sequence[int], worked_to: int) -> None:
+    def __init__(
+        self, progress: ApplicationProgress, partition: Partition, instances: Sequence[int], worked_to: int
+    ) -> None:
         self._progress, self._partition, self._worked_to = progress, partition, worked_to
         reader = progress.reader
         # Another service may read the same topic, and its progress says nothing about this one.

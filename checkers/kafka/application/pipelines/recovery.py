@@ -18,7 +18,7 @@ from typing import NamedTuple
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.outcomes import Outcome
 from fencepost.checkers.kafka.application.pipelines.account import Account
-from fencepost.checkers.kafka.application.progress import Progress
+from fencepost.checkers.kafka.application.progress import ApplicationProgress
 from fencepost.checkers.kafka.guarantees.damage import Damage, Party
 from fencepost.histories import flags
 from fencepost.histories.durations import rough_duration
@@ -63,7 +63,7 @@ class Flow(NamedTuple):
         return [one.route for one in self.inputs]
 
 
-def flows_of(accounts: Sequence[Account], progress: Progress) -> Iterator[Flow]:
+def flows_of(accounts: Sequence[Account], progress: ApplicationProgress) -> Iterator[Flow]:
     """Yield what feeds have given the application. Other input cannot be repeated, and a baseline covers its own."""
     facts = progress.reader.facts
     if facts.expect != "each" or not (facts.fed or facts.requests):
@@ -94,7 +94,7 @@ def _written_to(topic: str) -> str:
     return f"written to {topic}"
 
 
-def change_in(flow: Flow, progress: Progress, end: Event) -> Damage | Gap | None:
+def change_in(flow: Flow, progress: ApplicationProgress, end: Event) -> Damage | Gap | None:
     """Return the finding if the last inputs fare differently, or the gap that says what is needed to decide that."""
     facts = progress.reader.facts
     began_us = min((one.event.time_us for one in progress.reader.faults.values()), default=facts.disturbed_us or 0)

@@ -31,7 +31,7 @@ from fencepost.checkers.linearizability.pure.preparation import Part, Pending, p
 from fencepost.checkers.linearizability.pure.transitions import REFUSED
 from fencepost.checkers.linearizability.pure.window import Window
 from fencepost.checkers.linearizability.search.explanation import build_counterexample
-from fencepost.checkers.linearizability.search.interface import Progress, Search
+from fencepost.checkers.linearizability.search.interface import Search, SearchStatus
 
 SEARCHES: dict[str, Callable[[Part], Search]] = {
     "depth-first": DepthFirst,
@@ -40,10 +40,10 @@ SEARCHES: dict[str, Callable[[Part], Search]] = {
 }
 
 
-def run(search: Search) -> Progress:
+def run(search: Search) -> SearchStatus:
     """Run the search to its end, in small slices."""
-    progress = Progress.RUNNING
-    while progress is Progress.RUNNING:
+    progress = SearchStatus.RUNNING
+    while progress is SearchStatus.RUNNING:
         progress = search.advance(3)
     return progress
 
@@ -71,15 +71,15 @@ def test_every_search_agrees_with_brute_force() -> None:
         for name, make in SEARCHES.items():
             search = make(only_part(operations, model))
             progress = run(search)
-            if progress is Progress.REFUTED or progress is Progress.GAVE_UP:
+            if progress is SearchStatus.REFUTED or progress is SearchStatus.GAVE_UP:
                 assert name != "depth-first"
-                assert progress is Progress.GAVE_UP or not possible
-                refuted += progress is Progress.REFUTED
+                assert progress is SearchStatus.GAVE_UP or not possible
+                refuted += progress is SearchStatus.REFUTED
                 if name == "lookahead_search" and isinstance(model, HintedRegister):
                     assert not possible, "it leaves nothing untried in a history as small as this"
                 continue
-            assert progress is (Progress.ACCEPTED if possible else Progress.REJECTED), (name, operations)
-            if progress is Progress.REJECTED:
+            assert progress is (SearchStatus.ACCEPTED if possible else SearchStatus.REJECTED), (name, operations)
+            if progress is SearchStatus.REJECTED:
                 failure_points.add(search.failure_point().operation)
         assert len(failure_points) <= 1, f"the first return that fails is the same in every search: {operations}"
     assert refuted > 50
@@ -91,7 +91,7 @@ def test_counterexamples_hold() -> None:
     seen = 0
     for model, operations in histories(400, seed=2):
         search = DepthFirst(only_part(operations, model))
-        if run(search) is not Progress.REJECTED:
+        if run(search) is not SearchStatus.REJECTED:
             continue
         seen += 1
         failure = search.failure_point()
@@ -130,10 +130,10 @@ def concurrent_histories() -> Iterator[list[Operation]]:
         yield running_register(rng, 60, 1_000, 10, 0.0)
 
 
-def looks(kind: Callable[[Part], Search], operations: list[Operation], limit: int) -> tuple[Progress, int]:
+def looks(kind: Callable[[Part], Search], operations: list[Operation], limit: int) -> tuple[SearchStatus, int]:
     search = kind(only_part(operations, HintedRegister()))
-    progress = Progress.RUNNING
-    while progress is Progress.RUNNING and search.explored < limit:
+    progress = SearchStatus.RUNNING
+    while progress is SearchStatus.RUNNING and search.explored < limit:
         progress = search.advance(1_000)
     return progress, search.explored
 
@@ -143,7 +143,7 @@ def test_lookahead_accepts_where_plain_depth_first_gets_stuck() -> None:
     plain = foreseeing = accepted = 0
     for operations in concurrent_histories():
         progress, looked = looks(LookaheadSearch, operations, 10_000)
-        if progress is Progress.ACCEPTED:
+        if progress is SearchStatus.ACCEPTED:
             accepted += 1
             foreseeing += looked
             plain += looks(DepthFirst, operations, 30_000)[1]
@@ -162,9 +162,9 @@ def test_lookahead_restarts_and_makes_progress(monkeypatch: pytest.MonkeyPatch) 
     for model, operations in histories(2_000, seed=5):
         search = LookaheadSearch(only_part(operations, model))
         progress = run(search)
-        gone_back += search._has_left and progress is Progress.ACCEPTED
-        accepted += progress is Progress.ACCEPTED
-        assert progress is Progress.GAVE_UP or brute_force(operations, model)
+        gone_back += search._has_left and progress is SearchStatus.ACCEPTED
+        accepted += progress is SearchStatus.ACCEPTED
+        assert progress is SearchStatus.GAVE_UP or brute_force(operations, model)
     assert gone_back > 3
     assert accepted > 400
 
@@ -176,7 +176,7 @@ def test_lookahead_that_overlooks_a_supply_is_noticed(monkeypatch: pytest.Monkey
     rng = random.Random(6)
     for _ in range(3_000):
         operations = random_register_history(rng)
-        if run(LookaheadSearch(only_part(operations, CASES[0][0]))) is Progress.GAVE_UP and brute_force(
+        if run(LookaheadSearch(only_part(operations, CASES[0][0]))) is SearchStatus.GAVE_UP and brute_force(
             operations, CASES[0][0]
         ):
             return
@@ -191,7 +191,7 @@ def is_noticed(tries: int = 30_000, model: Model = CASES[0][0]) -> bool:
     rng = random.Random(3)
     for _ in range(tries):
         operations = random_register_history(rng)
-        expected = Progress.ACCEPTED if brute_force(operations, model) else Progress.REJECTED
+        expected = SearchStatus.ACCEPTED if brute_force(operations, model) else SearchStatus.REJECTED
         try:
             if run(DepthFirst(only_part(operations, model))) is not expected:
                 return True

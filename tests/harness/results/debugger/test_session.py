@@ -25,7 +25,7 @@ from fencepost.harness.results.debugger import terminal
 from fencepost.harness.results.debugger.session import Session
 from fencepost.harness.results.debugger.stored_run import StoredRun
 from fencepost.harness.results.runs import run as runs
-from fencepost.harness.results.terminal.progress import Progress
+from fencepost.harness.results.terminal.progress import ProgressDisplay
 from fencepost.harness.runtime.text.printer import Printer
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import Event
@@ -48,7 +48,7 @@ def quorum(tmp_path_factory: pytest.TempPathFactory) -> StoredRun:
 
 def session_on(run: StoredRun, width: int | None = None) -> tuple[Session, Ask]:
     out = io.StringIO()
-    session = Session(run, Printer(out, width), Progress)
+    session = Session(run, Printer(out, width), ProgressDisplay)
 
     def ask(*lines: str) -> str:
         out.seek(0)

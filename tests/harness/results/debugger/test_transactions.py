@@ -10,14 +10,14 @@ from fencepost.harness.results.analysis.past import Past
 from fencepost.harness.results.analysis.sentences import event_sentence
 from fencepost.harness.results.debugger.session import Session
 from fencepost.harness.results.runs.run import store_run
-from fencepost.harness.results.terminal.progress import Progress
+from fencepost.harness.results.terminal.progress import ProgressDisplay
 from fencepost.harness.runtime.text.printer import Printer
 from fencepost.histories.errors import InputError
 
 
 def test_the_debugger_shows_an_open_transaction_at_its_coordinator_and_its_partition(tmp_path):
     out = io.StringIO()
-    session = Session(fencepost.open_run(store_run(transactional_run(), tmp_path)), Printer(out, 120), Progress)
+    session = Session(fencepost.open_run(store_run(transactional_run(), tmp_path)), Printer(out, 120), ProgressDisplay)
     session.execute("goto 2.8s")
     for line, words in (
         ("show", "Ongoing"),

@@ -8,7 +8,7 @@ import sys
 import pytest
 
 from fencepost.harness.results.terminal import progress
-from fencepost.harness.results.terminal.progress import Done, Phase, Progress, line
+from fencepost.harness.results.terminal.progress import Done, Phase, ProgressDisplay, line
 
 
 @pytest.mark.parametrize(
@@ -36,7 +36,7 @@ def test_the_progress_line(phase, done, elapsed_s, words):
 
 
 def test_without_a_terminal_it_is_a_plain_line(capsys):
-    with Progress() as watch:
+    with ProgressDisplay() as watch:
         watch.begin("judging", "events", 3)
         assert list(watch.each("abc")) == ["a", "b", "c"]
         watch.show()
@@ -47,7 +47,7 @@ def test_without_a_terminal_it_is_a_plain_line(capsys):
 
 
 def test_quick_work_shows_no_progress(capsys):
-    with Progress() as watch:
+    with ProgressDisplay() as watch:
         watch.begin("judging", "events", 3)
     assert capsys.readouterr() == ("", "")
 
@@ -58,7 +58,7 @@ def test_on_a_terminal_the_line_is_gone_at_the_end(monkeypatch):
         monkeypatch.setattr(sys, "stderr", terminal)
         monkeypatch.setenv("TERM", "xterm")
         monkeypatch.setattr(progress, "TERMINAL_S", (1_000.0, 1_000.0))
-        with Progress() as watch:
+        with ProgressDisplay() as watch:
             watch.begin("reading", "lines")
             watch.show()
             with watch.paused():
