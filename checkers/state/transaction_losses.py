@@ -38,7 +38,7 @@ class Position(NamedTuple):
     repeated_at: int | None = None
 
 
-class Subject(NamedTuple):
+class FindingBasis(NamedTuple):
     """What a finding rests on. A place is a partition or a whole topic.
 
     places: the logs in which the records and markers of `ids` matter. Their coordinators' logs always do.
@@ -84,7 +84,7 @@ def _commits_after(state: SharedState, transactional_id: str, event: Event) -> I
             yield transaction
 
 
-def loss_behind(state: SharedState, subject: Subject) -> Cause | None:
+def loss_behind(state: SharedState, subject: FindingBasis) -> Cause | None:
     """Return the loss in a simulated cluster that can have caused the finding, or None."""
     states = state.transaction_logs.states
     homes = (states[each][0].partition.key if each in states else TRANSACTIONS_TOPIC for each in subject.ids)
@@ -97,7 +97,7 @@ def loss_behind(state: SharedState, subject: Subject) -> Cause | None:
     return None
 
 
-def _has_hit(state: SharedState, subject: Subject, partition: PartitionLedger, loss: KnownLoss) -> bool:
+def _has_hit(state: SharedState, subject: FindingBasis, partition: PartitionLedger, loss: KnownLoss) -> bool:
     """Whether a loss took something of the subject. `loss.start` is the new leader's log, which lacks its entries."""
     start, position = loss.start, subject.position
     if any(subject.offset == (partition.key, entry.offset) for entry in loss.entries):
@@ -157,7 +157,7 @@ def _has_polled_after(state: SharedState, transaction: Transaction, partition: s
     return False
 
 
-def _has_recovered(state: SharedState, transactional_id: str, loss: Event, subject: Subject) -> bool:
+def _has_recovered(state: SharedState, transactional_id: str, loss: Event, subject: FindingBasis) -> bool:
     """Whether the effect of a loss on the id had ended before the events that the finding rests on."""
     # The highest epoch of each producer id before the loss.
     used: dict[int, int] = {}
@@ -171,7 +171,7 @@ def _has_recovered(state: SharedState, transactional_id: str, loss: Event, subje
     return False
 
 
-def _has_older_open_record(state: SharedState, commit: Transaction, subject: Subject) -> bool:
+def _has_older_open_record(state: SharedState, commit: Transaction, subject: FindingBasis) -> bool:
     """Whether a record of the same id from before this commit still lacked its marker when the finding began."""
     for record in state.transaction_logs.appended_for(commit.id):
         is_marker = record.verdict is not None

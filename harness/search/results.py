@@ -39,7 +39,7 @@ _ATTRIBUTION_S = 3600
 TIME_IS_UP = "the time limit was reached"
 
 
-class Subject(ABC):
+class SystemUnderTest(ABC):
     """What a campaign tests. By default it has one round, of the campaign's seeds."""
 
     @property
@@ -83,7 +83,7 @@ class Subject(ABC):
 
 
 @dataclass
-class Simulation(Subject):
+class Simulation(SystemUnderTest):
     """The model with its own clients. Each seed runs `spec`."""
 
     spec: RunSpec
@@ -118,7 +118,7 @@ class CampaignConfig:
     most_failures: the campaign ends at so many failing seeds; None for no limit.
     """
 
-    tested: RunSpec | Subject
+    tested: RunSpec | SystemUnderTest
     first: int
     seeds: int
     jobs: int
@@ -136,7 +136,7 @@ class CampaignConfig:
     plain_seeds: int = 0
 
     @property
-    def subject(self) -> Subject:
+    def subject(self) -> SystemUnderTest:
         """What yields the cases."""
         return Simulation(self.tested) if isinstance(self.tested, RunSpec) else self.tested
 

@@ -14,7 +14,7 @@ from fencepost.checkers.kafka.recovery.services import COMMITTED, CONSUMED, FETC
 from fencepost.checkers.policy.causes import NO_CAUSE, NODE_MISSING, Cause
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.survivors import Survivors, first_expected
-from fencepost.checkers.state.transaction_losses import Subject, loss_behind
+from fencepost.checkers.state.transaction_losses import FindingBasis, loss_behind
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
@@ -80,5 +80,5 @@ def blocked_by_transaction(state: SharedState, survivors: Survivors, rule: Rule,
 
 def _why_stuck(state: SharedState, survivors: Survivors, owner: str, places: list[str], since: Event) -> Cause:
     """Explain a stuck transactional id (`owner`): its logs have lost its records, or it needs a failed node."""
-    loss = loss_behind(state, Subject(places, {owner: NEVER}, since=since.index))
+    loss = loss_behind(state, FindingBasis(places, {owner: NEVER}, since=since.index))
     return first_expected([loss or NO_CAUSE, survivors.stuck_transaction(owner, *places)])

@@ -2,7 +2,7 @@
 
 A transaction is written to several logs: those of its records, that of its offsets, and its coordinator's. If one of
 them has lost committed records in a way that Kafka allows, the transaction's guarantees cannot hold. So a checker
-describes each finding by a `Subject`: the partitions and transactional ids that it rests on, and since which event.
+describes each finding by a `FindingBasis`: the partitions and transactional ids that it rests on, and since which event.
 `cause_for` returns the loss, or the known flaw of Kafka, that affects this subject, if there is one.
 """
 
@@ -17,7 +17,7 @@ from fencepost.checkers.policy.causes import NO_CAUSE, Cause
 from fencepost.checkers.state.failovers import setting_behind_loss
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.transaction_logs import DEAD, State
-from fencepost.checkers.state.transaction_losses import Subject, loss_behind, over_by
+from fencepost.checkers.state.transaction_losses import FindingBasis, loss_behind, over_by
 from fencepost.checkers.state.transactions import Transaction
 from fencepost.checkers.state.unclean_elections import unclean_elections
 from fencepost.histories import vocabulary as ev
@@ -79,7 +79,7 @@ class TransactionChecker(BaseChecker):
     def cause_of(self, *transactions: Transaction, shown_by: Event | None = None, **more: Any) -> Cause:
         """Return the cause of a finding about these transactions.
 
-        more: other fields of `Subject`.
+        more: other fields of `FindingBasis`.
         """
         subject = subject_of(self.state, *transactions)._replace(shown_by=_index(shown_by), **more)
         return cause_for(self.header, self.state, subject)
@@ -88,7 +88,9 @@ class TransactionChecker(BaseChecker):
         self, partitions: Iterable[str], ids: Iterable[str], since: Event, shown_by: Event | None = None
     ) -> Cause:
         """Return the cause of a finding about these transactional ids in these partitions (or whole topics)."""
-        subject = Subject(list(partitions), dict.fromkeys(ids, NEVER), shown_by=_index(shown_by), since=since.index)
+        subject = FindingBasis(
+            list(partitions), dict.fromkeys(ids, NEVER), shown_by=_index(shown_by), since=since.index
+        )
         return cause_for(self.header, self.state, subject)
 
 
@@ -109,7 +111,7 @@ def is_in_memory(header: Header, shared: SharedState, state: State) -> bool:
     return bool(last_us < state.event.time_us)
 
 
-def subject_of(state: SharedState, *transactions: Transaction) -> Subject:
+def subject_of(state: SharedState, *transactions: Transaction) -> FindingBasis:
     """Return what a finding about these transactions rests on."""
     places = [partition for each in transactions for partition in each.partitions]
     if any(each.completion.offsets for each in transactions):
@@ -118,17 +120,17 @@ def subject_of(state: SharedState, *transactions: Transaction) -> Subject:
     ids: dict[str, int] = {}
     for each in transactions:
         ids[each.id] = max(ids.get(each.id, 0), over_by(state, each))
-    return Subject(places, ids, since=min((each.invocation.index for each in transactions), default=0))
+    return FindingBasis(places, ids, since=min((each.invocation.index for each in transactions), default=0))
 
 
-def cause_for(header: Header, state: SharedState, subject: Subject) -> Cause:
+def cause_for(header: Header, state: SharedState, subject: FindingBasis) -> Cause:
     """A transaction is only as durable as each log that it is written to, including its coordinator's."""
     is_real = header.is_real_kafka
     loss = _real_loss(header, state, subject) if is_real else loss_behind(state, subject)
     return loss or known_flaw(state, subject, is_real) or NO_CAUSE
 
 
-def _real_loss(header: Header, state: SharedState, subject: Subject) -> Cause | None:
+def _real_loss(header: Header, state: SharedState, subject: FindingBasis) -> Cause | None:
     """A real cluster does not show which records an unclean election took.
 
     So any requested unclean election in an involved partition counts. Failing that, name a weak setting with which a
@@ -153,7 +155,7 @@ def _real_loss(header: Header, state: SharedState, subject: Subject) -> Cause | 
     return None
 
 
-def _may_linger(state: SharedState, subject: Subject, end: int) -> bool:
+def _may_linger(state: SharedState, subject: FindingBasis, end: int) -> bool:
     """Whether a loss of records that were sent before the event with the index `end` can explain a finding.
 
     It affects an id that was in use by then, until that id has committed a later transaction in the finding's places.

@@ -7,7 +7,7 @@ the flaw.
 Example: a producer sends EndTxn(abort) twice, because the first attempt times out. That attempt arrives during the next
 transaction, and aborts the records that it has written so far.
 
-A finding's `Subject` names its transactional ids and the range of events that it rests on. Each `_late_...` function
+A finding's `FindingBasis` names its transactional ids and the range of events that it rests on. Each `_late_...` function
 finds one kind of delayed request in a simulated run, and yields its event with a clause for the message. The first such
 event within the subject's range is the evidence.
 
@@ -23,7 +23,7 @@ from fencepost.checkers.policy.causes import Cause
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.timeline import Timeline
 from fencepost.checkers.state.transaction_logs import ABORT, COMMIT, COMPLETED, PREPARED, TransactionLogs
-from fencepost.checkers.state.transaction_losses import Subject
+from fencepost.checkers.state.transaction_losses import FindingBasis
 from fencepost.checkers.state.transactions import Transaction
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
@@ -38,7 +38,7 @@ _REQUEST_TIMEOUT_MS = 3_000
 _DELAYS = Trait.CUTS_LINKS | Trait.DELAYS_MESSAGES | Trait.HOLDS_MESSAGES | Trait.LOSES_PACKETS | Trait.PAUSES_PROCESS
 
 
-def known_flaw(state: SharedState, subject: Subject, is_real: bool) -> Cause | None:
+def known_flaw(state: SharedState, subject: FindingBasis, is_real: bool) -> Cause | None:
     """Return the flaw as a cause if it can explain a finding about this subject.
 
     A simulated run shows the delayed request, which must have acted on what the finding rests on. A real run shows

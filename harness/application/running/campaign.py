@@ -30,7 +30,7 @@ from fencepost.harness.application.running.series import (
 from fencepost.harness.runtime.pool import ending_cleanly
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS
 from fencepost.harness.search.outcome import SeedOutcome
-from fencepost.harness.search.results import CampaignConfig, Subject
+from fencepost.harness.search.results import CampaignConfig, SystemUnderTest
 from fencepost.harness.search.subject import About, Case, Keeping
 from fencepost.histories.errors import InputError
 from fencepost.histories.fault_traits import Trait, kinds_with
@@ -52,7 +52,7 @@ _NEEDS = {
 
 
 @dataclass
-class ApplicationSubject(Subject):
+class ApplicationSubject(SystemUnderTest):
     """The seeds of an application. Its subclasses have named cases.
 
     schedules: the seeds take turns at them; without any, they generate faults.

@@ -32,7 +32,7 @@ from fencepost.histories.errors import EXIT_CODES, FencepostError, InputError
 
 if TYPE_CHECKING:
     from fencepost.harness.runtime.room import Room
-    from fencepost.harness.search.results import Campaign, CampaignConfig, Subject
+    from fencepost.harness.search.results import Campaign, CampaignConfig, SystemUnderTest
     from fencepost.harness.simulation.spec import RunSpec
 
 _SEEDS = 120
@@ -117,7 +117,7 @@ def campaign(options: CampaignOptions) -> int:
 
 
 def campaign_config(
-    tested: "RunSpec | Subject", seeds: int | None, options: SearchOptions, **more: Any
+    tested: "RunSpec | SystemUnderTest", seeds: int | None, options: SearchOptions, **more: Any
 ) -> "CampaignConfig":
     """Return the campaign that the shared options describe.
 
@@ -184,7 +184,7 @@ def run_with_progress(
 
 
 def run_cases(
-    subject: "Subject", options: SearchOptions, is_here: bool = False, room: "Room | None" = None
+    subject: "SystemUnderTest", options: SearchOptions, is_here: bool = False, room: "Room | None" = None
 ) -> "Campaign":
     """Run a campaign that has only named cases. Raises InputError, unless a case has failed before that."""
     options = replace(options, first=1, dask=None)

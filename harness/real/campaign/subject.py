@@ -14,12 +14,12 @@ from fencepost.harness.real.campaign.one_run import RealJob, perform
 from fencepost.harness.results.runs.program_files import digest_of
 from fencepost.harness.runtime.pool import ending_cleanly
 from fencepost.harness.search.outcome import SeedOutcome
-from fencepost.harness.search.results import CampaignConfig, Subject
+from fencepost.harness.search.results import CampaignConfig, SystemUnderTest
 from fencepost.harness.search.subject import About, Case, Keeping
 
 
 @dataclass
-class RealSubject(Subject):
+class RealSubject(SystemUnderTest):
     """What the general campaign runner needs to test real servers.
 
     job: the run of any seed.

@@ -9,11 +9,11 @@ import pytest
 
 from fencepost.harness.runtime import pool
 from fencepost.harness.search.campaign import run_campaign
-from fencepost.harness.search.results import Campaign, CampaignConfig, Subject
+from fencepost.harness.search.results import Campaign, CampaignConfig, SystemUnderTest
 from fencepost.harness.search.subject import About, Case, Round
 
 
-class Named(Subject):
+class Named(SystemUnderTest):
     """Each text has the cases of one round. A case does what its name begins with."""
 
     about = About("named", "kraft", has_summary=False)

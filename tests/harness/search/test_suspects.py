@@ -10,12 +10,12 @@ import pytest
 from fencepost.harness.runtime.pool import NotYet, TaskResult
 from fencepost.harness.search.campaign import run_campaign
 from fencepost.harness.search.outcome import SeedOutcome
-from fencepost.harness.search.results import Campaign, CampaignConfig, Subject
+from fencepost.harness.search.results import Campaign, CampaignConfig, SystemUnderTest
 from fencepost.harness.search.subject import About, AnnouncedFailure, Case, Round
 
 
 @dataclass
-class Scripted(Subject):
+class Scripted(SystemUnderTest):
     """A subject, and a pool with two workers for it. The first letter of a case is its cause.
 
     runs: of each case. `+` passes, `X` fails, `x` reports a failure and goes on, `?` dies, and `!` is Ctrl-C.

@@ -27,9 +27,9 @@ from fencepost.harness.results.analysis.causes.contrast import PassingRun, unmat
 from fencepost.harness.results.analysis.causes.exchanges import Exchanges
 from fencepost.harness.results.analysis.causes.in_force import faults_in_force
 from fencepost.harness.results.analysis.causes.ranking import rank
+from fencepost.harness.results.analysis.causes.scope import Closeness, Scope
 from fencepost.harness.results.analysis.causes.situation import situation
 from fencepost.harness.results.analysis.causes.steps import Step, Wording, choose
-from fencepost.harness.results.analysis.causes.subject import Closeness, Subject
 from fencepost.harness.results.analysis.causes.trace import Message, Trace
 from fencepost.harness.results.analysis.facts.remarks import MALFORMED
 from fencepost.harness.results.analysis.past import Past
@@ -72,14 +72,14 @@ class Causes:
     def _exchanges(self) -> Exchanges | None:
         return None if self._trace is None else Exchanges(self.past, self._trace)
 
-    def subject(self, violation: Mapping[str, Any]) -> Subject:
+    def scope(self, violation: Mapping[str, Any]) -> Scope:
         """Return what a violation is about.
 
         violation: as in `results.json`.
         """
         indexes = list(violation.get("events") or ())
         evidence = {event.index: event for event in self._events if event.index in indexes}
-        return Subject(self.past, violation, [evidence[index] for index in indexes if index in evidence])
+        return Scope(self.past, violation, [evidence[index] for index in indexes if index in evidence])
 
     def steps(
         self, violation: Mapping[str, Any], passing: Sequence[PassingRun] = (), needed: Mapping[int, bool] | None = None
@@ -92,11 +92,11 @@ class Causes:
         try:
             if self._is_procedure:
                 return self._of_procedure(violation, needed or {})
-            subject = self.subject(violation)
-            ranked = rank(Candidates(self.past, subject, self._exchanges), passing, needed or {})
+            scope = self.scope(violation)
+            ranked = rank(Candidates(self.past, scope, self._exchanges), passing, needed or {})
             # The experiments list the faults too, so these take fewer of the steps.
             chosen = choose(ranked, max_faults=2 if needed else 3)
-            return Wording(self.past, subject, self._exchanges).steps(chosen)
+            return Wording(self.past, scope, self._exchanges).steps(chosen)
         except MALFORMED:
             return []  # the violation must still be reported
 
@@ -126,7 +126,7 @@ class Causes:
     def before(self, violation: Mapping[str, Any], steps: Sequence[Step]) -> dict[str, Any] | None:
         """Return the `Situation` before the decisive one of these steps as JSON data, or None if there is none."""
         try:
-            found = None if self._is_procedure else situation(self.past, self.subject(violation), steps)
+            found = None if self._is_procedure else situation(self.past, self.scope(violation), steps)
         except MALFORMED:
             return None
         return None if found is None else found._asdict()
@@ -134,7 +134,7 @@ class Causes:
     def faults(self, violation: Mapping[str, Any]) -> list[str]:
         """Describe the faults that were in force for a violation's partition; none if an event is malformed."""
         try:
-            return list(map(self.past.fault_words, faults_in_force(self.past, self.subject(violation))))
+            return list(map(self.past.fault_words, faults_in_force(self.past, self.scope(violation))))
         except MALFORMED:
             return []
 
@@ -144,14 +144,14 @@ class Causes:
         Returns {run: what was changed, time_us: of the first difference, failing and passing: the first events that
         only that run has}, or None if no run differs in that.
         """
-        subject = self.subject(violation)
-        own = notable(subject, self._events)
+        scope = self.scope(violation)
+        own = notable(scope, self._events)
         differences = []
         for run in passing:
-            other = notable(subject, run.events)
+            other = notable(scope, run.events)
             difference = _Difference(run, unmatched(own, other), unmatched(other, own))
-            # `subject.end` is the index just after the violation. What the failing run did later cannot be a cause.
-            if difference.only_passing or any(event.index < subject.end for event in difference.only_failing):
+            # `scope.end` is the index just after the violation. What the failing run did later cannot be a cause.
+            if difference.only_passing or any(event.index < scope.end for event in difference.only_failing):
                 differences.append(difference)
         if not differences:
             return None
@@ -161,17 +161,17 @@ class Causes:
             similar.
             """
             differing = difference.only_failing + difference.only_passing
-            is_after_violation = all(event.time_us > subject.last_us for event in differing)
+            is_after_violation = all(event.time_us > scope.last_us for event in differing)
             return is_after_violation, not difference.only_passing, len(differing)
 
         run, here, there = min(differences, key=distance)
-        here = [event for event in here if event.index < subject.end]
+        here = [event for event in here if event.index < scope.end]
 
         def lines(past: Past, events: Sequence[Event]) -> list[str]:
             """Describe the first event, and the next one that is about the subject itself, if there is such a one."""
-            later = sorted(events[1:], key=lambda event: subject.closeness(event) < Closeness.SUBJECT)
+            later = sorted(events[1:], key=lambda event: scope.closeness(event) < Closeness.SUBJECT)
             closest = [*events[:1], *later][:_PARTING_EVENTS]
-            wording = Wording(past, subject, None)
+            wording = Wording(past, scope, None)
             return [f"{wording.sentence(event)} at {seconds(event.time_us)}" for event in sorted(closest)]
 
         return {

@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 
 from fencepost.harness.results.analysis.causes.exchanges import Exchanges
 from fencepost.harness.results.analysis.causes.messages import error_of, is_late
-from fencepost.harness.results.analysis.causes.subject import Closeness, Subject
+from fencepost.harness.results.analysis.causes.scope import Closeness, Scope
 from fencepost.harness.results.analysis.causes.trace import Message
 from fencepost.harness.results.analysis.facts.remarks import remarks_on
 from fencepost.harness.results.analysis.past import (
@@ -106,10 +106,10 @@ def weight_of(event: Event) -> float:
     return weight
 
 
-def notable(subject: Subject, events: Sequence[Event]) -> list[Event]:
+def notable(scope: Scope, events: Sequence[Event]) -> list[Event]:
     """Return the state changes and refusals that concern the subject."""
     changes = (event for event in events if event.type == OBSERVE and weight_of(event))
-    return [event for event in changes if subject.closeness(event) >= Closeness.INVOLVED]
+    return [event for event in changes if scope.closeness(event) >= Closeness.INVOLVED]
 
 
 class Candidates:
@@ -118,9 +118,9 @@ class Candidates:
     exchanges: the requests and responses of a replay. Without a replay, only events can be candidates.
     """
 
-    def __init__(self, past: Past, subject: Subject, exchanges: Exchanges | None) -> None:
+    def __init__(self, past: Past, scope: Scope, exchanges: Exchanges | None) -> None:
         self.past = past
-        self.subject = subject
+        self.scope = scope
         self.exchanges = exchanges
         #: By an event's index, or by a message and whether the candidate is its sending.
         self._found: dict[int | tuple[Message, bool], Candidate] = {}
@@ -141,12 +141,12 @@ class Candidates:
         if event.index in self._found:
             return self._found[event.index]
         candidate = Candidate(event.time_us, self.past.node_of(event), event.index, event=event)
-        candidate.remarks = remarks_on(self.past, event, self.subject.partitions)
+        candidate.remarks = remarks_on(self.past, event, self.scope.partitions)
         if self.exchanges is not None and event.type == OBSERVE:
             candidate.message = self.exchanges.handled(event)
             if candidate.message is not None:
                 candidate.remarks += self.exchanges.remarks(candidate.message)
-        candidate.closeness = self.subject.closeness(event)
+        candidate.closeness = self.scope.closeness(event)
         candidate.score = (weight_of(event) + strength(candidate.remarks)) * candidate.closeness
         self._found[event.index] = candidate
         return candidate
@@ -180,7 +180,7 @@ class Candidates:
         assert self.exchanges is not None
         if (response, True) not in self._found:
             answer = self.of_message(response, is_sent=True)
-            answer.remarks = list(self.exchanges.answer_remarks(response, self.subject.partitions))
+            answer.remarks = list(self.exchanges.answer_remarks(response, self.scope.partitions))
             answer.score = strength(answer.remarks)
             answer.error = error_of(response)
         return self._found[response, True]

@@ -9,7 +9,7 @@ from collections.abc import Iterator
 
 from fencepost.harness.results.analysis.causes.candidates import Candidate, Candidates, weight_of
 from fencepost.harness.results.analysis.causes.messages import is_control, is_for_zookeeper, is_forwarded, is_steady
-from fencepost.harness.results.analysis.causes.subject import Closeness
+from fencepost.harness.results.analysis.causes.scope import Closeness
 from fencepost.harness.results.analysis.causes.trace import Message
 from fencepost.harness.results.analysis.facts.application import handling
 from fencepost.harness.results.analysis.past import record_partition, records_of
@@ -29,7 +29,7 @@ class Origins:
 
     def __init__(self, candidates: Candidates) -> None:
         self._candidates, self._exchanges = candidates, candidates.exchanges
-        self._past, self._subject = candidates.past, candidates.subject
+        self._past, self._scope = candidates.past, candidates.scope
         self._outside_kafka = (*self._past.header.zookeepers, *self._past.header.clients)
 
     def of(self, event: Event) -> Iterator[Candidate]:
@@ -62,7 +62,7 @@ class Origins:
 
     def of_input(self, partition: str, offset: int) -> Iterator[Candidate]:
         """Yield the requests with which an application handled an input record."""
-        for request, remarks in handling(self._past, partition, offset, self._subject.end):
+        for request, remarks in handling(self._past, partition, offset, self._scope.end):
             candidate = self._candidates.of_event(request)
             candidate.remarks += remarks
             yield candidate
@@ -91,8 +91,8 @@ class Origins:
                 yield self._candidates.of_answer(message)
                 yield self._candidates.of_message(message)
             indexes = trace.events_of(message.sent_step)
-            for event in self._past.events[indexes.start : min(indexes.stop, self._subject.end)]:
-                if event.type == OBSERVE and weight_of(event) and self._subject.closeness(event) >= Closeness.INVOLVED:
+            for event in self._past.events[indexes.start : min(indexes.stop, self._scope.end)]:
+                if event.type == OBSERVE and weight_of(event) and self._scope.closeness(event) >= Closeness.INVOLVED:
                     yield self._candidates.of_event(event)
             message = trace.trigger(message.sent_step, indexes.stop)
 
@@ -104,7 +104,7 @@ class Origins:
         """Return the metadata write that first stated the fact that this event repeats."""
         if isinstance(event, ev.MetadataApplied):
             # A ZooKeeper-mode controller records its write when the reply arrives, which is later.
-            before = event.index if event.node in self._past.quorum else self._subject.end
+            before = event.index if event.node in self._past.quorum else self._scope.end
             writes = self._past.earlier(before, ev.MetadataWrite)
             return next((write for write in writes if write.end_offset == event.end_offset), None)
         if isinstance(event, ev.LeaderStart | ev.FollowerStart | ev.LogOpened):
@@ -148,12 +148,12 @@ class Origins:
         yield from self.of(source)
 
     def _is_source(self, record: tuple[str, ev.RecordFields]) -> bool:
-        row, (_, fields) = self._subject.row, record
+        row, (_, fields) = self._scope.row, record
         if row[1:] and row[1].isdecimal():
             return fields.get("broker_id") == int(row[1])
         return self._names_row((fields, record_partition(fields)))
 
     def _names_row(self, value: object) -> bool:
         """The first part of a row's name is its table, and the others are its key."""
-        parts, text = self._subject.row[1:], str(value)
+        parts, text = self._scope.row[1:], str(value)
         return bool(parts) and all(re.search(rf"(?<!\w){re.escape(part)}(?!\w)", text) for part in parts)

@@ -18,7 +18,7 @@ from fencepost.harness.results.analysis.causes.candidates import (
 from fencepost.harness.results.analysis.causes.contrast import PassingRun, repetitions, unmatched
 from fencepost.harness.results.analysis.causes.origins import Origins
 from fencepost.harness.results.analysis.causes.request_scores import RequestScores
-from fencepost.harness.results.analysis.causes.subject import Closeness
+from fencepost.harness.results.analysis.causes.scope import Closeness
 from fencepost.harness.results.analysis.causes.waits import Waits
 from fencepost.harness.results.analysis.past import (
     CONTRARY,
@@ -60,14 +60,14 @@ def rank(candidates: Candidates, passing: Sequence[PassingRun], needed: Mapping[
     passing: variations of the run that pass.
     needed: for each fault that was left out in an experiment, whether the violation needs it.
     """
-    subject = candidates.subject
-    events = [event for event in candidates.past.events if event.index < subject.end and event.type != FAULT]
+    scope = candidates.scope
+    events = [event for event in candidates.past.events if event.index < scope.end and event.type != FAULT]
     _add_changes(candidates, events)
     _add_routine(candidates, events)
     _add_faults(candidates, needed)
     if candidates.exchanges is not None:
         RequestScores(candidates, candidates.exchanges).add_all()
-    elif subject.is_overdue:
+    elif scope.is_overdue:
         _add_repeated_errors(candidates, events)
     _trace(candidates)
     _prefer_origins(candidates)
@@ -80,20 +80,20 @@ def rank(candidates: Candidates, passing: Sequence[PassingRun], needed: Mapping[
 
 def _add_changes(candidates: Candidates, events: Sequence[Event]) -> None:
     """Add the last changes of state that are at all related to the subject."""
-    subject = candidates.subject
-    related = [event for event in events if weight_of(event) and subject.closeness(event) >= Closeness.REMOTE]
+    scope = candidates.scope
+    related = [event for event in events if weight_of(event) and scope.closeness(event) >= Closeness.REMOTE]
     changes = list(_without_repeated_leaders(related))[-_EXAMINED:]
     repeated = set(repetitions(changes))
-    is_setup_background = subject.has_coordinator or candidates.past.header.application is not None
+    is_setup_background = scope.has_coordinator or candidates.past.header.application is not None
     for event in changes:
         candidate = candidates.of_event(event)
         if is_setup_background and _is_setup(event) and not candidate.remarks:
             candidate.score *= _BACKGROUND
         elif event.index in repeated:
             candidate.score *= _REPEATED
-        elif any(abs(event.time_us - time_us) <= _NAMED_TIME_US for time_us in subject.times_us):
+        elif any(abs(event.time_us - time_us) <= _NAMED_TIME_US for time_us in scope.times_us):
             candidate.score += _AT_NAMED_TIME
-        if not subject.keys and _writes_metadata_at(event, subject.offsets):
+        if not scope.keys and _writes_metadata_at(event, scope.offsets):
             candidate.score += _WRITES_NAMED_OFFSET
 
 
@@ -127,19 +127,19 @@ def _add_routine(candidates: Candidates, events: Sequence[Event]) -> None:
     """Add the last routine events. They have no weight, so only a remark gives them a score."""
     routine = (event for event in reversed(events) if event.type == OBSERVE and not weight_of(event))
     remarkable = (event for event in routine if event.f not in _UNREMARKABLE)
-    related = (event for event in remarkable if candidates.subject.closeness(event) >= Closeness.RELATED)
+    related = (event for event in remarkable if candidates.scope.closeness(event) >= Closeness.RELATED)
     for event in islice(related, _EXAMINED):
         candidates.of_event(event)
 
 
 def _add_faults(candidates: Candidates, needed: Mapping[int, bool]) -> None:
-    subject = candidates.subject
-    faults = [fault for fault in candidates.past.faults if fault.time_us <= subject.last_us]
+    scope = candidates.scope
+    faults = [fault for fault in candidates.past.faults if fault.time_us <= scope.last_us]
     for age, fault in enumerate(reversed(faults)):
         if fault.fault is None or fault.fault not in needed:
-            score = _FAULT * subject.closeness(fault)
+            score = _FAULT * scope.closeness(fault)
         elif needed[fault.fault]:
-            score = _NEEDED_FAULT_MINIMUM + _NEEDED_FAULT * subject.closeness(fault)
+            score = _NEEDED_FAULT_MINIMUM + _NEEDED_FAULT * scope.closeness(fault)
         else:
             score = 0
         candidates.add_fault(fault, score * _FAULT_DECAY**age)
@@ -147,15 +147,15 @@ def _add_faults(candidates: Candidates, needed: Mapping[int, bool]) -> None:
 
 def _add_repeated_errors(candidates: Candidates, events: Sequence[Event]) -> None:
     """Find the requests that kept failing. Without a replay, only the errors in the history show them."""
-    subject = candidates.subject
+    scope = candidates.scope
     alike: dict[tuple[object, ...], list[Event]] = {}
     for event in events:
-        if event.error not in (None, "NONODE") and subject.closeness(event) >= Closeness.INVOLVED:
+        if event.error not in (None, "NONODE") and scope.closeness(event) >= Closeness.INVOLVED:
             path = event.path if isinstance(event, ev.ZkAnswered) else None
             alike.setdefault((event.node, event.f, event.key, event.error, path), []).append(event)
     for failures in alike.values():
         first = candidates.of_event(failures[0])
-        remark = retry_remark([failure.time_us for failure in failures], failures[0].error, subject.time_us)
+        remark = retry_remark([failure.time_us for failure in failures], failures[0].error, scope.time_us)
         if remark is not None:
             first.remarks.append(remark)
             first.score += remark.weight
@@ -163,21 +163,19 @@ def _add_repeated_errors(candidates: Candidates, events: Sequence[Event]) -> Non
 
 def _trace(candidates: Candidates) -> None:
     """Mark the steps to which the evidence leads. Those that lie further back on its way only gain a bonus."""
-    subject, origins = candidates.subject, Origins(candidates)
+    scope, origins = candidates.scope, Origins(candidates)
     # The first start explains nothing, and the last two only show at the end what went wrong earlier.
-    evidence = [
-        one for one in subject.evidence if one.time_us and not one.f.startswith(("final-", "request-unanswered"))
-    ]
-    traced = [] if subject.input is None else list(origins.of_input(*subject.input))
-    if traced and subject.input:
+    evidence = [one for one in scope.evidence if one.time_us and not one.f.startswith(("final-", "request-unanswered"))]
+    traced = [] if scope.input is None else list(origins.of_input(*scope.input))
+    if traced and scope.input:
         # Those requests cover the input, so only the evidence about the output is left.
-        evidence = [one for one in evidence if one.key != subject.input[0] and not isinstance(one, ev.AppCommit)]
+        evidence = [one for one in evidence if one.key != scope.input[0] and not isinstance(one, ev.AppCommit)]
     paths = [path for event in reversed(evidence) if (path := list(dict.fromkeys(origins.of(event))))]
     if candidates.exchanges is not None:
         waits = Waits(candidates, candidates.exchanges)
         traced += waits.unanswered()
-        traced += [*waits.refusal(), *waits.last_steps()] if subject.is_overdue else ()
-    if paths and not subject.is_overdue:
+        traced += [*waits.refusal(), *waits.last_steps()] if scope.is_overdue else ()
+    if paths and not scope.is_overdue:
         # The state that it conflicts with was made in another step.
         others = [
             path[0] for path in paths if (path[0].node, path[0].time_us) != (paths[0][0].node, paths[0][0].time_us)
@@ -199,7 +197,7 @@ def _prefer_origins(candidates: Candidates) -> None:
 
 def _prefer_recent(candidates: Candidates) -> None:
     """Prefer what happened just before and just after the onset, the time since which the subject has been wrong."""
-    onset_us = candidates.subject.onset_us
+    onset_us = candidates.scope.onset_us
     nearest = [one for one in candidates if one.score >= _RECENT_MIN_SCORE and not isinstance(one.event, ev.Injected)]
     nearest.sort(key=lambda one: abs(one.time_us - onset_us))
     before = [one for one in nearest if one.time_us <= onset_us + _ONSET_US]
@@ -215,7 +213,7 @@ def _prefer_recent(candidates: Candidates) -> None:
 def _prefer_causes_of_best(candidates: Candidates) -> None:
     """Prefer the messages that led to the best candidates so far, and the events that their remarks cite."""
     for best in candidates.ranked()[:_BEST_FOLLOWED]:
-        if best.event is not None and best.event.type == OBSERVE and best.event not in candidates.subject.evidence:
+        if best.event is not None and best.event.type == OBSERVE and best.event not in candidates.scope.evidence:
             for cause in islice(Origins(candidates).of(best.event), 1, 2):
                 cause.score += _LINKED
     remarks = [remark for best in candidates.ranked()[:_BEST_CITING] for remark in best.remarks]
@@ -226,7 +224,7 @@ def _prefer_causes_of_best(candidates: Candidates) -> None:
 
 def _prefer_differences(candidates: Candidates, events: Sequence[Event], passing: Sequence[PassingRun]) -> None:
     """Prefer a change by the share of the passing runs that lack it."""
-    changes = notable(candidates.subject, events)
+    changes = notable(candidates.scope, events)
     for run in passing:
-        for event in unmatched(changes, notable(candidates.subject, run.events)):
+        for event in unmatched(changes, notable(candidates.scope, run.events)):
             candidates.of_event(event).score += _IN_NO_PASSING_RUN / len(passing)

@@ -24,7 +24,7 @@ from fencepost.harness.results.analysis.causes.messages import (
     is_late,
     is_steady,
 )
-from fencepost.harness.results.analysis.causes.subject import Closeness
+from fencepost.harness.results.analysis.causes.scope import Closeness
 from fencepost.harness.results.analysis.causes.trace import Message
 from fencepost.harness.results.analysis.past import CONTRARY, UNUSUAL, Remark
 from fencepost.histories import vocabulary as ev
@@ -65,29 +65,29 @@ class RequestScores:
     def __init__(self, candidates: Candidates, exchanges: Exchanges) -> None:
         self._candidates = candidates
         self._exchanges = exchanges
-        self._subject = candidates.subject
+        self._scope = candidates.scope
         self._all_topics = {topic_of(event.key) for event in candidates.past.all(ev.LogOpened)}
 
     def add_all(self) -> None:
         """Score each request before the violation that is rare, late, or the first of its series."""
-        subject = self._subject
+        scope = self._scope
         last_control: dict[tuple[int, type], Message] = {}
         for request, series in self._exchanges.notable():
-            if (request.read_us or 0) > subject.last_us:
+            if (request.read_us or 0) > scope.last_us:
                 continue
             error, closeness = self._error_and_closeness(request)
             self._add_request(request, error, closeness)
             if closeness >= Closeness.RELATED:
                 self._add_response(request, closeness)
-                if error in subject.errors and request in (series[0], series[-1]):
+                if error in scope.errors and request in (series[0], series[-1]):
                     self._prefer_named_error(request)
-            if not subject.is_overdue:
+            if not scope.is_overdue:
                 continue
             if request is series[0]:
                 self._prefer_repeated(series, error, closeness)
             if error and len(series) < MIN_RETRIES:
                 self._prefer_abandoned(request, error, closeness)
-            if is_control(request) and request.destination in subject.nodes and closeness >= Closeness.NODE:
+            if is_control(request) and request.destination in scope.nodes and closeness >= Closeness.NODE:
                 last_control[request.destination, type(request.content)] = request
         for request in last_control.values():
             bonus = _LAST_ROLE_CHANGE if _changes_role(request) else _LAST_METADATA
@@ -107,21 +107,21 @@ class RequestScores:
         return error, closeness
 
     def _closeness(self, request: Message) -> float:
-        subject = self._subject
-        is_of_other_group = getattr(request.content, "group", None) not in (None, *subject.keys)
+        scope = self._scope
+        is_of_other_group = getattr(request.content, "group", None) not in (None, *scope.keys)
         if is_of_other_group and not hasattr(request.content, "transactional_id"):
             return Closeness.OTHER_KEY
         if messages.creates_topic(request) and messages.mentions(request, (OFFSETS_TOPIC, TRANSACTIONS_TOPIC)):
             return Closeness.OTHER_KEY  # every broker asks for these when it first needs them
-        if messages.mentions(request, subject.topics) or subject.producers & messages.producers_of(request):
+        if messages.mentions(request, scope.topics) or scope.producers & messages.producers_of(request):
             return Closeness.SUBJECT
         if request.source in self._candidates.past.header.clients or messages.mentions(request, self._all_topics):
             return Closeness.OTHER_KEY
         if is_for_zookeeper(request):
-            return Closeness.NODE if not subject.keys and request.source in subject.nodes else Closeness.REMOTE
-        if request.source in subject.nodes or request.destination in subject.nodes:
+            return Closeness.NODE if not scope.keys and request.source in scope.nodes else Closeness.REMOTE
+        if request.source in scope.nodes or request.destination in scope.nodes:
             return Closeness.NODE
-        if subject.has_broker(request.source) or subject.has_broker(request.destination):
+        if scope.has_broker(request.source) or scope.has_broker(request.destination):
             return Closeness.REPLICA_TRAFFIC
         return Closeness.REMOTE
 
@@ -139,17 +139,17 @@ class RequestScores:
 
     def _response_before_violation(self, request: Message) -> Message | None:
         response = self._exchanges.response(request)
-        return response if response is not None and response.sent_us <= self._subject.last_us else None
+        return response if response is not None and response.sent_us <= self._scope.last_us else None
 
     def _add_response(self, request: Message, closeness: float) -> None:
         """Add a response that was read late, or that a deposed coordinator sent."""
-        subject = self._subject
+        scope = self._scope
         response = self._response_before_violation(request)
         if response is None:
             return
-        if is_late(response) and not is_steady(request) and (response.read_us or 0) <= subject.last_us:
+        if is_late(response) and not is_steady(request) and (response.read_us or 0) <= scope.last_us:
             self._candidates.of_message(response).score += _LATE_RESPONSE * closeness
-        if closeness == Closeness.SUBJECT and any(self._exchanges.coordinator_remarks(response, subject.partitions)):
+        if closeness == Closeness.SUBJECT and any(self._exchanges.coordinator_remarks(response, scope.partitions)):
             self._candidates.of_answer(response)
 
     def _prefer_named_error(self, request: Message) -> None:
@@ -163,11 +163,11 @@ class RequestScores:
 
     def _prefer_repeated(self, series: Sequence[Message], error: str | None, closeness: float) -> None:
         """Prefer a request that keeps failing, and a heartbeat that keeps getting the same answer."""
-        subject, first = self._subject, series[0]
+        scope, first = self._scope, series[0]
         is_related = closeness >= Closeness.RELATED
         times_us = [request.sent_us for request in series]
-        until_us = min(subject.time_us, self._exchanges.trace.end_us)
-        if is_related and subject.has_coordinator and times_us[-1] - times_us[0] > _LONG_RETRIES_US:
+        until_us = min(scope.time_us, self._exchanges.trace.end_us)
+        if is_related and scope.has_coordinator and times_us[-1] - times_us[0] > _LONG_RETRIES_US:
             until_us = min(until_us, times_us[-1])  # the client may go on with another request that fails alike
         remark = retry_remark(times_us, error, until_us)
         if remark is not None:
@@ -177,8 +177,8 @@ class RequestScores:
             retried = self._candidates.of_message(first, is_sent=True)
             retried.remarks.append(remark)
             retried.score += remark.weight * max(closeness, Closeness.REPLICA_TRAFFIC) + 1
-        is_own_heartbeat = first.source in subject.nodes and "Heartbeat" in type(first.content).__name__
-        if is_own_heartbeat and not subject.keys and not error and is_repeated_until(times_us, until_us):
+        is_own_heartbeat = first.source in scope.nodes and "Heartbeat" in type(first.content).__name__
+        if is_own_heartbeat and not scope.keys and not error and is_repeated_until(times_us, until_us):
             waiting = self._candidates.of_message(next(filter(_has_caught_up, series), first))
             words = f"it gave that answer {count(len(times_us), 'time')}, until {seconds(times_us[-1])}"
             waiting.remarks.append(Remark(UNUSUAL, words))
@@ -186,11 +186,11 @@ class RequestScores:
 
     def _prefer_abandoned(self, request: Message, error: str, closeness: float) -> None:
         """Prefer a request that failed, and that its sender never tried again."""
-        subject = self._subject
+        scope = self._scope
         if is_control(request) or messages.is_forwarded(request):
             return
-        is_replay_complete = self._exchanges.trace.event_count >= subject.end
-        is_old = subject.time_us - request.sent_us > _GIVEN_UP_US
+        is_replay_complete = self._exchanges.trace.event_count >= scope.end
+        is_old = scope.time_us - request.sent_us > _GIVEN_UP_US
         is_about_subject = closeness >= (_TRANSIENT if error in _TRANSIENT_ERRORS else Closeness.SUBJECT)
         if is_replay_complete and is_old and is_about_subject and self._exchanges.is_last(request):
             abandoned = self._candidates.of_message(request, is_sent=True)

@@ -9,8 +9,8 @@ from typing import NamedTuple
 
 from fencepost.checkers.state.metadata_view import NO_LEADER
 from fencepost.checkers.state.roles import Replica
+from fencepost.harness.results.analysis.causes.scope import Closeness, Scope
 from fencepost.harness.results.analysis.causes.steps import Step
-from fencepost.harness.results.analysis.causes.subject import Closeness, Subject
 from fencepost.harness.results.analysis.past import Past, at
 from fencepost.harness.results.analysis.sentences import event_sentence
 from fencepost.harness.runtime.text.words import joined
@@ -33,37 +33,37 @@ class Situation(NamedTuple):
     in_progress: list[str]
 
 
-def situation(past: Past, subject: Subject, steps: Sequence[Step]) -> Situation | None:
+def situation(past: Past, scope: Scope, steps: Sequence[Step]) -> Situation | None:
     """Return the situation before the decision, or None if no step is a server's."""
     acts = [step for step in steps if step.kind != "fault" and step.node in past.header.servers]
     if not acts:
         return None
-    decisive = [] if subject.is_overdue else subject.evidence[-1:]
+    decisive = [] if scope.is_overdue else scope.evidence[-1:]
     breaking = [step for step in acts if any(event.index in step.events for event in decisive)]
     decision = ([step for step in acts if step.kind == "contrary"] or breaking or acts)[-1]
     assert decision.node is not None
-    moment = _Moment(past, subject, decision.node, min(decision.events, default=decision.position + 1))
+    moment = _Moment(past, scope, decision.node, min(decision.events, default=decision.position + 1))
     return Situation(steps.index(decision) + 1, moment.state(), moment.in_progress())
 
 
 class _Moment:
     """The history before the event with the index `before`, at which `node` decides."""
 
-    def __init__(self, past: Past, subject: Subject, node: int, before: int) -> None:
+    def __init__(self, past: Past, scope: Scope, node: int, before: int) -> None:
         self._past = past
-        self._subject = subject
+        self._scope = scope
         self._node = node
         self._before = before
         self._metadata = past.metadata.at(before - 1)
-        own = [key for key in subject.keys if key not in subject.further]
+        own = [key for key in scope.keys if key not in scope.further]
         # A group or a transactional id says more than the partition that stores it.
         self._keys = sorted(own, key=lambda key: key.startswith("__"))[:_MOST_KEYS]
 
     def state(self) -> list[str]:
         lines: list[str] = []
         for key in self._keys:
-            lines += self._partition(key) if key in self._subject.partitions else self._coordinated(key)
-        nodes = dict.fromkeys([self._node, *sorted(self._subject.nodes.intersection(self._past.header.servers))])
+            lines += self._partition(key) if key in self._scope.partitions else self._coordinated(key)
+        nodes = dict.fromkeys([self._node, *sorted(self._scope.nodes.intersection(self._past.header.servers))])
         return lines or [f"{self._past.names(node)}: {joined(self._server(node)) or 'running'}" for node in nodes]
 
     def in_progress(self) -> list[str]:
@@ -77,8 +77,8 @@ class _Moment:
         return lines + [f"{event_sentence(call, self._past)} {at(call)}" for call in latest[:_MOST_OPERATIONS]]
 
     def _concerns(self, call: Event) -> bool:
-        if self._subject.keys:
-            return self._subject.closeness(call) >= Closeness.INVOLVED
+        if self._scope.keys:
+            return self._scope.closeness(call) >= Closeness.INVOLVED
         return isinstance(call, ev.Administration) and not isinstance(call, ev.MetadataRead)
 
     def _partition(self, key: str) -> Iterator[str]:

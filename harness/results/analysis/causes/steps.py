@@ -23,7 +23,7 @@ from fencepost.harness.results.analysis.causes.messages import (
     name_of,
     words_of,
 )
-from fencepost.harness.results.analysis.causes.subject import Closeness, Subject
+from fencepost.harness.results.analysis.causes.scope import Closeness, Scope
 from fencepost.harness.results.analysis.causes.trace import Message
 from fencepost.harness.results.analysis.past import (
     CONTRARY,
@@ -230,19 +230,19 @@ def _journey(message: Message | None) -> tuple[int, int, int, int] | None:
 class Wording:
     """Puts the steps of one violation into sentences."""
 
-    def __init__(self, past: Past, subject: Subject, exchanges: Exchanges | None) -> None:
-        self._past, self._subject, self._exchanges = past, subject, exchanges
+    def __init__(self, past: Past, scope: Scope, exchanges: Exchanges | None) -> None:
+        self._past, self._scope, self._exchanges = past, scope, exchanges
 
     def steps(self, chosen: Sequence[Sequence[Candidate]]) -> list[Step]:
         """Return the steps. If something is overdue, the last one says for how long nothing followed."""
         sent = [step[0].message for step in chosen if step[0].is_sent]
         written = [self._step(candidates, sent, [step[0].time_us for step in chosen]) for candidates in chosen]
-        steps, subject = [step for step, _ in written], self._subject
-        if subject.is_overdue and subject.keys and steps and not any(_has_retry(remarks) for _, remarks in written):
-            before = (one for one in notable(subject, self._past.events) if one.index < subject.end)
-            last_us = max([steps[-1].time_us, *(one.time_us for one in before if subject.closeness(one) == 1)])
-            if (quiet_us := subject.time_us - last_us) > _SILENCE_US:
-                quiet = f"nothing but routine traffic concerned {subject.keys[0]} for {rounded_duration(quiet_us)}"
+        steps, scope = [step for step, _ in written], self._scope
+        if scope.is_overdue and scope.keys and steps and not any(_has_retry(remarks) for _, remarks in written):
+            before = (one for one in notable(scope, self._past.events) if one.index < scope.end)
+            last_us = max([steps[-1].time_us, *(one.time_us for one in before if scope.closeness(one) == 1)])
+            if (quiet_us := scope.time_us - last_us) > _SILENCE_US:
+                quiet = f"nothing but routine traffic concerned {scope.keys[0]} for {rounded_duration(quiet_us)}"
                 steps[-1].remarks.append(f"from {seconds(last_us)} on, {quiet}")
         return steps
 
@@ -291,7 +291,7 @@ class Wording:
                 sender = self._past.names(handled.source)
                 has_trigger = is_consensus(handled)
                 start = "it acted on" if has_trigger else "it was handling"
-                lines.insert(0, f"{start} {words_of(handled, self._subject.topics)} from {sender}")
+                lines.insert(0, f"{start} {words_of(handled, self._scope.topics)} from {sender}")
                 main_remark = main_remark or (without_topic_ids(lines[0]) if best.is_traced else None)
         step = Step(
             time_us=best.time_us,
@@ -338,24 +338,24 @@ class Wording:
         message, names = candidate.message, self._past.names
         assert message is not None
         assert self._exchanges is not None
-        words, response = words_of(message, self._subject.topics), self._exchanges.response(message)
+        words, response = words_of(message, self._scope.topics), self._exchanges.response(message)
         error = error_of(response)
         if candidate.is_sent and message.answers is not None:
             outcome = error_of(message) or words.replace(name_of(message), "success", 1)
-            request = words_of(message.answers, self._subject.topics)
+            request = words_of(message.answers, self._scope.topics)
             return f"{names(message.source)} answered {request} from {names(message.destination)} with {outcome}"
         if candidate.is_sent:
             got = f" and got {error}" if error and response and response.read_us is not None else ""
             return f"{names(message.source)} sent {words} to {names(message.destination)}{got}"
-        details = "" if response is None else details_of(response, self._subject.topics)
+        details = "" if response is None else details_of(response, self._scope.topics)
         answer = "" if response is None else f" and answered {error or f'without an error{details}'}"
         return f"{names(message.destination)} received {words} from {names(message.source)}{answer}"
 
     def sentence(self, event: Event) -> str:
         """Describe an event. Of a metadata write, describe the records about the subject."""
-        subject, records = self._subject, records_of(event)
-        about = [one for one in records if subject.has_record(one[1]) or subject.has_broker(one[1].get("broker_id"))]
-        records = about if about and subject.keys else records
+        scope, records = self._scope, records_of(event)
+        about = [one for one in records if scope.has_record(one[1]) or scope.has_broker(one[1].get("broker_id"))]
+        records = about if about and scope.keys else records
         if records and isinstance(event, ev.MetadataApplied):
             return f"{self._past.names(event.node)} committed {records_words(records)}"
         if records:

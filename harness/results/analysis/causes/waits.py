@@ -31,15 +31,15 @@ class Waits:
 
     def __init__(self, candidates: Candidates, exchanges: Exchanges) -> None:
         self._candidates, self._exchanges, self._trace = candidates, exchanges, exchanges.trace
-        self._past, self._subject = candidates.past, candidates.subject
+        self._past, self._scope = candidates.past, candidates.scope
         #: The steps at which work may have gone on beyond what was followed.
         self._cut_off: set[Candidate] = set()
 
     def unanswered(self) -> Iterator[Candidate]:
         """Yield the request that a running process has owed for the longest, and its last step for that request."""
-        subject, owed = self._subject, self._past.all(ev.RequestUnanswered)
-        related = [one for one in owed if one in subject.evidence] or [
-            one for one in owed if subject.is_overdue or one.node in subject.nodes
+        scope, owed = self._scope, self._past.all(ev.RequestUnanswered)
+        related = [one for one in owed if one in scope.evidence] or [
+            one for one in owed if scope.is_overdue or one.node in scope.nodes
         ]
         request = self._request_of(min(related, key=lambda one: one.timed_out_us)) if related else None
         if request is not None:
@@ -51,7 +51,7 @@ class Waits:
             ends = self._past.later(request.read_event, *_RESIGNATIONS, node=read.node)
             end = next((one for one in ends if one.time_us < min(each.timed_out_us for each in related)), None)
             yield from map(self._as_last, own[-1:])
-            yield from [self._candidates.of_event(end)] if end and end.index < subject.end else ()
+            yield from [self._candidates.of_event(end)] if end and end.index < scope.end else ()
 
     def _waiting(self, request: Message) -> Remark:
         words = f"{self._past.names(request.source)} waited for the response in vain"
@@ -64,7 +64,7 @@ class Waits:
                 owed.node,
                 owed.request,
             )
-            is_read = message.read_us is not None and message.read_us < min(owed.timed_out_us, self._subject.last_us)
+            is_read = message.read_us is not None and message.read_us < min(owed.timed_out_us, self._scope.last_us)
             if is_alike and is_read and self._exchanges.response(message) is None:
                 return message
         return None
@@ -112,21 +112,19 @@ class Waits:
             work = list(self._work(request.read_step, is_of_consensus=True))
             yield from (read, *map(self._as_last, [*[one for one in work if one.node == read.node][-1:], *work[-1:]]))
             return
-        subject, clients = self._subject, self._past.header.clients
-        end = min(subject.end, self._trace.event_count)
-        changes = [
-            one for one in notable(subject, self._past.events[:end]) if one.node not in clients and not one.error
-        ]
+        scope, clients = self._scope, self._past.header.clients
+        end = min(scope.end, self._trace.event_count)
+        changes = [one for one in notable(scope, self._past.events[:end]) if one.node not in clients and not one.error]
         repeated = set(repetitions(changes))
         changes = [one for one in changes if one.index not in repeated]
-        due = [one for one in subject.evidence if one.type == OBSERVE and one.index < end]
-        due += [one for one in subject.evidence if one.type != OBSERVE and one.index < end]
+        due = [one for one in scope.evidence if one.type == OBSERVE and one.index < end]
+        due += [one for one in scope.evidence if one.type != OBSERVE and one.index < end]
         later = [one for one in changes if not due or one.index > due[0].index]
-        heirs = [one for one in later if isinstance(one, _TAKEOVERS) and one.time_us > subject.onset_us > 0]
+        heirs = [one for one in later if isinstance(one, _TAKEOVERS) and one.time_us > scope.onset_us > 0]
         for begin in (*later[-1:], *(heirs or due)[:1]):
             is_of_consensus = isinstance(begin, _OF_CONSENSUS) or not begin.time_us  # a cluster first forms a quorum
             work = list(self._work(self._first_step(begin), is_of_consensus))
-            own = [one for one in work if one.node in subject.nodes and subject.keys]
+            own = [one for one in work if one.node in scope.nodes and scope.keys]
             yield from map(self._as_last, (own or work)[-1:])
 
     def _work(self, first: int, is_of_consensus: bool) -> Iterator[Candidate]:
@@ -135,7 +133,7 @@ class Waits:
         left_out = {*header.clients, *(() if is_of_consensus else header.zookeepers)}
         #: Neither a retry nor polling is progress, so only the first of equal steps counts.
         found: dict[object, Candidate] = {}
-        for step in takewhile(lambda one: trace.time_us(one) <= self._subject.last_us, trace.work_of(first)):
+        for step in takewhile(lambda one: trace.time_us(one) <= self._scope.last_us, trace.work_of(first)):
             for message in trace.reads_of(step):
                 if message.destination not in left_out and _is_progress(message, is_of_consensus):
                     found.setdefault((message.destination, repr(message.content)), self._candidates.of_message(message))
@@ -150,7 +148,7 @@ class Waits:
                         (event.node, event.operation, event.path) if isinstance(event, ev.ZkAnswered) else event.index
                     )
                     found.setdefault(what, self._candidates.of_event(event))
-        followed_us = trace.followed_us(first, self._subject.last_us)
+        followed_us = trace.followed_us(first, self._scope.last_us)
         self._cut_off.update(one for one in found.values() if one.time_us > followed_us)
         yield from found.values()
 

@@ -16,7 +16,7 @@ from bisect import bisect_right
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from fencepost.harness.results.analysis.causes.subject import Subject
+from fencepost.harness.results.analysis.causes.scope import Scope
 from fencepost.harness.results.analysis.facts.remarks import remarks_on
 from fencepost.harness.results.analysis.past import Past, RemarkKind
 from fencepost.harness.results.report.panels.logs import log_panel, tiers_panel
@@ -29,7 +29,7 @@ _MAX_LOGS = 2
 _COMMIT_US = 20_000
 
 
-def panels(past: Past, subject: Subject, steps: Sequence[Mapping[str, Any]]) -> list[dict[str, Any]]:
+def panels(past: Past, subject: Scope, steps: Sequence[Mapping[str, Any]]) -> list[dict[str, Any]]:
     """Return the panels for a violation, the most important first.
 
     steps: as in `results.json`.
@@ -64,7 +64,7 @@ def _shows_deposed_controller(past: Past, step: Mapping[str, Any]) -> bool:
     return past.successor(sender, before) is not None
 
 
-def shown_partitions(past: Past, subject: Subject) -> list[str]:
+def shown_partitions(past: Past, subject: Scope) -> list[str]:
     """Return the partitions to show. One that a group or a transaction merely uses is left out if nothing hit it."""
     return [
         one
@@ -89,7 +89,7 @@ def _may_matter(past: Past, partition: str, end: int) -> bool:
     )
 
 
-def _moments(past: Past, subject: Subject, steps: Sequence[Mapping[str, Any]]) -> list[PanelMoment]:
+def _moments(past: Past, subject: Scope, steps: Sequence[Mapping[str, Any]]) -> list[PanelMoment]:
     """Return the steps and the violation as moments. They never go back in the history.
 
     That of a fault includes the fault's immediate effects, and that of a metadata write its prompt commit.

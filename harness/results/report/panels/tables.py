@@ -12,7 +12,7 @@ from collections.abc import Callable, Sequence
 from itertools import groupby
 from typing import Any, NamedTuple, TypeVar
 
-from fencepost.harness.results.analysis.causes.subject import Subject
+from fencepost.harness.results.analysis.causes.scope import Scope
 from fencepost.harness.results.analysis.past import Past
 from fencepost.harness.results.analysis.sentences import without_topic_ids
 from fencepost.histories import vocabulary as ev
@@ -158,7 +158,7 @@ def transaction_panel(past: Past, transactional_id: str, moments: Sequence[Panel
     return table(f"The transactions of {transactional_id}", moments, state)
 
 
-def controller_panel(past: Past, subject: Subject, moments: Sequence[PanelMoment]) -> dict[str, Any] | None:
+def controller_panel(past: Past, subject: Scope, moments: Sequence[PanelMoment]) -> dict[str, Any] | None:
     """Return each node's role and epoch in its own view."""
     ensemble, brokers = past.header.zookeepers, past.header.brokers
     is_about_ensemble = bool(subject.nodes) and subject.nodes <= set(ensemble) and not past.quorum

@@ -9,7 +9,7 @@ from fencepost.checkers.kafka.transactions.timeouts import TransactionTimeouts
 from fencepost.checkers.kafka.transactions.version_1 import known_flaw
 from fencepost.checkers.policy.policy import Policy
 from fencepost.checkers.state.shared import SharedState
-from fencepost.checkers.state.transaction_losses import Subject
+from fencepost.checkers.state.transaction_losses import FindingBasis
 from fencepost.harness.results.runs import known_flaws
 from fencepost.harness.results.runs.run import run
 from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction
@@ -35,7 +35,7 @@ def test_the_flaw_explains_nothing_that_begins_after_the_delayed_request():
     for event in result.events:
         for _, take in state.updates(event):
             take(event)
-    subject = Subject((), dict.fromkeys(state.transaction_logs.states, NEVER))
+    subject = FindingBasis((), dict.fromkeys(state.transaction_logs.states, NEVER))
     (late,) = known_flaw(state, subject, is_real=False).events
     assert known_flaw(state, subject._replace(shown_by=late), is_real=False) is None
     assert known_flaw(state, subject._replace(since=len(result.events)), is_real=False) is None

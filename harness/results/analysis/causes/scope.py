@@ -105,7 +105,7 @@ def _only_allocates_producer_ids(event: Event) -> bool:
     return {kind for kind, _ in records_of(event)} == {"ProducerIdsRecord"}
 
 
-class Subject:
+class Scope:
     """The partitions, groups and nodes of one violation.
 
     violation: as in `results.json`.
