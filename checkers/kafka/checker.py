@@ -26,7 +26,7 @@ from fencepost.histories.header import Header
 from fencepost.histories.vocabulary import QuietEnd
 
 
-class Target(Enum):
+class HistorySource(Enum):
     """The kind of system that a history comes from. Only the simulation reports what its nodes decide."""
 
     SIMULATION = "simulation"
@@ -80,7 +80,7 @@ class BaseChecker(EventRouter):
     #: By rule, the kinds of event that lead to a check of it, if `is_due` agrees. If the history has such an event, and
     #: the checker has neither made nor skipped a check of the rule, the claim stays open.
     due: ClassVar[Mapping[Rule, type[Event] | UnionType]] = MappingProxyType({})
-    targets: ClassVar[tuple[Target, ...]] = (Target.SIMULATION,)
+    targets: ClassVar[tuple[HistorySource, ...]] = (HistorySource.SIMULATION,)
     #: In a migration it runs once for each of these.
     views: ClassVar[tuple[View, ...]] = (View.MERGED,)
     #: The observations without which it can check nothing.

@@ -20,7 +20,7 @@ from fencepost.checkers.core.findings import VALID, Result
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.routing import Handler
 from fencepost.checkers.core.rule import ENSEMBLE, KAFKA_MODES, KRAFT, MIGRATION, ZK
-from fencepost.checkers.kafka.checker import BaseChecker, Target, View
+from fencepost.checkers.kafka.checker import BaseChecker, HistorySource, View
 from fencepost.checkers.kafka.migration.merged_log import MergedMetadataLog
 from fencepost.checkers.kafka.migration.views import EventView, header_for_mode, quorum_view, zookeeper_view
 from fencepost.checkers.policy.policy import Policy
@@ -72,7 +72,7 @@ class CheckerSet:
         self._failure: str | None = None
         target, mode = _target(header), header.mode
         kinds = [kind for kind in checkers if target in kind.targets]
-        if mode != MIGRATION or target not in (Target.SIMULATION, Target.PROCEDURE):
+        if mode != MIGRATION or target not in (HistorySource.SIMULATION, HistorySource.PROCEDURE):
             self._groups = [_Group(header, mode, kinds, self._policy)]
             return
         self._groups = [
@@ -316,14 +316,14 @@ def run_checkers(
     return results
 
 
-def _target(header: Header) -> Target:
+def _target(header: Header) -> HistorySource:
     if header.steps:
-        return Target.PROCEDURE
+        return HistorySource.PROCEDURE
     if header.mode == ENSEMBLE:
-        return Target.REAL_ZOOKEEPER
+        return HistorySource.REAL_ZOOKEEPER
     if header.target == RELAYED_KAFKA:
-        return Target.RELAYED_KAFKA
-    return Target.REAL_KAFKA if header.is_real_kafka else Target.SIMULATION
+        return HistorySource.RELAYED_KAFKA
+    return HistorySource.REAL_KAFKA if header.is_real_kafka else HistorySource.SIMULATION
 
 
 def _has_rules_for(kind: type[BaseChecker], mode: str) -> bool:

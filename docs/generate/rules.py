@@ -6,7 +6,7 @@ from docs.generate.markdown import body, page
 from docs.generate.rule_notes import Note, all_notes
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.rule import ENSEMBLE, KAFKA_MODES, KRAFT, MIGRATION, WITH_QUORUM, WITH_ZOOKEEPER, ZK, Rule
-from fencepost.checkers.kafka.checker import Target
+from fencepost.checkers.kafka.checker import HistorySource
 from fencepost.checkers.kafka.refusals.checker import FALSE_REFUSAL
 from fencepost.checkers.kafka.refusals.exceptions import FACTS, WITHOUT_FAULT, Allowance
 from fencepost.checkers.policy.causes import REASONS, WAIVERS
@@ -77,7 +77,7 @@ def _package(rule: Rule) -> str:
     """Return the package under whose title the rule is listed."""
     checkers = [checker for checker in CHECKERS if rule in checker.rules]
     checkers.sort(key=lambda checker: checker.rules != (rule,))  # a checker of only this rule comes first
-    first = next((checker for checker in checkers if Target.SIMULATION in checker.targets), checkers[0])
+    first = next((checker for checker in checkers if HistorySource.SIMULATION in checker.targets), checkers[0])
     return first.__module__.rpartition(".")[0]
 
 
@@ -121,6 +121,12 @@ def _item(note: Note, rule: Rule) -> str:
 
 def _remarks(rule: Rule) -> list[str]:
     targets = {target for checker in CHECKERS if rule in checker.rules for target in checker.targets}
-    real = "" if Target.REAL_KAFKA not in targets else "real" if Target.SIMULATION in targets else "real only"
+    real = (
+        ""
+        if HistorySource.REAL_KAFKA not in targets
+        else "real"
+        if HistorySource.SIMULATION in targets
+        else "real only"
+    )
     source = "" if rule.source == "manual" else rule.source
     return [remark for remark in (source, _MODES[rule.modes], real, "" if rule.assumes else "local") if remark]

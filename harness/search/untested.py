@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from fencepost.checkers.core.claims import checks_by_rule
 from fencepost.checkers.kafka.application.checker import Application
-from fencepost.checkers.kafka.checker import Target
+from fencepost.checkers.kafka.checker import HistorySource
 from fencepost.checkers.kafka.client_library.checker import ClientLibrary
 from fencepost.checkers.suite.registry import CHECKERS
 from fencepost.harness.runtime.text.words import joined
@@ -56,7 +56,7 @@ def possible_faults(campaign: Campaign) -> tuple[str, ...]:
 
 def untested(campaign: Campaign) -> Untested:
     """Return what a campaign on the model has not tested."""
-    target = Target.SIMULATION if campaign.config.spec.procedure is None else Target.PROCEDURE
+    target = HistorySource.SIMULATION if campaign.config.spec.procedure is None else HistorySource.PROCEDURE
     checkers = [one for one in CHECKERS if target in one.targets and one not in _OF_PROGRAMS]
     rules = {rule.name for checker in checkers for rule in checker.rules if campaign.config.spec.mode in rule.modes}
     checks = checks_by_rule(campaign.conclusion().claims)

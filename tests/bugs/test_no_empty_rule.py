@@ -9,7 +9,7 @@ import pytest
 from model_mistakes import MISTAKES, Mistake
 
 from fencepost.checkers.core.claims import ClaimKind
-from fencepost.checkers.kafka.checker import Target
+from fencepost.checkers.kafka.checker import HistorySource
 from fencepost.checkers.suite.registry import CHECKERS
 from fencepost.harness.results.runs.run import run, run_seeking
 from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction
@@ -26,7 +26,7 @@ CHECKED = {
     (rule.name, mode)
     for checker in CHECKERS
     for rule in checker.rules
-    if Target.SIMULATION in checker.targets and checker.other_claims.get(rule, checker.claim) in INVARIANTS
+    if HistorySource.SIMULATION in checker.targets and checker.other_claims.get(rule, checker.claim) in INVARIANTS
     for mode in rule.modes
 }
 CASES = [

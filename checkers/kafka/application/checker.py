@@ -43,7 +43,7 @@ from fencepost.checkers.kafka.application.requests import ApplicationReader
 from fencepost.checkers.kafka.application.rules import ALLOWANCES as ALLOWANCES
 from fencepost.checkers.kafka.application.stopping import stalls_before_stop
 from fencepost.checkers.kafka.application.story import story_of
-from fencepost.checkers.kafka.checker import Target, View
+from fencepost.checkers.kafka.checker import HistorySource, View
 from fencepost.checkers.kafka.guarantees.checker import Guarantees
 from fencepost.checkers.kafka.guarantees.damage import Damage
 from fencepost.checkers.kafka.guarantees.losses import NOT_READ, Losses, promised_sends
@@ -63,7 +63,7 @@ class Application(Guarantees):
     """Adds progress, pipelines and `--verify` to the client guarantees. Memory grows with the number of records."""
 
     name = "application"
-    targets = (Target.SIMULATION, Target.RELAYED_KAFKA)
+    targets = (HistorySource.SIMULATION, HistorySource.RELAYED_KAFKA)
     lost_rule, duplicate_rule, order_rule = rules.LOST, rules.TWICE, rules.ORDER
     rules = (
         rules.LOST,

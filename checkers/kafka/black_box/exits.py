@@ -16,7 +16,7 @@ from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.notes import Note, NoteKind
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import ENSEMBLE, KAFKA_MODES, Rule
-from fencepost.checkers.kafka.checker import BaseChecker, Target
+from fencepost.checkers.kafka.checker import BaseChecker, HistorySource
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
@@ -40,7 +40,7 @@ class Exits(BaseChecker):
     claim = ClaimKind.RECOVERY
     rules = (UNEXPLAINED_EXIT,)
     due = MappingProxyType({UNEXPLAINED_EXIT: ev.NodeStopped})
-    targets = (Target.REAL_KAFKA, Target.REAL_ZOOKEEPER)
+    targets = (HistorySource.REAL_KAFKA, HistorySource.REAL_ZOOKEEPER)
     consumes = frozenset({ev.NodeStarted.F, ev.UpgradeRestart.F})  # through the timeline
 
     def __init__(self, header: Header, state: SharedState) -> None:

@@ -26,7 +26,7 @@ from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.gaps import GapKind
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.kafka.checker import BaseChecker, Target
+from fencepost.checkers.kafka.checker import BaseChecker, HistorySource
 from fencepost.checkers.kafka.metadata.reads import ACKNOWLEDGED
 from fencepost.checkers.kafka.offsets.balance import CommitBalance
 from fencepost.checkers.kafka.offsets.committed_offsets import READABLE
@@ -107,7 +107,7 @@ class KeptWrites(BaseChecker):
     claim = ClaimKind.COMMITTED_OFFSETS
     rules = (READABLE, ACKNOWLEDGED)
     other_claims = MappingProxyType({ACKNOWLEDGED: ClaimKind.METADATA_CONSISTENCY})
-    targets = (Target.REAL_KAFKA,)
+    targets = (HistorySource.REAL_KAFKA,)
 
     def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)

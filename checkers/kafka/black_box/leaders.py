@@ -13,7 +13,7 @@ from types import MappingProxyType
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
-from fencepost.checkers.kafka.checker import BaseChecker, Target
+from fencepost.checkers.kafka.checker import BaseChecker, HistorySource
 from fencepost.checkers.kafka.metadata.epoch_fencing import EPOCH_FENCING
 from fencepost.checkers.kafka.replication.isr_membership import ONE_LEADER
 from fencepost.checkers.state.shared import SharedState
@@ -35,7 +35,7 @@ class ReportedLeaders(BaseChecker):
     claim = ClaimKind.METADATA_CONSISTENCY
     rules = (ONE_LEADER,)
     due = MappingProxyType({ONE_LEADER: ev.LeaderSeen})
-    targets = (Target.REAL_KAFKA,)
+    targets = (HistorySource.REAL_KAFKA,)
     needs = frozenset({"leader-seen"})
 
     def __init__(self, header: Header, state: SharedState) -> None:
@@ -66,7 +66,7 @@ class ReportedEpochs(BaseChecker):
     claim = ClaimKind.METADATA_CONSISTENCY
     rules = (FORWARD,)
     due = MappingProxyType({FORWARD: ev.LeaderSeen})
-    targets = (Target.REAL_KAFKA,)
+    targets = (HistorySource.REAL_KAFKA,)
     needs = frozenset({"leader-seen", "node-started"})
 
     def __init__(self, header: Header, state: SharedState) -> None:
@@ -106,7 +106,7 @@ class StaleRequests(BaseChecker):
     claim = ClaimKind.EPOCH_FENCING
     rules = (EPOCH_FENCING,)
     due = MappingProxyType({EPOCH_FENCING: ev.StaleRequest})
-    targets = (Target.REAL_KAFKA,)
+    targets = (HistorySource.REAL_KAFKA,)
     needs = frozenset({"stale-request"})
 
     @handles()

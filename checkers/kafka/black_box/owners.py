@@ -13,7 +13,7 @@ from types import MappingProxyType
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.kafka.checker import BaseChecker, Target
+from fencepost.checkers.kafka.checker import BaseChecker, HistorySource
 from fencepost.checkers.kafka.groups.rules import DOUBLE_OWNER
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
@@ -29,7 +29,7 @@ class DescribedOwners(BaseChecker):
     claim = ClaimKind.CONSUMER_GROUPS
     rules = (DOUBLE_OWNER,)
     due = MappingProxyType({DOUBLE_OWNER: ev.DescribeGroup})
-    targets = (Target.REAL_KAFKA,)
+    targets = (HistorySource.REAL_KAFKA,)
     needs = frozenset({"consumer-rebalanced"})
 
     def __init__(self, header: Header, state: SharedState) -> None:

@@ -6,7 +6,7 @@ GROUP_AUTHORIZATION_FAILED. Other operations, such as those on ACLs, are optiona
 """
 
 from fencepost.checkers.core.findings import Result
-from fencepost.checkers.kafka.checker import BaseChecker, Target
+from fencepost.checkers.kafka.checker import BaseChecker, HistorySource
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE, OK, Event
@@ -58,7 +58,7 @@ class Refusals(BaseChecker):
     """Finds the operations that a run needs and that were refused each time."""
 
     name = "refusals"
-    targets = (Target.REAL_KAFKA,)
+    targets = (HistorySource.REAL_KAFKA,)
     consumes = frozenset(_RIGHTS)
 
     def __init__(self, header: Header, state: SharedState) -> None:

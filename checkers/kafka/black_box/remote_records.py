@@ -13,7 +13,7 @@ from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import KRAFT, Rule
-from fencepost.checkers.kafka.checker import BaseChecker, Target
+from fencepost.checkers.kafka.checker import BaseChecker, HistorySource
 from fencepost.checkers.state.unclean_elections import unclean_elections
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import OK
@@ -42,7 +42,7 @@ class RemoteRecords(BaseChecker):
     claim = ClaimKind.ACKNOWLEDGED_RECORDS
     rules = (RETAINED,)
     due = MappingProxyType({RETAINED: ev.FinalRead})
-    targets = (Target.REAL_KAFKA,)
+    targets = (HistorySource.REAL_KAFKA,)
 
     @classmethod
     def is_wanted(cls, header: Header) -> bool:

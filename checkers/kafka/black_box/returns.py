@@ -20,7 +20,7 @@ from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.black_box.exits import log_words
-from fencepost.checkers.kafka.checker import BaseChecker, Target
+from fencepost.checkers.kafka.checker import BaseChecker, HistorySource
 from fencepost.checkers.kafka.deadlines import timed_rule
 from fencepost.checkers.kafka.recovery.liveness import ISR
 from fencepost.checkers.state.event_index import NOW, EventIndex
@@ -57,7 +57,7 @@ class Returns(BaseChecker):
     claim = ClaimKind.RECOVERY
     rules = (RETURNS, ISR)
     due = MappingProxyType({RETURNS: ev.BrokerPolled})
-    targets = (Target.REAL_KAFKA,)
+    targets = (HistorySource.REAL_KAFKA,)
     consumes = frozenset({ev.Heal.F, ev.BrokerPolled.F, ev.LeaderSeen.F})  # through the timeline
 
     def finish(self) -> Result:

@@ -15,7 +15,7 @@ from types import MappingProxyType
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.kafka.black_box.refusals import is_refusal
-from fencepost.checkers.kafka.checker import BaseChecker, Target
+from fencepost.checkers.kafka.checker import BaseChecker, HistorySource
 from fencepost.checkers.kafka.recovery.services import READABLE, SERVICE_RULES, SERVICES
 from fencepost.checkers.kafka.run.gaps import is_recovery_checked
 from fencepost.checkers.state.shared import SharedState
@@ -32,7 +32,7 @@ class Services(BaseChecker):
     claim = ClaimKind.RECOVERY
     rules = SERVICE_RULES
     due = MappingProxyType({READABLE: ev.FinalRead})
-    targets = (Target.REAL_KAFKA,)
+    targets = (HistorySource.REAL_KAFKA,)
     consumes = frozenset({"heal", *SERVICES}) - {"delete-topic"}  # only simulated workloads test that
 
     def __init__(self, header: Header, state: SharedState) -> None:

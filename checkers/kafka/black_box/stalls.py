@@ -16,7 +16,7 @@ from fencepost.checkers.core.notes import Note, NoteKind
 from fencepost.checkers.core.observations import polls_of
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.kafka.black_box.refusals import is_refusal
-from fencepost.checkers.kafka.checker import BaseChecker, Target
+from fencepost.checkers.kafka.checker import BaseChecker, HistorySource
 from fencepost.checkers.state.fault_windows import FOREVER_US
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
@@ -44,7 +44,7 @@ class Stalls(BaseChecker):
 
     name = "stalls"
     claim = ClaimKind.RECOVERY
-    targets = (Target.REAL_KAFKA,)
+    targets = (HistorySource.REAL_KAFKA,)
 
     def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)

@@ -20,7 +20,7 @@ from fencepost.checkers.core.gaps import GapKind
 from fencepost.checkers.core.observations import NEVER
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.application.known_bugs import Suspect
-from fencepost.checkers.kafka.checker import BaseChecker, Target, View
+from fencepost.checkers.kafka.checker import BaseChecker, HistorySource, View
 from fencepost.checkers.kafka.client_library.assignments import compare_assignments
 from fencepost.checkers.kafka.client_library.closing import compare_closes, has_closed_under_fault
 from fencepost.checkers.kafka.client_library.consumer import compare_consumers
@@ -57,7 +57,7 @@ class ClientLibrary(BaseChecker):
     """Blames the library only if the driver kept to the protocol and the cluster kept its records."""
 
     name = "client-library"
-    targets = (Target.SIMULATION, Target.RELAYED_KAFKA)
+    targets = (HistorySource.SIMULATION, HistorySource.RELAYED_KAFKA)
     rules = tuple(GUARANTEES)
     views = (View.WHOLE,)
     consumes = Reports.CONSUMES

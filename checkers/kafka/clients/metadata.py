@@ -28,7 +28,7 @@ from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
-from fencepost.checkers.kafka.checker import BaseChecker, Target
+from fencepost.checkers.kafka.checker import BaseChecker, HistorySource
 from fencepost.checkers.linearizability import Counterexample
 from fencepost.checkers.linearizability.check import linearizable
 from fencepost.checkers.linearizability.models import Log, SequentialModel
@@ -113,7 +113,7 @@ class ClientMetadata(BaseChecker):
     claim = ClaimKind.METADATA_CONSISTENCY
     rules = (LINEARIZABLE,)
     due = MappingProxyType({LINEARIZABLE: ev.CreateTopic})
-    targets = (Target.SIMULATION, Target.REAL_KAFKA)
+    targets = (HistorySource.SIMULATION, HistorySource.REAL_KAFKA)
     needs = frozenset({"metadata-applied"})
 
     def __init__(self, header: Header, state: SharedState) -> None:

@@ -12,7 +12,7 @@ from types import MappingProxyType
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
-from fencepost.checkers.kafka.checker import BaseChecker, Target, View
+from fencepost.checkers.kafka.checker import BaseChecker, HistorySource, View
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
@@ -38,7 +38,7 @@ class InvalidRequestRefused(BaseChecker):
     claim = ClaimKind.METADATA_CONSISTENCY
     rules = (REFUSED,)
     due = MappingProxyType({REFUSED: ev.CreateTopic | ev.AlterConfig | ev.Reassign})
-    targets = (Target.SIMULATION, Target.REAL_KAFKA)
+    targets = (HistorySource.SIMULATION, HistorySource.REAL_KAFKA)
     views = (View.WHOLE,)
 
     def __init__(self, header: Header, state: SharedState) -> None:

@@ -38,7 +38,7 @@ from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
-from fencepost.checkers.kafka.checker import Target
+from fencepost.checkers.kafka.checker import HistorySource
 from fencepost.checkers.kafka.groups.consumers import ConsumerChecker
 from fencepost.checkers.kafka.groups.moved_offsets import MovedOffsets
 from fencepost.checkers.kafka.groups.rules import AFTER_REVOCATION, HAND_OVER, NOT_AHEAD
@@ -116,7 +116,7 @@ class Delivery(ConsumerChecker):
     claim = ClaimKind.CONSUMER_GROUPS
     rules = (AFTER_REVOCATION, NOT_AHEAD, HAND_OVER)
     due = MappingProxyType({AFTER_REVOCATION: ev.Poll, NOT_AHEAD: ev.CommitOffsets})
-    targets = (Target.SIMULATION, Target.REAL_KAFKA)
+    targets = (HistorySource.SIMULATION, HistorySource.REAL_KAFKA)
     needs: frozenset[str] = frozenset()  # polls and commits suffice for AutoCommitNotAhead
     consumes = frozenset({ev.ConsumerState.F, ev.NodeStopped.F})  # through the timeline
 

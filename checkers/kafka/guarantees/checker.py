@@ -18,7 +18,7 @@ from fencepost.checkers.core.gaps import GapKind
 from fencepost.checkers.core.routing import Handler
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka import record_rules as rules
-from fencepost.checkers.kafka.checker import BaseChecker, Target
+from fencepost.checkers.kafka.checker import BaseChecker, HistorySource
 from fencepost.checkers.kafka.guarantees import reads
 from fencepost.checkers.kafka.guarantees.balance import account_for_records
 from fencepost.checkers.kafka.guarantees.damage import Damage
@@ -159,7 +159,7 @@ class ClientGuarantees(Guarantees):
         rules.POLL_SKIP,
         rules.POLL_ORDER,
     )
-    targets = (Target.SIMULATION, Target.REAL_KAFKA)
+    targets = (HistorySource.SIMULATION, HistorySource.REAL_KAFKA)
 
     def __init__(self, header: Header, state: SharedState) -> None:
         self._is_real = header.is_real_kafka

@@ -5,7 +5,7 @@ from itertools import takewhile
 
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
-from fencepost.checkers.kafka.checker import BaseChecker, Target
+from fencepost.checkers.kafka.checker import BaseChecker, HistorySource
 from fencepost.checkers.policy.causes import NO_CAUSE, Cause, Reason
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
@@ -28,7 +28,7 @@ def split_of(health: ev.ClusterHealth) -> str | None:
 class ProcedureChecker(BaseChecker):
     """Collects the marks of a procedure. A subclass decides at the end."""
 
-    targets = (Target.PROCEDURE,)
+    targets = (HistorySource.PROCEDURE,)
 
     def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)

@@ -22,7 +22,7 @@ from typing import NamedTuple
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import WITH_QUORUM, Rule
-from fencepost.checkers.kafka.checker import BaseChecker, Target, View
+from fencepost.checkers.kafka.checker import BaseChecker, HistorySource, View
 from fencepost.checkers.policy import causes
 from fencepost.checkers.policy.causes import NO_CAUSE, Cause, majority_can_forget
 from fencepost.checkers.state.quorum_log import QUORUM_STATE
@@ -72,7 +72,7 @@ class RaftElections(BaseChecker):
     claim = ClaimKind.SINGLE_CONTROLLER
     rules = (ELECTION_SAFETY, SINGLE_LEADER, VOTE_ONCE, MONOTONIC_EPOCH)
     due = MappingProxyType({MONOTONIC_EPOCH: ev.RaftState, VOTE_ONCE: ev.RaftVoteGranted})
-    targets = (Target.SIMULATION, Target.REAL_KAFKA)
+    targets = (HistorySource.SIMULATION, HistorySource.REAL_KAFKA)
     views = (View.QUORUM,)
     needs = frozenset({"raft-state"})
 

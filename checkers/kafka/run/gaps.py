@@ -13,7 +13,7 @@ from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.gaps import GapKind
 from fencepost.checkers.core.notes import Note, NoteKind
 from fencepost.checkers.core.rule import Assumption
-from fencepost.checkers.kafka.checker import BaseChecker, Target, View
+from fencepost.checkers.kafka.checker import BaseChecker, HistorySource, View
 from fencepost.histories.durations import seconds
 from fencepost.histories.header import Header
 from fencepost.histories.plurals import count
@@ -23,7 +23,7 @@ class RunGaps(BaseChecker):
     """Reports the header's gaps, also when a stored run is checked again."""
 
     name = "run"
-    targets = (Target.REAL_KAFKA, Target.REAL_ZOOKEEPER)
+    targets = (HistorySource.REAL_KAFKA, HistorySource.REAL_ZOOKEEPER)
     gap_kind = GapKind.ENVIRONMENT
     consumes: frozenset[str] = frozenset()
 

@@ -21,7 +21,7 @@ from fencepost.checkers.core.conclusion import NOT_INJECTED
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.notes import Note, NoteKind
-from fencepost.checkers.kafka.checker import BaseChecker, Target, View
+from fencepost.checkers.kafka.checker import BaseChecker, HistorySource, View
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
@@ -63,7 +63,7 @@ class RequestedFaults(BaseChecker):
     """Takes every event of the nemesis."""
 
     name = "asked-faults"
-    targets = tuple(Target)
+    targets = tuple(HistorySource)
     views = (View.WHOLE,)
     claim = ClaimKind.FAULT
     gap_kind = GapKind.FAULT_MISSED

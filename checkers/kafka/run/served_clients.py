@@ -13,7 +13,7 @@ from fencepost.checkers.core.claims import ClaimId
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.notes import Note, NoteKind
-from fencepost.checkers.kafka.checker import BaseChecker, Target, View
+from fencepost.checkers.kafka.checker import BaseChecker, HistorySource, View
 from fencepost.checkers.kafka.run.asked_operations import AskedOperations
 from fencepost.checkers.state.majorities import lost_majority
 from fencepost.checkers.state.shared import SharedState
@@ -31,7 +31,7 @@ class ServedClients(BaseChecker):
     """Counts the attempts and the successes of each kind of operation."""
 
     name = "evidence"
-    targets = (Target.SIMULATION, Target.REAL_KAFKA, Target.REAL_ZOOKEEPER)
+    targets = (HistorySource.SIMULATION, HistorySource.REAL_KAFKA, HistorySource.REAL_ZOOKEEPER)
     views = (View.WHOLE,)
     consumes = frozenset({*OPERATIONS, *ENSEMBLE_OPERATIONS, "heal"})
 

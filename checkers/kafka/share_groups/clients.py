@@ -17,7 +17,7 @@ from types import MappingProxyType
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.kafka.checker import BaseChecker, Target
+from fencepost.checkers.kafka.checker import BaseChecker, HistorySource
 from fencepost.checkers.kafka.share_groups.rules import (
     DELIVERED,
     ONLY_COMMITTED,
@@ -73,7 +73,7 @@ class ShareClients(BaseChecker):
     claim = ClaimKind.SHARE_GROUPS
     rules = (STAYS_FINISHED, DELIVERED, WITHIN_LIMIT, ONLY_COMMITTED)
     due = MappingProxyType(dict.fromkeys(rules, ev.ShareAcknowledge))
-    targets = (Target.REAL_KAFKA,)
+    targets = (HistorySource.REAL_KAFKA,)
 
     def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)

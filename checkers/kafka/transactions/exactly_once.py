@@ -26,7 +26,7 @@ from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.observations import NEVER, is_read_committed
 from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
-from fencepost.checkers.kafka.checker import Target
+from fencepost.checkers.kafka.checker import HistorySource
 from fencepost.checkers.kafka.transactions.base import TransactionChecker
 from fencepost.checkers.policy import causes
 from fencepost.checkers.policy.causes import Cause
@@ -62,7 +62,7 @@ class ExactlyOnce(TransactionChecker):
     claim = ClaimKind.TRANSACTIONS
     rules = (EXACTLY_ONCE,)
     due = MappingProxyType({EXACTLY_ONCE: ev.Txn})
-    targets = (Target.SIMULATION, Target.REAL_KAFKA)
+    targets = (HistorySource.SIMULATION, HistorySource.REAL_KAFKA)
     consumes = frozenset({"txn", "final-read", "final-offsets"})
 
     def is_due(self, event: Event) -> bool:

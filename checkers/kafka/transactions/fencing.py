@@ -8,7 +8,7 @@ from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
-from fencepost.checkers.kafka.checker import Target
+from fencepost.checkers.kafka.checker import HistorySource
 from fencepost.checkers.kafka.transactions.base import FENCING, TransactionChecker
 from fencepost.checkers.state.transactions import Call, Transaction
 from fencepost.histories import vocabulary as ev
@@ -23,7 +23,7 @@ class ReplacedProducers(TransactionChecker):
     claim = ClaimKind.TRANSACTIONS
     rules = (FENCING,)
     due = MappingProxyType({FENCING: ev.QuietEnd})
-    targets = (Target.SIMULATION, Target.REAL_KAFKA)
+    targets = (HistorySource.SIMULATION, HistorySource.REAL_KAFKA)
     consumes = frozenset({"txn", "init-transactions"})
 
     def is_due(self, event: Event) -> bool:

@@ -27,7 +27,7 @@ from fencepost.checkers.core.observations import ABORTED_ON_PURPOSE
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.black_box.refusals import is_refusal
-from fencepost.checkers.kafka.checker import Target
+from fencepost.checkers.kafka.checker import HistorySource
 from fencepost.checkers.kafka.run.gaps import is_recovery_checked
 from fencepost.checkers.kafka.transactions.base import ENDS, HANGING, TransactionChecker
 from fencepost.checkers.policy import causes
@@ -161,7 +161,7 @@ class TransactionProgress(AfterFaults):
     claim = ClaimKind.TRANSACTIONS
     rules = (ENDS, HANGING)
     due = MappingProxyType({ENDS: ev.Txn, HANGING: ev.QuietEnd})
-    targets = (Target.SIMULATION, Target.REAL_KAFKA)
+    targets = (HistorySource.SIMULATION, HistorySource.REAL_KAFKA)
     consumes = frozenset({"final-read"})
 
     def __init__(self, header: Header, state: SharedState) -> None:

@@ -30,7 +30,7 @@ from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.observations import is_read_committed
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
-from fencepost.checkers.kafka.checker import Target
+from fencepost.checkers.kafka.checker import HistorySource
 from fencepost.checkers.kafka.transactions.base import ATOMICITY, PRECOMMITTED, TransactionChecker
 from fencepost.checkers.policy.causes import DELETED_TOPIC
 from fencepost.checkers.state.shared import SharedState
@@ -61,7 +61,7 @@ class TransactionReads(TransactionChecker):
     claim = ClaimKind.TRANSACTIONS
     rules = (ATOMICITY, ABORTED, PRECOMMITTED, SKIPPED)
     due = MappingProxyType({ATOMICITY: ev.Txn})
-    targets = (Target.SIMULATION, Target.REAL_KAFKA)
+    targets = (HistorySource.SIMULATION, HistorySource.REAL_KAFKA)
     consumes = frozenset({"txn", "poll"})
 
     def __init__(self, header: Header, state: SharedState) -> None:

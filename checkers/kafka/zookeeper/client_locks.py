@@ -18,7 +18,7 @@ from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import ENSEMBLE, Rule
-from fencepost.checkers.kafka.checker import BaseChecker, Target
+from fencepost.checkers.kafka.checker import BaseChecker, HistorySource
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
@@ -53,7 +53,7 @@ class ClientLocks(BaseChecker):
     claim = ClaimKind.CONSISTENCY
     rules = (EXCLUSION, LASTS, ENDS)
     due = MappingProxyType({EXCLUSION: ev.LockAcquire, ENDS: ev.LockOwner})
-    targets = (Target.REAL_ZOOKEEPER,)
+    targets = (HistorySource.REAL_ZOOKEEPER,)
 
     def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)

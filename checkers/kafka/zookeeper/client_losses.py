@@ -13,7 +13,7 @@ from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import ENSEMBLE, Rule
-from fencepost.checkers.kafka.checker import BaseChecker, Target
+from fencepost.checkers.kafka.checker import BaseChecker, HistorySource
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
@@ -35,7 +35,7 @@ class ClientLosses(BaseChecker):
     claim = ClaimKind.CONSISTENCY
     rules = (LOST,)
     due = MappingProxyType({LOST: ev.ZnodeWrite | ev.ZnodeCas})
-    targets = (Target.REAL_ZOOKEEPER,)
+    targets = (HistorySource.REAL_ZOOKEEPER,)
 
     def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)

@@ -16,7 +16,7 @@ from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import ENSEMBLE, Rule
-from fencepost.checkers.kafka.checker import BaseChecker, Target
+from fencepost.checkers.kafka.checker import BaseChecker, HistorySource
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
@@ -44,7 +44,7 @@ class ClientReads(BaseChecker):
     claim = ClaimKind.CONSISTENCY
     rules = (SESSION_ORDER, ONE_VALUE, WRITTEN)
     due = MappingProxyType({ONE_VALUE: ev.ZnodeWrite | ev.ZnodeCas, WRITTEN: ev.ZnodeWrite | ev.ZnodeCas})
-    targets = (Target.REAL_ZOOKEEPER,)
+    targets = (HistorySource.REAL_ZOOKEEPER,)
 
     def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)

@@ -9,7 +9,7 @@ from types import MappingProxyType
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import ENSEMBLE, Rule
-from fencepost.checkers.kafka.checker import BaseChecker, Target
+from fencepost.checkers.kafka.checker import BaseChecker, HistorySource
 from fencepost.checkers.kafka.run.gaps import is_recovery_checked
 from fencepost.checkers.policy.causes import NOT_OBSERVED
 from fencepost.checkers.state.shared import SharedState
@@ -30,7 +30,7 @@ class ClientService(BaseChecker):
     claim = ClaimKind.RECOVERY
     rules = (SERVES,)
     due = MappingProxyType({SERVES: ev.QuietEnd})
-    targets = (Target.REAL_ZOOKEEPER,)
+    targets = (HistorySource.REAL_ZOOKEEPER,)
 
     def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)

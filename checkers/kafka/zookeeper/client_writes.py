@@ -16,7 +16,7 @@ from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import ENSEMBLE, Rule
-from fencepost.checkers.kafka.checker import BaseChecker, Target
+from fencepost.checkers.kafka.checker import BaseChecker, HistorySource
 from fencepost.checkers.linearizability import WorkBudget, linearizable
 from fencepost.checkers.linearizability.models import MODELS, make_model
 from fencepost.checkers.state.shared import SharedState
@@ -53,7 +53,7 @@ class ClientWrites(BaseChecker):
             ZXID_ORDER: ev.ZnodeWrite | ev.ZnodeCas | ev.LockAcquire | ev.LockRenew,
         }
     )
-    targets = (Target.REAL_ZOOKEEPER,)
+    targets = (HistorySource.REAL_ZOOKEEPER,)
 
     def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)

@@ -20,7 +20,7 @@ from fencepost.harness.application.sweep.cases import (
 )
 from fencepost.harness.application.sweep.reach import work_in
 from fencepost.harness.application.sweep.refusal_cases import ends_during
-from fencepost.harness.application.sweep.target import Blow, Target
+from fencepost.harness.application.sweep.target import Blow, SweptService
 from fencepost.harness.wire.error_cases import ErrorClass
 from fencepost.histories.durations import rough_duration
 from fencepost.histories.event import INVOKE, OK
@@ -46,7 +46,7 @@ from fencepost.nemesis.kinds.dependencies import (
     "before a write or commit. A service that does not use Kafka itself gets no signals. In `rejected-once`, "
     "HTTP answers with 503 and with 429, and PostgreSQL or MySQL with a deadlock at each of the next two writes.",
 )
-def of_calls(target: Target) -> Iterator[SweepCase]:
+def of_calls(target: SweptService) -> Iterator[SweepCase]:
     """Yield the cases of each dependency that the service calls at work."""
     for name in target.profile.dependencies:
         yield from _rejections(target, name)
@@ -67,7 +67,7 @@ def of_calls(target: Target) -> Iterator[SweepCase]:
                     yield from ends_during(target, name, blow, occurrence)
 
 
-def _rejections(target: Target, dependency: str) -> Iterator[SweepCase]:
+def _rejections(target: SweptService, dependency: str) -> Iterator[SweepCase]:
     """Yield a case for each call. Its fault hits the next that can be rejected. `--quick` takes one of them."""
     if (protocol := _protocol_of(target, dependency)) is None:
         return
@@ -103,7 +103,7 @@ def _rejections(target: Target, dependency: str) -> Iterator[SweepCase]:
         )
 
 
-def _protocol_of(target: Target, dependency: str) -> str | None:
+def _protocol_of(target: SweptService, dependency: str) -> str | None:
     """Return the protocol in which the service's calls at work can be rejected, if there is one."""
     own, since_us = target.deployment.numbers_of(target.name), target.watched.course.script.disturbed_us or 0
     calls = (event for event in target.watched.events if isinstance(event, DependencyCall) and event.key == dependency)
@@ -112,7 +112,7 @@ def _protocol_of(target: Target, dependency: str) -> str | None:
     )
 
 
-def without_kafka(target: Target) -> list[SweepCase]:
+def without_kafka(target: SweptService) -> list[SweepCase]:
     """Return the cases of a service that only calls dependencies. Nothing could show that a signal has hit it.
 
     One that has a pipeline and makes no call gets a case that cannot be reached, so that the sweep is not VALID.
@@ -134,7 +134,7 @@ def without_kafka(target: Target) -> list[SweepCase]:
     ]
 
 
-def calls_left_out(target: Target) -> Iterator[str]:
+def calls_left_out(target: SweptService) -> Iterator[str]:
     """Yield a phrase for each dependency that cannot reject a call, or has more calls for a record than rows."""
     for name in target.profile.dependencies:
         if _occurrences(target, name) and _protocol_of(target, name) is None:
@@ -143,7 +143,7 @@ def calls_left_out(target: Target) -> Iterator[str]:
             yield f"calls {MOST_PLACES + 1} to {number - 1} of a record to {name}"
 
 
-def _per_record(target: Target, dependency: str) -> int:
+def _per_record(target: SweptService, dependency: str) -> int:
     """Return how many calls the service makes for each record that it reads; or else writes, or is sent."""
     own = target.deployment.numbers_of(target.name)
     work = [one for one in work_in(target.watched) if one.instance in own and one.type == OK]
@@ -154,7 +154,7 @@ def _per_record(target: Target, dependency: str) -> int:
     return math.ceil(target.profile.times_of(f"{CALLING}:{dependency}", own) / max(1, read or written or requests))
 
 
-def _occurrences(target: Target, dependency: str) -> dict[str, int]:
+def _occurrences(target: SweptService, dependency: str) -> dict[str, int]:
     """Choose the calls to fail: those for the first record, and the last before a write or a commit to Kafka.
 
     That last one may end a database transaction. The result maps a name ("1", "2", ..., "last") to the call's number,
@@ -182,7 +182,7 @@ def _occurrences(target: Target, dependency: str) -> dict[str, int]:
     return found | {"last": early + last} if last > len(found) else found
 
 
-def _blows(target: Target, dependency: str, call: str) -> Iterator[Blow]:
+def _blows(target: SweptService, dependency: str, call: str) -> Iterator[Blow]:
     before, after, time = f"{CALLING}:{dependency}", f"{CALLED}:{dependency}", rough_duration(target.long_us)
     lasting = Fault(RefuseCalls.name, target.long_us, target="peer", dependency=dependency)
     once = replace(lasting, times=1)

@@ -5,7 +5,7 @@ from typing import NamedTuple
 
 from fencepost.harness.application.sweep.cases import SweepCase
 from fencepost.harness.application.sweep.reach import work_in
-from fencepost.harness.application.sweep.target import Target
+from fencepost.harness.application.sweep.target import SweptService
 from fencepost.histories.partition_names import topic_of
 from fencepost.histories.vocabulary import AppProduce
 
@@ -22,7 +22,7 @@ class Hint(NamedTuple):
         return case.row.service == self.service and case.matches(self.pattern)
 
 
-def hints_of(target: Target) -> Iterator[Hint]:
+def hints_of(target: SweptService) -> Iterator[Hint]:
     """Yield the hints about a service, the most harmful first. What the user allows gives none."""
     own = target.deployment.numbers_of(target.name)
     writes = [event for event in work_in(target.watched) if isinstance(event, AppProduce) and event.instance in own]

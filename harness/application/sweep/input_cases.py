@@ -14,7 +14,7 @@ from fencepost.harness.application.deployment.unusual import NO_FIELDS, UNPARSAB
 from fencepost.harness.application.running.plan import Run
 from fencepost.harness.application.sweep import scripts
 from fencepost.harness.application.sweep.cases import Area, Likelihood, Proof, Row, SweepCase, in_manual
-from fencepost.harness.application.sweep.target import BEYOND_US, Target
+from fencepost.harness.application.sweep.target import BEYOND_US, SweptService
 from fencepost.harness.wire.codec.batches import ClientRecord
 from fencepost.histories.errors import InputError
 from fencepost.histories.suggestions import did_you_mean
@@ -38,7 +38,7 @@ def _changed(record: ClientRecord, **parts: Any) -> ClientRecord:
     return record._replace(**parts)
 
 
-def _among_usual_input(declared: "InputCase", target: Target, feed: Feed) -> Iterator[SweepCase]:
+def _among_usual_input(declared: "InputCase", target: SweptService, feed: Feed) -> Iterator[SweepCase]:
     unusual = declared.unusual
     if declared.lacks_key and feed.topic in Facts.of(target.watched.run.header).compacted:
         return
@@ -55,7 +55,7 @@ def _among_usual_input(declared: "InputCase", target: Target, feed: Feed) -> Ite
     yield replace(declared.case(target, feed, run), proofs=(Proof.UNUSUAL_INPUT,), can_provoke=can_provoke)
 
 
-def _before_restart(declared: "InputCase", target: Target, feed: Feed) -> Iterator[SweepCase]:
+def _before_restart(declared: "InputCase", target: SweptService, feed: Feed) -> Iterator[SweepCase]:
     """A position that a service counts and stores for itself shows only when the service starts from it."""
     if not target.keeps_position:
         return
@@ -71,7 +71,7 @@ def can_flood(course: Course, feed: Feed) -> bool:
     return is_fast and fixed_amount_us(course) is None
 
 
-def _flood(declared: "InputCase", target: Target, feed: Feed) -> Iterator[SweepCase]:
+def _flood(declared: "InputCase", target: SweptService, feed: Feed) -> Iterator[SweepCase]:
     course = target.watched.course
     # Records of one key that come together show whether it keeps the right one.
     overwrites = feed.topic in target.overwritten_sources
@@ -85,7 +85,7 @@ def _flood(declared: "InputCase", target: Target, feed: Feed) -> Iterator[SweepC
         )
 
 
-def _new_partition(declared: "InputCase", target: Target, feed: Feed) -> Iterator[SweepCase]:
+def _new_partition(declared: "InputCase", target: SweptService, feed: Feed) -> Iterator[SweepCase]:
     if target.plan.needs_baseline:  # keys move, which changes the right result of a service that keeps state
         return
     fault = Fault("add-partition", _METADATA_AGE_US + BEYOND_US, at_us=0, topic=feed.topic)
@@ -119,13 +119,13 @@ class InputCase:
     lacks_key: bool = False
     suffix: str = ""
     part_of: str | None = None
-    cases: Callable[["InputCase", Target, Feed], Iterator[SweepCase]] = _among_usual_input
+    cases: Callable[["InputCase", SweptService, Feed], Iterator[SweepCase]] = _among_usual_input
 
     @property
     def column(self) -> str:
         return self.unusual.name + self.suffix
 
-    def case(self, target: Target, feed: Feed, run: Run) -> SweepCase:
+    def case(self, target: SweptService, feed: Feed, run: Run) -> SweepCase:
         """Return its cell of the grid, with this run."""
         return SweepCase(
             row=Row(target.name, f"input:{feed.topic}"),
@@ -256,7 +256,7 @@ UNUSUAL = {declared.unusual.name: declared.unusual for declared in INPUTS}
 
 
 @in_manual("input:TOPIC", "Unusual input in each fed topic; see below.")
-def unusual_input(target: Target) -> Iterator[SweepCase]:
+def unusual_input(target: SweptService) -> Iterator[SweepCase]:
     """Yield the cases of each fed topic that the service reads."""
     for feed in target.watched.course.feeds:
         if feed.endpoint is None and target.times_of(f"fetched:{feed.topic}"):

@@ -9,7 +9,7 @@ from fencepost.harness.application.deployment.script import Action
 from fencepost.harness.application.running.plan import Run
 from fencepost.harness.application.sweep import scripts
 from fencepost.harness.application.sweep.cases import Area, Likelihood, Proof, Row, SweepCase, in_manual
-from fencepost.harness.application.sweep.target import Target
+from fencepost.harness.application.sweep.target import SweptService
 from fencepost.histories.durations import rough_duration
 from fencepost.histories.vocabulary import TOKEN_ENDPOINT, AppLogin, DependencyCall
 from fencepost.nemesis.core.events import APPLICATION, CALLING
@@ -28,7 +28,7 @@ _LONGEST_LIFETIME_US = 900 * _SECOND_US
     "With [OAuth](../applications/surroundings.md#oauth): a token expires (`expiry`), or three do while the service is "
     "`busy` or `idle`. A login is refused, once or for long. The token endpoint is down for a token's lifetime.",
 )
-def of_logins(target: Target) -> Iterator[SweepCase]:
+def of_logins(target: SweptService) -> Iterator[SweepCase]:
     """Yield the cases of a service, if it has logged in with a token."""
     own = target.deployment.numbers_of(target.name)
     events = target.watched.events[target.watched.course.first_event :]
@@ -71,7 +71,7 @@ def of_logins(target: Target) -> Iterator[SweepCase]:
         yield case(column="endpoint-down", what=what, run=outliving(2, faults=[outage]), is_slow=True)
 
 
-def _lifetime_us(target: Target, logins: Sequence[AppLogin], uses_endpoint: bool) -> int:
+def _lifetime_us(target: SweptService, logins: Sequence[AppLogin], uses_endpoint: bool) -> int:
     """A service that makes its own tokens also chooses their lifetime."""
     if uses_endpoint:
         return min(target.deployment.cluster.token_lifetime_us or _LIFETIME_US, _LONGEST_LIFETIME_US)

@@ -13,7 +13,7 @@ from fencepost.harness.application.deployment.scenarios import SCENARIOS, Schedu
 from fencepost.harness.application.running.campaign import applicable
 from fencepost.harness.application.sweep import scripts
 from fencepost.harness.application.sweep.cases import Area, Likelihood, Proof, Row, SweepCase, in_manual
-from fencepost.harness.application.sweep.target import KILL, Blow, Target
+from fencepost.harness.application.sweep.target import KILL, Blow, SweptService
 from fencepost.harness.wire.broker.census import has_fetch_sessions
 from fencepost.nemesis.core.events import APPLICATION, CALLING
 from fencepost.nemesis.core.faults import Fault, Trigger
@@ -22,7 +22,7 @@ from fencepost.nemesis.kinds.protocol import EvictFetchSessions
 
 
 @in_manual("instance", "`restart`: SIGTERM while the service is idle.")
-def restart(target: Target) -> Iterator[SweepCase]:
+def restart(target: SweptService) -> Iterator[SweepCase]:
     """Yield the case in which an idle instance is replaced. It then repeats the requests of its start."""
     if not (target.deployment.feeds and target.keeps_position):
         return
@@ -37,7 +37,7 @@ def restart(target: Target) -> Iterator[SweepCase]:
     "If the service keeps only the last input of each key: a kill after a commit, or a refused call, at records that "
     "no later one overwrites.",
 )
-def at_last_input(target: Target) -> Iterator[SweepCase]:
+def at_last_input(target: SweptService) -> Iterator[SweepCase]:
     """Yield the cases whose loss the input of the other cases would hide."""
     if not target.overwritten_sources:
         return
@@ -65,7 +65,7 @@ def at_last_input(target: Target) -> Iterator[SweepCase]:
     "The brokers evict the service's [fetch sessions](simulated-cluster.md#fetch-sessions), once or for long, "
     "if it has any.",
 )
-def evictions(target: Target) -> Iterator[SweepCase]:
+def evictions(target: SweptService) -> Iterator[SweepCase]:
     """Yield the cases in which the brokers evict the fetch sessions of its consumers, if they have any."""
     own = target.deployment.numbers_of(target.name)
     tallies = {
@@ -91,7 +91,7 @@ def evictions(target: Target) -> Iterator[SweepCase]:
     "A second instance takes a partition (`taken-`) and leaves again (`returned-`), while the service is `idle`"
     " or has a `backlog`.",
 )
-def moves(target: Target) -> Iterator[SweepCase]:
+def moves(target: SweptService) -> Iterator[SweepCase]:
     """Yield the cases in which another instance takes partitions, and perhaps gives them back."""
     if not target.times_of("assigned"):
         return
@@ -112,7 +112,7 @@ def moves(target: Target) -> Iterator[SweepCase]:
 
 
 @in_manual("brokers", "The [scenarios](scenarios.md) that stop brokers, and `retention`.")
-def of_brokers(target: Target) -> Iterator[SweepCase]:
+def of_brokers(target: SweptService) -> Iterator[SweepCase]:
     """Yield the scenarios in which brokers fail, for a service that has worked for a while."""
     wanted = [Schedule(name, [name], is_optional=True) for name, one in SCENARIOS.items() if one.hits_brokers]
     for schedule in applicable(target.plan, target.reference, wanted)[0]:

@@ -1,7 +1,7 @@
 """Decides which cases `exec --sweep` runs, from the requests that the application has been seen to send.
 
 A case is one short run in which one step of one service fails in one way, such as a lost response to Produce. The
-modules `*_cases` build them for a `Target`: a service with what it did in a run without faults (`watched`).
+modules `*_cases` build them for a `SweptService`: a service with what it did in a run without faults (`watched`).
 
 The first round fails the requests of normal work, and adds restarts, rebalances, unusual input and broker faults. Other
 requests are sent only at the start or after a fault, such as FindCoordinator. The second round fails each of those, on
@@ -36,7 +36,7 @@ from fencepost.harness.application.sweep.hints import hints_of
 from fencepost.harness.application.sweep.input_cases import Never
 from fencepost.harness.application.sweep.requests import Request, requests_in
 from fencepost.harness.application.sweep.steps import ServiceStep, input_began_us, steps_in, untried_steps
-from fencepost.harness.application.sweep.target import Target
+from fencepost.harness.application.sweep.target import SweptService
 from fencepost.harness.wire.broker.census import Sender
 
 #: Each yields cases of one service. They follow its requests in the grid.
@@ -76,10 +76,10 @@ class SweepPlanner:
         self._usual_steps = steps_in(watched)
         self._input_us = input_began_us(watched)
         active = [one for one in plan.deployment.services if any(each.service == one.name for each in self.requests)]
-        self._targets = {one.name: Target(one, plan, reference, watched, seed) for one in active}
+        self._targets = {one.name: SweptService(one, plan, reference, watched, seed) for one in active}
         #: The services that do not use Kafka themselves, such as the API of an outbox.
         self._others = [
-            Target(one, plan, reference, watched, seed) for one in plan.deployment.services if one not in active
+            SweptService(one, plan, reference, watched, seed) for one in plan.deployment.services if one not in active
         ]
         self.hints = [hint for target in self._targets.values() for hint in hints_of(target)]
         self.restarts = [case for target in self._targets.values() for case in other_cases.restart(target)]

@@ -16,7 +16,7 @@ from fencepost.harness.application.running.plan import Run
 from fencepost.harness.application.sweep import refusal_cases, scripts
 from fencepost.harness.application.sweep.cases import Area, Likelihood, Phase, Row, SweepCase
 from fencepost.harness.application.sweep.requests import Request
-from fencepost.harness.application.sweep.target import BEYOND_US, Blow, Target
+from fencepost.harness.application.sweep.target import BEYOND_US, Blow, SweptService
 from fencepost.harness.wire.error_cases import ErrorCase, ErrorClass
 from fencepost.histories.durations import rough_duration
 from fencepost.histories.partition_names import topic_of
@@ -41,7 +41,7 @@ class Work(NamedTuple):
 
     area: Area
     retries_us: int = 0
-    further: Sequence[tuple[ErrorClass, Callable[[Target, Request, Blow], Iterator[SweepCase]]]] = ()
+    further: Sequence[tuple[ErrorClass, Callable[[SweptService, Request, Blow], Iterator[SweepCase]]]] = ()
 
 
 #: By the name of the API. The other requests find brokers, groups and positions.
@@ -106,7 +106,7 @@ class Failures:
         return Blow(column, what, self._area, fault, f"{SENDING}:{request.name}")
 
 
-def at_work(target: Target, request: Request) -> Iterator[SweepCase]:
+def at_work(target: SweptService, request: Request) -> Iterator[SweepCase]:
     """Yield the cases of a request that the service keeps sending."""
     work = WORK.get(request.title, _LOOKUP)
     is_work = work.area is not Area.READ or _brings_records(target, request)
@@ -135,12 +135,12 @@ def at_work(target: Target, request: Request) -> Iterator[SweepCase]:
                 yield from further_cases(target, request, blow)
 
 
-def _brings_records(target: Target, request: Request) -> bool:
+def _brings_records(target: SweptService, request: Request) -> bool:
     work = WORK.get(request.title)
     return work is not None and work.area is Area.READ and bool(target.times_of(f"fetched:{request.subject}"))
 
 
-def at_start(target: Target, request: Request, is_also_at_work: bool = False) -> Iterator[SweepCase]:
+def at_start(target: SweptService, request: Request, is_also_at_work: bool = False) -> Iterator[SweepCase]:
     """Yield the cases of a request that the service sends when it first starts."""
 
     def case_of(blow: Blow) -> SweepCase:
@@ -151,7 +151,7 @@ def at_start(target: Target, request: Request, is_also_at_work: bool = False) ->
     return (_with_other_errors(case_of, blow) for blow in _blows(target, request, target.hosts()))
 
 
-def of_loading(target: Target, request: Request) -> Iterator[SweepCase]:
+def of_loading(target: SweptService, request: Request) -> Iterator[SweepCase]:
     """Yield a late and a failed Fetch at the start, if its topic has only records from before that."""
     events = target.watched.events[target.watched.course.first_event :]
     is_written = any(isinstance(event, AppProduce) and topic_of(event.key) == request.subject for event in events)
@@ -163,7 +163,7 @@ def of_loading(target: Target, request: Request) -> Iterator[SweepCase]:
 
 
 def under(
-    target: Target, request: Request, cause: SweepCase, is_dead_letter: bool = False, keepers: Sequence[str] = ()
+    target: SweptService, request: Request, cause: SweepCase, is_dead_letter: bool = False, keepers: Sequence[str] = ()
 ) -> Iterator[SweepCase]:
     """Yield the cases of a request that the service has sent because of another case.
 
@@ -223,7 +223,7 @@ def _case(request: Request, blow: Blow, run: Run) -> SweepCase:
     )
 
 
-def _blows(target: Target, request: Request, hosts: Sequence[int]) -> Iterator[Blow]:
+def _blows(target: SweptService, request: Request, hosts: Sequence[int]) -> Iterator[Blow]:
     """Yield each way to fail a request that one of these hosts sends.
 
     A `Blow` has its name, a description, the area of the service's code that it tests, the fault, and the event that

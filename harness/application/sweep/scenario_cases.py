@@ -10,7 +10,7 @@ from fencepost.harness.application.deployment.scenarios import GROUPS, SCENARIOS
 from fencepost.harness.application.running.campaign import applicable
 from fencepost.harness.application.sweep import scripts
 from fencepost.harness.application.sweep.cases import Area, Likelihood, Row, SweepCase, in_manual
-from fencepost.harness.application.sweep.target import Target
+from fencepost.harness.application.sweep.target import SweptService
 
 #: What these do is in no other likely case: a write that only its leader has, a kill with writes in memory or before
 #: the first commit, a SIGTERM, and an instance that goes on after its partitions have moved.
@@ -22,7 +22,7 @@ _LIKELY = ("unreplicated-tail", "crash-before-send", "crash-before-commit", "dep
     "Each scenario of `--schedule all` but `retention`, with its timing: it waits from the start, while input "
     "comes at a steady rate.",
 )
-def of_scenarios(target: Target) -> Iterator[SweepCase]:
+def of_scenarios(target: SweptService) -> Iterator[SweepCase]:
     """Yield each scenario that applies to the service, for each of its groups and dependencies."""
     # Steady input leaves nothing for `retention` to delete. The row `brokers` has it, with a backlog.
     wanted = [Schedule(name, [name], is_optional=True) for name, one in SCENARIOS.items() if not one.deletes_input]

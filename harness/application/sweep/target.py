@@ -1,7 +1,7 @@
 """One service as a sweep sees it after the run without faults, and the runs and faults that are aimed at it.
 
 To build its runs, a sweep must know how often the service reaches each point, and how long a fault must last to outlast
-its timeouts. `Target` answers that from the run without faults. A `Blow` is one way to fail a step, and one column of
+its timeouts. `SweptService` answers that from the run without faults. A `Blow` is one way to fail a step, and one column of
 the sweep's grid.
 """
 
@@ -73,7 +73,7 @@ class Blow(NamedTuple):
 
 
 @dataclass(frozen=True, slots=True)
-class Target:
+class SweptService:
     """A service, and what is known about it.
 
     watched: the run without faults.

@@ -81,7 +81,7 @@ class MemberMetadata(NamedTuple):
         return f"[{'+'.join(self.topics)}]({' '.join(word for word in words if word)})"
 
 
-class Target(NamedTuple):
+class MemberTarget(NamedTuple):
     """The partitions that a member should come to own."""
 
     partitions: tuple[TopicIdPartition, ...] = ()

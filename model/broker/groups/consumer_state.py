@@ -59,7 +59,7 @@ class ConsumerGroup:
     def __init__(self, group_id: str) -> None:
         self.group_id = group_id
         self.members: dict[str, records.MemberMetadata] = {}
-        self.targets: dict[str, records.Target] = {}
+        self.targets: dict[str, records.MemberTarget] = {}
         self.current: dict[str, records.CurrentAssignment] = {}
         #: In the order of their tombstones.
         self.tables: dict[str, dict[str, Any]] = {

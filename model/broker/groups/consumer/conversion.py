@@ -42,7 +42,7 @@ def upgraded_rows(group: Group, image: MetadataImage) -> Iterator[tuple[str, str
                 classic=records.ClassicMetadata(member.session_timeout_us, member.protocols),
             ),
         )
-        yield records.TARGET, member_id, records.Target(partitions)
+        yield records.TARGET, member_id, records.MemberTarget(partitions)
         yield (
             records.CURRENT,
             member_id,

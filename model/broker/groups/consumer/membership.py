@@ -72,7 +72,7 @@ class ConsumerMembership(ConsumerGroupStore):
         member, target, current = group.members[old_id], group.target_of(old_id), group.current[old_id]
         self._put_removal(change, old_id)
         self.put(change, records.MEMBER, new_id, member)
-        self.put(change, records.TARGET, new_id, records.Target(target))
+        self.put(change, records.TARGET, new_id, records.MemberTarget(target))
         self.put(
             change,
             records.CURRENT,
@@ -138,7 +138,7 @@ class ConsumerMembership(ConsumerGroupStore):
             else (sticky_assignment(subscriptions, counts, {one: group.target_of(one) for one in order}))
         )
         for member_id, partitions in targets.items():
-            self.put(change, records.TARGET, member_id, records.Target(tuple(partitions)))
+            self.put(change, records.TARGET, member_id, records.MemberTarget(tuple(partitions)))
         self.put(change, records.TARGET_EPOCH, "", records.TargetEpoch(group.metadata.epoch, self._node.wall_us))
 
     # --- removing a member ----------------------------------------------------------------------------------------
