@@ -18,7 +18,7 @@ from fencepost.model.bugs.affected import Affected, Condition, Product
 from fencepost.model.bugs.registry import KnownBug
 from fencepost.model.client.consumer import Consumer, PollFetches
 from fencepost.model.client.groups.heartbeat_member import HeartbeatMember
-from fencepost.model.client.groups.leader_assignment import Claim, LeaderAssignment
+from fencepost.model.client.groups.leader_assignment import LeaderAssignment, OwnedPartitions
 from fencepost.model.client.groups.membership import Membership
 from fencepost.model.client.groups.rebalancing_member import RebalancingMember
 from fencepost.model.protocol.consumer_group import (
@@ -167,7 +167,7 @@ class KeepsPartitionsAfterReset(RebalancingMember):
 class AssignorTrustsClaims(LeaderAssignment):
     """Every member may keep what it claims."""
 
-    def valid_claims(self, claims: Mapping[str, Claim]) -> dict[str, list[TopicPartition]]:
+    def valid_claims(self, claims: Mapping[str, OwnedPartitions]) -> dict[str, list[TopicPartition]]:
         return {member: list(claim.partitions) for member, claim in claims.items()}
 
 

@@ -19,7 +19,7 @@ from fencepost.histories.durations import measured_duration
 MAX_EXTRAPOLATION = 20
 
 
-class Claim(NamedTuple):
+class PublishedFigure(NamedTuple):
     """A published figure.
 
     what: the measurement that it concerns.
@@ -113,37 +113,37 @@ def _creation(comparison: Comparison) -> str | None:
 
 
 CLAIMS = (
-    Claim(
+    PublishedFigure(
         "failover",
         "a new controller reloads the state of 100,000 partitions in 28 s (Kafka 1.0.0), 14 s (1.1.0)",
         "Rao, Apache Kafka Supports 200K Partitions Per Cluster (Confluent, 2018)",
         _reload,
     ),
-    Claim(
+    PublishedFigure(
         "failover",
         "with KRaft a failover is nearly instantaneous",
         "Confluent's documentation of KRaft",
         _instantaneous,
     ),
-    Claim(
+    PublishedFigure(
         "topic-create",
         "with KRaft partitions are created faster, and more of them",
         "Instaclustr, on Kafka with millions of partitions",
         _creation,
     ),
-    Claim(
+    PublishedFigure(
         "broker-crash",
         "recovery from an uncontrolled shutdown with 2,000,000 partitions: 503 s against 37 s, 13.6 times as long",
         "Confluent, A First Glimpse of a Kafka Without ZooKeeper (2020)",
         _two_million("broker-crash", "recovered", "detected"),
     ),
-    Claim(
+    PublishedFigure(
         "controlled-shutdown",
         "with 2,000,000 partitions: 135 s against 32 s, 4.2 times as long",
         "Confluent, A First Glimpse of a Kafka Without ZooKeeper (2020)",
         _two_million("controlled-shutdown", "ended", None),
     ),
-    Claim(
+    PublishedFigure(
         "controlled-shutdown",
         "of a broker with 10,000 of 50,000 replicas: 6.5 min (Kafka 1.0.0), 3 s (1.1.0)",
         "Rao, Apache Kafka Supports 200K Partitions Per Cluster (Confluent, 2018)",

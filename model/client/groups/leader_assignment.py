@@ -18,7 +18,7 @@ from fencepost.model.protocol.assignors import (
 from fencepost.model.protocol.group import TopicPartition
 
 
-class Claim(NamedTuple):
+class OwnedPartitions(NamedTuple):
     """A member's metadata in JoinGroup: the partitions that it owns, or last owned, and their generation."""
 
     partitions: tuple[TopicPartition, ...]
@@ -29,7 +29,11 @@ class LeaderAssignment:
     """The assignors of a group leader."""
 
     def assign(
-        self, assignor: str, subscriptions: Subscriptions, counts: Mapping[str, int], claims: Mapping[str, Claim]
+        self,
+        assignor: str,
+        subscriptions: Subscriptions,
+        counts: Mapping[str, int],
+        claims: Mapping[str, OwnedPartitions],
     ) -> Assignments:
         """Return each member's partitions."""
         if assignor == ROUND_ROBIN:
@@ -50,7 +54,7 @@ class LeaderAssignment:
             for member, partitions in assigned.items()
         }
 
-    def valid_claims(self, claims: Mapping[str, Claim]) -> dict[str, list[TopicPartition]]:
+    def valid_claims(self, claims: Mapping[str, OwnedPartitions]) -> dict[str, list[TopicPartition]]:
         """Return what each member may keep. An older claim loses, and two of one generation do (KAFKA-12984)."""
         return {
             member: [

@@ -10,7 +10,7 @@ The leader starts a rebalance when its metadata shows other partitions than it h
 from fencepost.model.client.classification import JOIN
 from fencepost.model.client.client_process import ClientProcess
 from fencepost.model.client.groups.classic_member import JOINS_AGAIN, ClassicMember
-from fencepost.model.client.groups.leader_assignment import Claim, LeaderAssignment
+from fencepost.model.client.groups.leader_assignment import LeaderAssignment, OwnedPartitions
 from fencepost.model.client.groups.listening_member import ListeningMember
 from fencepost.model.client.groups.membership import NO_GENERATION, STICKY, MemberSettings
 from fencepost.model.client.operation import Operation
@@ -45,7 +45,7 @@ class RebalancingMember(ListeningMember, ClassicMember):
         self._is_prepared = False
         #: The assignment of a SyncGroup response, until the application has taken it; the one before that.
         self._synced: tuple[TopicPartition, ...] | None = None
-        self._last = Claim((), NO_GENERATION)
+        self._last = OwnedPartitions((), NO_GENERATION)
         #: The topics of its last JoinGroup. For the leader: the number of partitions of each topic that it assigned.
         self._joined_topics = topics
         self._assigned_counts: dict[str, int | None] = {}
@@ -104,7 +104,7 @@ class RebalancingMember(ListeningMember, ClassicMember):
         """A member joins again if it has revoked something, or was assigned a topic that it no longer wants."""
         wanted = [partition for partition in synced if partition[0] in self.topics]
         revoked = [partition for partition in self.assignment if partition not in wanted]
-        self._synced, self._is_prepared, self._last = None, False, Claim(synced, self.generation)
+        self._synced, self._is_prepared, self._last = None, False, OwnedPartitions(synced, self.generation)
         self._give_up(revoked, "revoked")
         self._take([partition for partition in wanted if partition not in self.assignment])
         self._observe_state("joined")
@@ -116,7 +116,7 @@ class RebalancingMember(ListeningMember, ClassicMember):
         self._client.coordinators.find(self.group, self._waiting_operation(), self._send_join, self._attempt)
 
     def _join_request(self) -> JoinGroupRequest:
-        request, claim = super()._join_request(), Claim(self.assignment, self.generation)
+        request, claim = super()._join_request(), OwnedPartitions(self.assignment, self.generation)
         self._sequence += 1
         self._joined_topics = self.topics
         request.protocols = tuple((name, self._last if name == STICKY else claim) for name in self.settings.assignors)
@@ -185,7 +185,7 @@ class RebalancingMember(ListeningMember, ClassicMember):
             response.protocol_name or "",
             {member: topics[member] for member, _, _ in order},
             {topic: count for topic, count in self._assigned_counts.items() if count},
-            {member: claim for member, _, claim in order if isinstance(claim, Claim)},
+            {member: claim for member, _, claim in order if isinstance(claim, OwnedPartitions)},
         )
 
     def _heartbeat(self) -> None:
