@@ -26,7 +26,7 @@ from fencepost.checkers.kafka.client_library.rules import (
 )
 from fencepost.harness.application.client.transcript import CLOSED, Exchange
 from fencepost.harness.results.analysis.causes import Step
-from fencepost.harness.results.analysis.past import Past
+from fencepost.harness.results.analysis.history_index import HistoryIndex
 from fencepost.harness.results.analysis.sentences import event_sentence
 from fencepost.harness.results.runs.run import step_fields
 from fencepost.histories.durations import seconds
@@ -95,7 +95,7 @@ class ViolationSteps:
 
     def __init__(self, header: Header, events: Sequence[Event], exchanges: Sequence[Exchange]) -> None:
         self._facts, self._events, self._exchanges = ClientFacts.of(header), events, exchanges
-        self._past = Past(header, events)
+        self._past = HistoryIndex(header, events)
 
     def fields(self, violation: Mapping[str, Any]) -> dict[str, Any]:
         """Return the violation's `steps` and `because`, and `requests`, which has the parts of each request."""

@@ -20,7 +20,7 @@ from fencepost.checkers.state.timeline import CONTROLLER, ENSEMBLE, Timeline
 from fencepost.harness.real.conform.facts import Roles, holder_at, roles_in
 from fencepost.harness.real.kafka.managed.target import CLIENTS, known
 from fencepost.harness.real.zookeeper.ensemble import CONFIGURATION
-from fencepost.harness.results.analysis.past import fields_of
+from fencepost.harness.results.analysis.history_index import fields_of
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.harness.simulation.spec_validation import check_faults, check_spec
 from fencepost.harness.simulation.workload import TOPICS, Operations, membership

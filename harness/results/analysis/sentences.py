@@ -8,7 +8,7 @@ from typing import Any
 
 from fencepost.harness.results.analysis import client_sentences
 from fencepost.harness.results.analysis.driver_sentences import driver_sentence
-from fencepost.harness.results.analysis.past import Past, fields_of, record_partition, record_topic
+from fencepost.harness.results.analysis.history_index import HistoryIndex, fields_of, record_partition, record_topic
 from fencepost.harness.runtime.text.fault_words import disk_loss_words
 from fencepost.harness.runtime.text.words import NodeNames, joined
 from fencepost.histories import vocabulary as ev
@@ -204,11 +204,11 @@ _PARTITION_LISTS = {
 _MAX_ITEMS = 4
 
 
-def event_sentence(event: Event, past: Past) -> str:
+def event_sentence(event: Event, history_index: HistoryIndex) -> str:
     """Return a sentence that says what happened in an event."""
     if event.type == FAULT:
-        return _fault(event, past)
-    who = past.names(event.node) if event.node is not None else "a node"
+        return _fault(event, history_index)
+    who = history_index.names(event.node) if event.node is not None else "a node"
     with suppress(KeyError, TypeError):  # a history from another version may lack a field
         match event:
             case ev.TransactionalOperation():
@@ -225,10 +225,10 @@ def event_sentence(event: Event, past: Past) -> str:
                 return f"{who} {client_sentences.group_change_words(event)}"
             case ev.ConsumerState() | ev.ConsumerRebalanced():
                 return f"{who} {client_sentences.consumer_words(event)}"
-    return _observation(event, who, past) if event.type == OBSERVE else _operation(event)
+    return _observation(event, who, history_index) if event.type == OBSERVE else _operation(event)
 
 
-def _observation(event: Event, who: str, past: Past) -> str:
+def _observation(event: Event, who: str, history_index: HistoryIndex) -> str:
     """Fill in the template of an observation."""
     kind, value = f"{event.f} refused" if event.error else event.f, {**fields_of(event)}
     with suppress(KeyError, TypeError):
@@ -244,8 +244,8 @@ def _observation(event: Event, who: str, past: Past) -> str:
             case ev.LogAppend(marker=[verdict, _], producer=[producer_id, epoch, _]):
                 kind = "marker appended"
                 value.update(verdict=verdict, producer_id=producer_id, producer_epoch=epoch)
-            case ev.ZkSessionExpired() if event.session in past.session_owners:
-                kind, value = "broker session expired", {"broker": past.session_owners[event.session]}
+            case ev.ZkSessionExpired() if event.session in history_index.session_owners:
+                kind, value = "broker session expired", {"broker": history_index.session_owners[event.session]}
             case ev.ShareAcquired() | ev.ShareAcknowledging() | ev.ShareAcknowledged() | ev.ShareReleased():
                 value.update(offsets="offsets " + ", ".join(f"{one[0]} to {one[1]}" for one in event.ranges))
             case ev.SegmentCopying() | ev.StoreEvent() | ev.RemoteRead():
@@ -259,7 +259,7 @@ def _observation(event: Event, who: str, past: Past) -> str:
     template = _SENTENCES.get(kind) or _SENTENCES.get(event.f, "{who}: {f}")
     epochs = event.epochs or {}
     texts = _Placeholders(
-        {name: _field(name, field, past.names) for name, field in {**value, **epochs}.items()},
+        {name: _field(name, field, history_index.names) for name, field in {**value, **epochs}.items()},
         who=who,
         key=event.key,
         f=event.f.replace("-", " "),
@@ -362,9 +362,13 @@ class _Placeholders(dict[str, Any]):
         return "?"
 
 
-def _fault(event: Event, past: Past) -> str:
+def _fault(event: Event, history_index: HistoryIndex) -> str:
     if isinstance(event, ev.Injected):
-        return past.fault_words(event) if event.error is None else f"the fault {event.f} was skipped: {event.error}"
+        return (
+            history_index.fault_words(event)
+            if event.error is None
+            else f"the fault {event.f} was skipped: {event.error}"
+        )
     if isinstance(event, ev.EndedEarly):
         return f"fault {event.ended} ends, because its `until` was reached"
     if isinstance(event, ev.StepBegan):

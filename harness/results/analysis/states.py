@@ -13,7 +13,7 @@ states. Examples:
 from collections import Counter
 from collections.abc import Iterable
 
-from fencepost.harness.results.analysis.past import RECORD_TRAFFIC, ROUTINE, state_of
+from fencepost.harness.results.analysis.history_index import RECORD_TRAFFIC, ROUTINE, state_of
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAULT, INVOKE, OBSERVE, Event
 

@@ -10,7 +10,7 @@ from collections.abc import Iterator, Sequence
 from typing import Any
 
 from fencepost.harness.results.analysis.causes.trace import Message
-from fencepost.harness.results.analysis.past import fields_of
+from fencepost.harness.results.analysis.history_index import fields_of
 from fencepost.harness.results.analysis.sentences import brief, event_sentence, plain_message
 from fencepost.harness.results.debugger.cluster_state import ClusterState
 from fencepost.harness.results.debugger.handlers import handlers_of
@@ -44,7 +44,7 @@ class Answers:
         self._run = run
         self._printer = printer
         self._positions = positions
-        self._past = positions.past
+        self._history_index = positions.history_index
 
     def why(self, at: Event | Message, violation: dict[str, Any] | None, limit: int) -> None:
         """Print the causes of an event or a message, the latest first.
@@ -95,7 +95,9 @@ class Answers:
 
     def diff(self, before: ClusterState, after: ClusterState, words: Sequence[str]) -> None:
         """Print the differences between two states that match all the words."""
-        found = [one for one in _differences(before, after, self._past.names) if has_words(" ".join(one), words)]
+        found = [
+            one for one in _differences(before, after, self._history_index.names) if has_words(" ".join(one), words)
+        ]
         span = f"{seconds(before.time_us)} -> {seconds(after.time_us)}"
         self._printer.line((span, "bold"), "" if found else "  no difference")
         for subject, change in found[:_DIFFERENCES]:
@@ -109,11 +111,11 @@ class Answers:
         """Print the injected faults in time order, and then those never injected, each with its schedule index."""
         # index in the schedule -> the fault's first event. The events come in time order, and the dict keeps it.
         injected: dict[int | None, Event] = {}
-        for event in self._past.all(ev.Injected):
+        for event in self._history_index.all(ev.Injected):
             injected.setdefault(event.fault, event)
         for index, first in injected.items():
             self._printer.line(
-                f"  {index:>3}  {seconds(first.time_us):>9}  {event_sentence(first, self._past)}", hang=18
+                f"  {index:>3}  {seconds(first.time_us):>9}  {event_sentence(first, self._history_index)}", hang=18
             )
         for index, fault in enumerate(self._run.spec.schedule):
             if index not in injected:
@@ -155,7 +157,7 @@ class Answers:
     def _describe(self, event: Event | None) -> str:
         if event is None:
             return "the run had ended"
-        return f"{seconds(event.time_us):>9}  {event_sentence(event, self._past)}"
+        return f"{seconds(event.time_us):>9}  {event_sentence(event, self._history_index)}"
 
 
 def _all_fields(event: Event) -> dict[str, Any]:

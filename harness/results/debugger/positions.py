@@ -56,7 +56,7 @@ class Positions:
         self.messages = run.trace.messages
         self._trace = run.trace
         self.causes = Causes(run.header, run.events, run.trace)
-        self.past = self.causes.past
+        self.history_index = self.causes.history_index
         #: The messages that arrived, in the order of arrival.
         arrived = (message for message in run.trace.messages if message.arrived_step is not None)
         self.arrivals: list[Message] = sorted(arrived, key=lambda message: message.arrived_step or 0)
@@ -113,14 +113,16 @@ class Positions:
 
     def _event_matches(self, index: int, kind: str, words: Sequence[str]) -> bool:
         event = self._events[index]
-        return KINDS[kind](event) and (not words or has_words(f"{event.f} {event_sentence(event, self.past)}", words))
+        return KINDS[kind](event) and (
+            not words or has_words(f"{event.f} {event_sentence(event, self.history_index)}", words)
+        )
 
     def _message_matches(self, number: int, words: Sequence[str]) -> bool:
         return not words or has_words(self.message_words(self.arrivals[number]), words)
 
     def message_words(self, message: Message) -> str:
         """Describe a message with its sender and receiver, and with Kafka's name if the model has another."""
-        names, words = self.past.names, message_sentence(message.content)
+        names, words = self.history_index.names, message_sentence(message.content)
         # In a response, `answers` is its request.
         api = api_of((message.answers or message).content)
         if api not in type(message.content).__name__ and not is_for_zookeeper(message):

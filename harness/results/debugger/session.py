@@ -62,7 +62,7 @@ class Session:
         self._printer = printer
         self._watching = watching
         self._positions = Positions(run)
-        self._names = self._positions.past.names
+        self._names = self._positions.history_index.names
         self._answers = Answers(run, printer, self._positions)
         violations = sorted(lowest_first(run.violations), key=lambda one: "experiments" not in one)
         #: The violation that the run's result explains.
@@ -186,10 +186,12 @@ class Session:
             before = self.run.events[position.events - 1] if position.events else None
             words = "nothing has happened yet"
             if before is not None:
-                words = f"previous event, at {seconds(before.time_us)}: {event_sentence(before, self._positions.past)}"
+                words = f"previous event, at {seconds(before.time_us)}: {event_sentence(before, self._positions.history_index)}"
             self._printer.line(time, (words, "dim"), hang=4)
         elif isinstance(at, Event):
-            self._printer.line(time, (f"#{at.index}  ", "dim"), event_sentence(at, self._positions.past), hang=4)
+            self._printer.line(
+                time, (f"#{at.index}  ", "dim"), event_sentence(at, self._positions.history_index), hang=4
+            )
             if at.index in self._violations:
                 self._printer.line((f"    this violates {self._violations[at.index]['rule']}", "bold red"))
         else:

@@ -1,7 +1,7 @@
 """The lanes of nodes and partitions, as JSON data. A span begins with [from_us, to_us].
 
 A lane is one row of the HTML report's timeline, and a span is a stretch of it in which something held, such as a role.
-`past` answers what the state of a node or a partition was at any point of the history.
+`history_index` answers what the state of a node or a partition was at any point of the history.
 """
 
 from functools import partial
@@ -9,7 +9,7 @@ from itertools import groupby, pairwise
 from typing import Any
 
 from fencepost.checkers.state.roles import LEADER, Node, Replicas
-from fencepost.harness.results.analysis.past import Past, fault_nodes
+from fencepost.harness.results.analysis.history_index import HistoryIndex, fault_nodes
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.fault_traits import Trait, kinds_with
 from fencepost.histories.tiered_storage import STORE_ID
@@ -26,25 +26,28 @@ _ROLES = {"leader": "leads", "leading": "leads", "candidate": "elects", "prospec
 _STEPS = 400
 
 
-def node_lanes(past: Past) -> list[dict[str, Any]]:
+def node_lanes(history_index: HistoryIndex) -> list[dict[str, Any]]:
     """Return the lanes of all controllers, ZooKeeper servers and brokers, and that of the store.
 
     roles: spans with "leads" | "follows" | "elects", and the epoch.
     epoch: what its epochs are called; empty for a broker that only observes the quorum.
     conditions: spans with "paused" | "down" | "cut" | "slow". At all other times it is up and connected.
     """
-    brokers = past.header.brokers
-    stores = [STORE_ID] if past.header.has_simulated_store else []
+    brokers = history_index.header.brokers
+    stores = [STORE_ID] if history_index.header.has_simulated_store else []
     return [
         {
             "node": node,
-            "name": past.names(node),
-            "kind": "broker" if node in brokers and not past.quorum else "server",
-            "epoch": _epoch_name(past, node),
-            "roles": [[from_us, to_us, *role] for from_us, to_us, role in past.node(node).spans(_role, past.end_us)],
-            "conditions": _conditions(past, node),
+            "name": history_index.names(node),
+            "kind": "broker" if node in brokers and not history_index.quorum else "server",
+            "epoch": _epoch_name(history_index, node),
+            "roles": [
+                [from_us, to_us, *role]
+                for from_us, to_us, role in history_index.node(node).spans(_role, history_index.end_us)
+            ],
+            "conditions": _conditions(history_index, node),
         }
-        for node in dict.fromkeys((*past.quorum, *past.header.zookeepers, *brokers, *stores))
+        for node in dict.fromkeys((*history_index.quorum, *history_index.header.zookeepers, *brokers, *stores))
     ]
 
 
@@ -56,12 +59,12 @@ def _role(node: Node) -> tuple[str, int] | None:
     return None if node.controller_epoch is None else ("leads" if node.claim else "follows", node.controller_epoch)
 
 
-def _epoch_name(past: Past, node: int) -> str:
-    if node not in past.header.servers and node == STORE_ID:
+def _epoch_name(history_index: HistoryIndex, node: int) -> str:
+    if node not in history_index.header.servers and node == STORE_ID:
         return ""
-    if states := past.all(ev.RaftState, node=node):
+    if states := history_index.all(ev.RaftState, node=node):
         return "quorum epoch" if any(state.voter for state in states) else ""
-    return "ZooKeeper epoch" if past.all(ev.ZkState, node=node) else "controller epoch"
+    return "ZooKeeper epoch" if history_index.all(ev.ZkState, node=node) else "controller epoch"
 
 
 def _process(node: Node) -> str | None:
@@ -70,29 +73,29 @@ def _process(node: Node) -> str | None:
     return "paused" if node.is_paused else None
 
 
-def _conditions(past: Past, node: int) -> list[list[Any]]:
-    spans = past.node(node).spans(_process, past.end_us)
-    faults = [fault for fault in past.faults if fault.f in _CONDITIONS and node in fault_nodes(fault)]
-    spans += [(*past.fault_span_us(fault), _CONDITIONS[fault.f]) for fault in faults]
+def _conditions(history_index: HistoryIndex, node: int) -> list[list[Any]]:
+    spans = history_index.node(node).spans(_process, history_index.end_us)
+    faults = [fault for fault in history_index.faults if fault.f in _CONDITIONS and node in fault_nodes(fault)]
+    spans += [(*history_index.fault_span_us(fault), _CONDITIONS[fault.f]) for fault in faults]
     return sorted(map(list, spans))
 
 
-def partition_lanes(past: Past) -> list[dict[str, Any]]:
+def partition_lanes(history_index: HistoryIndex) -> list[dict[str, Any]]:
     """Return the lanes of all partitions that had a leader, sorted by name, with internal topics last.
 
     roles: spans with "leads" | "follows", the leader epoch and the node.
     isr: [time_us, [node, ...]], and watermarks: [time_us, offset], both according to the leader.
     truncations: [time_us, node, new end offset, old end offset].
     """
-    keys = {event.key for event in past.all(ev.LeaderStart, ev.LeaderSeen)}
-    return [_partition_lane(past, key) for key in sorted(keys, key=lambda key: (key.startswith("__"), key))]
+    keys = {event.key for event in history_index.all(ev.LeaderStart, ev.LeaderSeen)}
+    return [_partition_lane(history_index, key) for key in sorted(keys, key=lambda key: (key.startswith("__"), key))]
 
 
-def _partition_lane(past: Past, key: str) -> dict[str, Any]:
+def _partition_lane(history_index: HistoryIndex, key: str) -> dict[str, Any]:
     brokers: dict[int, None] = {}
     isrs = []
     # A simulated leader reports `LeaderStart` itself. Real brokers are polled, which gives `LeaderSeen`.
-    for event, replicas in past.replicas(key).changes():
+    for event, replicas in history_index.replicas(key).changes():
         if isinstance(event, ev.LeaderSeen) and not any(replica.start is event for replica in replicas.values()):
             continue  # a report with an old epoch
         if isinstance(event, ev.LeaderStart | ev.LeaderSeen):
@@ -103,15 +106,17 @@ def _partition_lane(past: Past, key: str) -> dict[str, Any]:
     roles = [
         [from_us, to_us, *role, node]
         for node in brokers
-        for from_us, to_us, role in past.replicas(key).spans(partial(_replica_role, node), past.end_us)
+        for from_us, to_us, role in history_index.replicas(key).spans(
+            partial(_replica_role, node), history_index.end_us
+        )
     ]
-    truncations = [one for one in past.all(ev.LogTruncate, key=key) if one.end_offset < one.old_end_offset]
+    truncations = [one for one in history_index.all(ev.LogTruncate, key=key) if one.end_offset < one.old_end_offset]
     return {
         "key": key,
         "replicas": list(brokers),
         "roles": sorted(roles),
         "isr": _changes(isrs),
-        "watermarks": _watermarks(past, key),
+        "watermarks": _watermarks(history_index, key),
         "truncations": [[one.time_us, one.node, one.end_offset, one.old_end_offset] for one in truncations],
     }
 
@@ -126,11 +131,11 @@ def _changes(steps: list[list[Any]]) -> list[list[Any]]:
     return [next(same) for _, same in groupby(steps, lambda step: step[1])]
 
 
-def _watermarks(past: Past, key: str) -> list[list[int]]:
+def _watermarks(history_index: HistoryIndex, key: str) -> list[list[int]]:
     """Return the curve of the leader's high watermark."""
-    marks: list[ev.LeaderStart | ev.HighWatermark] = list(past.all(ev.LeaderStart, key=key))
-    marks += [mark for mark in past.all(ev.HighWatermark, key=key) if mark.role == LEADER]
-    return _thinned(_changes([[mark.time_us, mark.high_watermark] for mark in sorted(marks)]), past.end_us)
+    marks: list[ev.LeaderStart | ev.HighWatermark] = list(history_index.all(ev.LeaderStart, key=key))
+    marks += [mark for mark in history_index.all(ev.HighWatermark, key=key) if mark.role == LEADER]
+    return _thinned(_changes([[mark.time_us, mark.high_watermark] for mark in sorted(marks)]), history_index.end_us)
 
 
 def _thinned(steps: list[list[int]], end_us: int) -> list[list[int]]:

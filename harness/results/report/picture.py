@@ -19,6 +19,7 @@ from fencepost.checkers.suite.requested import user_rules_of
 from fencepost.harness.results.analysis.causes import Causes
 from fencepost.harness.results.analysis.causes.happened_before import inferred_messages
 from fencepost.harness.results.analysis.flaw_lines import flaw_lines
+from fencepost.harness.results.analysis.history_index import HistoryIndex
 from fencepost.harness.results.analysis.outages.measurement import (
     CONTROLLER,
     COORDINATOR,
@@ -27,7 +28,6 @@ from fencepost.harness.results.analysis.outages.measurement import (
     Outage,
     outages,
 )
-from fencepost.harness.results.analysis.past import Past
 from fencepost.harness.results.analysis.sentences import plain_message
 from fencepost.harness.results.report.lanes import node_lanes, partition_lanes
 from fencepost.harness.results.report.panels import panels, shown_partitions
@@ -55,17 +55,20 @@ def picture(header: Header, events: Sequence[Event], violations: Sequence[dict[s
     Each of the `faults` is [from_us, to_us, description, position].
     Raises KeyError, TypeError, ValueError or similar if an event does not match the vocabulary.
     """
-    past = Past(header, events)
+    history_index = HistoryIndex(header, events)
     found = outages(header, events)
     positions = {event.index: position for position, event in enumerate(events)}
     return {
-        "end_us": past.end_us,
+        "end_us": history_index.end_us,
         "events": events,
-        "nodes": node_lanes(past),
-        "partitions": _with_outages(partition_lanes(past), found),
+        "nodes": node_lanes(history_index),
+        "partitions": _with_outages(partition_lanes(history_index), found),
         "no_controller": [_outage_span(outage) for outage in found if outage.what == CONTROLLER],
         **_operations(header, events),
-        "faults": [[*past.fault_span_us(one), past.fault_words(one), positions[one.index]] for one in past.faults],
+        "faults": [
+            [*history_index.fault_span_us(one), history_index.fault_words(one), positions[one.index]]
+            for one in history_index.faults
+        ],
         "arrows": inferred_messages(events),
         "violations": [_with_positions(one, positions) for one in violations],
         "means": {f: OBSERVATIONS[f].meaning() for f in sorted({event.f for event in events}) if f in OBSERVATIONS},
@@ -103,7 +106,9 @@ def explained_violations(
         subject = causes.subject(violation)
         rule = user_rules.get(violation["rule"]) or find_rule(violation["rule"], violation.get("checker"))
         indexes = {index for step in steps for index in step["events"]}
-        keys = {event.key for event in events if event.index in indexes}.union(shown_partitions(causes.past, subject))
+        keys = {event.key for event in events if event.index in indexes}.union(
+            shown_partitions(causes.history_index, subject)
+        )
         shown.append(
             {
                 **{name: violation.get(name) for name in _COPIED},
@@ -118,7 +123,7 @@ def explained_violations(
                 "logged": violation.get("logged", []),
                 "means": None if rule is None else rule.statement.replace("`", ""),
                 # A violation without steps gets panels only if it is the first.
-                "panels": panels(causes.past, subject, steps) if steps or not shown else [],
+                "panels": panels(causes.history_index, subject, steps) if steps or not shown else [],
                 "partitions": [one for one in subject.partitions if one in keys],
                 "nodes": sorted(subject.nodes),
             }

@@ -11,7 +11,7 @@ of its node's last clock and those of its senders, plus one tick of its own node
 import json
 from typing import IO
 
-from fencepost.harness.results.analysis.past import RECORD_TRAFFIC, TRAFFIC, Past
+from fencepost.harness.results.analysis.history_index import RECORD_TRAFFIC, TRAFFIC, HistoryIndex
 from fencepost.harness.results.analysis.sentences import event_sentence
 from fencepost.harness.results.report.writing import CheckedRun, malformed_events_reported, run_picture
 from fencepost.histories.durations import seconds
@@ -24,7 +24,7 @@ _LEFT_OUT = TRAFFIC | RECORD_TRAFFIC | {"promise"}
 
 def write_shiviz(run: CheckedRun, file: IO[str]) -> None:
     """Write a run for ShiViz. Raises HistoryError if an event lacks required fields."""
-    picture, past = run_picture(run), Past(run.header, run.events)
+    picture, history_index = run_picture(run), HistoryIndex(run.header, run.events)
     names = {lane["node"]: lane["name"].replace(" ", "-") for lane in picture["nodes"]}
     senders: dict[int, list[int]] = {}
     for sender, receiver in picture["arrows"]:
@@ -43,6 +43,6 @@ def write_shiviz(run: CheckedRun, file: IO[str]) -> None:
         clock[name] = clock.get(name, 0) + 1
         clocks[name] = clock_at_position[position] = clock
         with malformed_events_reported(run):
-            words = " ".join(event_sentence(event, past).split())
+            words = " ".join(event_sentence(event, history_index).split())
         lines += [f"{name} {json.dumps(clock)}", f"{seconds(event.time_us)} {words} ({event.f}, #{event.index})"]
     file.write("\n".join(lines) + "\n")

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any
 
 from fencepost.checkers.core.findings import INVALID
 from fencepost.checkers.suite.layers import lowest_first
-from fencepost.harness.results.analysis.past import TRAFFIC
+from fencepost.harness.results.analysis.history_index import TRAFFIC
 from fencepost.harness.results.report.page import packed, page
 from fencepost.harness.results.report.picture import explained_violations, picture
 from fencepost.harness.results.runs.output_lines import read_lines

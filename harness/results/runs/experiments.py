@@ -8,7 +8,7 @@ on every machine.
 from collections.abc import Iterator, Sequence
 from typing import Any, NamedTuple
 
-from fencepost.harness.results.analysis.past import Past, fault_nodes
+from fencepost.harness.results.analysis.history_index import HistoryIndex, fault_nodes
 from fencepost.harness.results.runs.online_checker import OnlineChecker
 from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.simulation.procedures.execution import execution_of
@@ -75,12 +75,14 @@ class Experiment(NamedTuple):
         return {"change": self.variation.words + also, "outcome": self.outcome, "rules": self.rules}
 
 
-def variations(spec: RunSpec, past: Past, until_us: int) -> Iterator[Variation]:
+def variations(spec: RunSpec, history_index: HistoryIndex, until_us: int) -> Iterator[Variation]:
     """Yield the changes of what happens up to `until_us`, the most informative first."""
-    # `past.faults` are the events of the injected faults. Their field `fault` is the index in the schedule.
-    injected = {fault.fault: fault for fault in past.faults if fault.time_us <= until_us and fault.fault is not None}
+    # `history_index.faults` are the events of the injected faults. Their field `fault` is the index in the schedule.
+    injected = {
+        fault.fault: fault for fault in history_index.faults if fault.time_us <= until_us and fault.fault is not None
+    }
     for index, fault in injected.items():
-        yield Variation(f"without {_fault_name(fault, past)}", spec, index)
+        yield Variation(f"without {_fault_name(fault, history_index)}", spec, index)
     workload = spec.operations
     kinds: dict[str, list[Op]] = {}
     for operation in workload:
@@ -99,13 +101,13 @@ def variations(spec: RunSpec, past: Past, until_us: int) -> Iterator[Variation]:
         # Only a fault with a fixed time is moved, and only within the fault period.
         if at_us is not None and at_us + shift_us < spec.duration_us:
             faults[index] = at_time(faults[index], at_us + shift_us)
-            words = f"with {_fault_name(fault, past)} moved {rounded_duration(shift_us)} later"
+            words = f"with {_fault_name(fault, history_index)} moved {rounded_duration(shift_us)} later"
             yield Variation(words, spec.with_schedule(faults))
 
 
-def _fault_name(fault: Injected, past: Past) -> str:
+def _fault_name(fault: Injected, history_index: HistoryIndex) -> str:
     nodes = fault_nodes(fault)
-    target = f" of {past.names(nodes[0])}" if len(nodes) == 1 else ""
+    target = f" of {history_index.names(nodes[0])}" if len(nodes) == 1 else ""
     return f"the {fault.f} fault{target} at {seconds(fault.time_us)}"
 
 
@@ -127,7 +129,7 @@ def try_variation(variation: Variation, rule: str, faults: set[int], budget: Bud
     rules = list(dict.fromkeys(violation.rule for result in results for violation in result.violations))
     if not rules and any(result.crashed for result in results):
         return None
-    happened = {fault.fault for fault in Past(execution.header, events).faults}
+    happened = {fault.fault for fault in HistoryIndex(execution.header, events).faults}
     if rule in rules:
         outcome = FAILS
     elif rules:

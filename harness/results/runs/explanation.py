@@ -73,9 +73,9 @@ def _experiments(
     result: RunResult, causes: Causes, violation: dict[str, Any], budget: Budget
 ) -> tuple[list[Experiment], int]:
     """Return the experiments that have a result, and the number of the others."""
-    past, time_us = causes.past, violation["time_us"]
-    faults = {fault.fault or 0 for fault in past.faults if fault.time_us <= time_us}
-    changes = list(variations(result.spec, past, time_us))
+    history_index, time_us = causes.history_index, violation["time_us"]
+    faults = {fault.fault or 0 for fault in history_index.faults if fault.time_us <= time_us}
+    changes = list(variations(result.spec, history_index, time_us))
     if len(faults) > MAX_FAULTS:
         return [], len(changes)
     tried = [

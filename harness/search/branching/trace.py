@@ -8,7 +8,7 @@ from collections import Counter
 from dataclasses import dataclass, field
 from typing import Any
 
-from fencepost.harness.results.analysis.past import ROUTINE
+from fencepost.harness.results.analysis.history_index import ROUTINE
 from fencepost.harness.results.analysis.states import states
 from fencepost.harness.search.branching.handovers import Handover, handovers
 from fencepost.harness.search.branching.pairs import NearMiss, Pair, PairTracer

@@ -32,7 +32,7 @@ from fencepost.harness.results.analysis.causes.situation import situation
 from fencepost.harness.results.analysis.causes.steps import Step, Wording, choose
 from fencepost.harness.results.analysis.causes.trace import Message, Trace
 from fencepost.harness.results.analysis.facts.remarks import MALFORMED
-from fencepost.harness.results.analysis.past import Past
+from fencepost.harness.results.analysis.history_index import HistoryIndex
 from fencepost.harness.results.analysis.sentences import event_sentence
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
@@ -64,13 +64,13 @@ class Causes:
         self._header, self._events, self._trace = header, events, trace
 
     @cached_property
-    def past(self) -> Past:
+    def history_index(self) -> HistoryIndex:
         """The state of the cluster at any event."""
-        return Past(self._header, self._events)
+        return HistoryIndex(self._header, self._events)
 
     @cached_property
     def _exchanges(self) -> Exchanges | None:
-        return None if self._trace is None else Exchanges(self.past, self._trace)
+        return None if self._trace is None else Exchanges(self.history_index, self._trace)
 
     def scope(self, violation: Mapping[str, Any]) -> Scope:
         """Return what a violation is about.
@@ -79,7 +79,7 @@ class Causes:
         """
         indexes = list(violation.get("events") or ())
         evidence = {event.index: event for event in self._events if event.index in indexes}
-        return Scope(self.past, violation, [evidence[index] for index in indexes if index in evidence])
+        return Scope(self.history_index, violation, [evidence[index] for index in indexes if index in evidence])
 
     def steps(
         self, violation: Mapping[str, Any], passing: Sequence[PassingRun] = (), needed: Mapping[int, bool] | None = None
@@ -93,16 +93,16 @@ class Causes:
             if self._is_procedure:
                 return self._of_procedure(violation, needed or {})
             scope = self.scope(violation)
-            ranked = rank(Candidates(self.past, scope, self._exchanges), passing, needed or {})
+            ranked = rank(Candidates(self.history_index, scope, self._exchanges), passing, needed or {})
             # The experiments list the faults too, so these take fewer of the steps.
             chosen = choose(ranked, max_faults=2 if needed else 3)
-            return Wording(self.past, scope, self._exchanges).steps(chosen)
+            return Wording(self.history_index, scope, self._exchanges).steps(chosen)
         except MALFORMED:
             return []  # the violation must still be reported
 
     def _of_procedure(self, violation: Mapping[str, Any], needed: Mapping[int, bool]) -> list[Step]:
         """Return the faults, the operator's step, and the event with which the trouble began."""
-        faults = [fault.index for fault in self.past.faults if needed.get(fault.fault or 0, True)]
+        faults = [fault.index for fault in self.history_index.faults if needed.get(fault.fault or 0, True)]
         indexes = {*faults, *violation["events"][:-1]}
         return [
             Step(
@@ -120,13 +120,13 @@ class Causes:
         ]
 
     def _dated(self, event: Event) -> str:
-        sentence = event_sentence(event, self.past)
+        sentence = event_sentence(event, self.history_index)
         return sentence if isinstance(event, Injected) else f"{sentence} at {seconds(event.time_us)}"
 
     def before(self, violation: Mapping[str, Any], steps: Sequence[Step]) -> dict[str, Any] | None:
         """Return the `Situation` before the decisive one of these steps as JSON data, or None if there is none."""
         try:
-            found = None if self._is_procedure else situation(self.past, self.scope(violation), steps)
+            found = None if self._is_procedure else situation(self.history_index, self.scope(violation), steps)
         except MALFORMED:
             return None
         return None if found is None else found._asdict()
@@ -134,7 +134,7 @@ class Causes:
     def faults(self, violation: Mapping[str, Any]) -> list[str]:
         """Describe the faults that were in force for a violation's partition; none if an event is malformed."""
         try:
-            return list(map(self.past.fault_words, faults_in_force(self.past, self.scope(violation))))
+            return list(map(self.history_index.fault_words, faults_in_force(self.history_index, self.scope(violation))))
         except MALFORMED:
             return []
 
@@ -167,21 +167,21 @@ class Causes:
         run, here, there = min(differences, key=distance)
         here = [event for event in here if event.index < scope.end]
 
-        def lines(past: Past, events: Sequence[Event]) -> list[str]:
+        def lines(history_index: HistoryIndex, events: Sequence[Event]) -> list[str]:
             """Describe the first event, and the next one that is about the subject itself, if there is such a one."""
             later = sorted(events[1:], key=lambda event: scope.closeness(event) < Closeness.SUBJECT)
             closest = [*events[:1], *later][:_PARTING_EVENTS]
-            wording = Wording(past, scope, None)
+            wording = Wording(history_index, scope, None)
             return [f"{wording.sentence(event)} at {seconds(event.time_us)}" for event in sorted(closest)]
 
         return {
             "run": run.words,
             "time_us": min(event.time_us for event in (*here, *there)),
-            "failing": lines(self.past, here),
-            "passing": lines(Past(self._header, run.events), there),
+            "failing": lines(self.history_index, here),
+            "passing": lines(HistoryIndex(self._header, run.events), there),
         }
 
     def chain(self, effect: Event | Message) -> Iterator[Cause]:
         """Yield the simulation steps that led to an event or to the arrival of a message, the latest first."""
         assert self._trace is not None
-        return StepChain(self.past, self._trace).to(effect)
+        return StepChain(self.history_index, self._trace).to(effect)

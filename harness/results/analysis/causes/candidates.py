@@ -14,12 +14,12 @@ from fencepost.harness.results.analysis.causes.messages import error_of, is_late
 from fencepost.harness.results.analysis.causes.scope import Closeness, Scope
 from fencepost.harness.results.analysis.causes.trace import Message
 from fencepost.harness.results.analysis.facts.remarks import remarks_on
-from fencepost.harness.results.analysis.past import (
+from fencepost.harness.results.analysis.history_index import (
     CONTRARY,
     RECORD_TRAFFIC,
     ROUTINE,
     UNUSUAL,
-    Past,
+    HistoryIndex,
     Remark,
     RemarkKind,
     producer_of,
@@ -118,8 +118,8 @@ class Candidates:
     exchanges: the requests and responses of a replay. Without a replay, only events can be candidates.
     """
 
-    def __init__(self, past: Past, scope: Scope, exchanges: Exchanges | None) -> None:
-        self.past = past
+    def __init__(self, history_index: HistoryIndex, scope: Scope, exchanges: Exchanges | None) -> None:
+        self.history_index = history_index
         self.scope = scope
         self.exchanges = exchanges
         #: By an event's index, or by a message and whether the candidate is its sending.
@@ -140,8 +140,8 @@ class Candidates:
         """Return the candidate for an event. It also has the remarks on the message that the node was handling."""
         if event.index in self._found:
             return self._found[event.index]
-        candidate = Candidate(event.time_us, self.past.node_of(event), event.index, event=event)
-        candidate.remarks = remarks_on(self.past, event, self.scope.partitions)
+        candidate = Candidate(event.time_us, self.history_index.node_of(event), event.index, event=event)
+        candidate.remarks = remarks_on(self.history_index, event, self.scope.partitions)
         if self.exchanges is not None and event.type == OBSERVE:
             candidate.message = self.exchanges.handled(event)
             if candidate.message is not None:

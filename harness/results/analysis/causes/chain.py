@@ -14,7 +14,7 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from fencepost.harness.results.analysis.causes.trace import START, Message, Trace
-from fencepost.harness.results.analysis.past import ROUTINE, Past, record_partition
+from fencepost.harness.results.analysis.history_index import ROUTINE, HistoryIndex, record_partition
 from fencepost.harness.results.analysis.sentences import event_sentence
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
@@ -51,8 +51,13 @@ class Cause(NamedTuple):
 class StepChain:
     """Follows the trace of one run backwards."""
 
-    def __init__(self, past: Past, trace: Trace) -> None:
-        self._past, self._trace, self._events, self._names = past, trace, past.events, past.names
+    def __init__(self, history_index: HistoryIndex, trace: Trace) -> None:
+        self._history_index, self._trace, self._events, self._names = (
+            history_index,
+            trace,
+            history_index.events,
+            history_index.names,
+        )
 
     def to(self, effect: Event | Message) -> Iterator[Cause]:
         """Yield the steps that led to an event or to the arrival of a message, the latest first."""
@@ -97,7 +102,7 @@ class StepChain:
         In KRaft mode a broker learns this from its next metadata fetch, and the chain of that fetch explains nothing.
         """
         if isinstance(effect, ev.LeaderStart | ev.FollowerStart):
-            for write in self._past.earlier(effect.index, ev.MetadataWrite):
+            for write in self._history_index.earlier(effect.index, ev.MetadataWrite):
                 records = _records_about(write, effect.key)
                 if any(record.get("leader", NO_LEADER_CHANGE) != NO_LEADER_CHANGE for _, record in records):
                     return write
@@ -122,7 +127,7 @@ class StepChain:
         for index in range(trace.events_of(until).stop - 1, first - 1, -1):
             event = self._events[index]
             if event.key == key and event.node == request.destination and event.f not in _ROUTINE:
-                yield Cause(event.time_us, event_sentence(event, self._past), event=event.index)
+                yield Cause(event.time_us, event_sentence(event, self._history_index), event=event.index)
 
     def _notable_events(self, step: int, before: int | None, key: str | None) -> list[Event]:
         """Return the events of a step, without routine ones and without those of other partitions or groups."""
@@ -137,7 +142,7 @@ class StepChain:
         event = same[-1]
         if isinstance(event, ev.MetadataWrite) and key is not None and (about := _records_about(event, key)):
             event = event._replace(value={**event.value, "records": about})
-        return Cause(time_us, event_sentence(event, self._past) + more, event.index, between)
+        return Cause(time_us, event_sentence(event, self._history_index) + more, event.index, between)
 
 
 def _concerns(event: Event, key: str) -> bool:

@@ -14,7 +14,7 @@ from typing import Any
 
 from fencepost.harness.results.analysis.causes.messages import is_consensus
 from fencepost.harness.results.analysis.causes.trace import Message, Trace
-from fencepost.harness.results.analysis.past import Past
+from fencepost.harness.results.analysis.history_index import HistoryIndex
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
 from fencepost.model.protocol import raft
@@ -29,8 +29,8 @@ _SEARCHED = 50
 class ConsensusMessages:
     """The messages of Raft and Zab, in the order in which each node has read them."""
 
-    def __init__(self, past: Past, trace: Trace) -> None:
-        self._past, self._trace = past, trace
+    def __init__(self, history_index: HistoryIndex, trace: Trace) -> None:
+        self._history_index, self._trace = history_index, trace
         self._read: dict[int, list[Message]] = defaultdict(list)
         for message in sorted(filter(is_consensus, trace.messages), key=lambda one: one.read_step):
             if message.read_us is not None:
@@ -40,7 +40,7 @@ class ConsensusMessages:
         """Return the message that made the node do this; None if it acted by itself, or if that is unclear."""
         read, step = self._read[event.node], self._trace.step_of(event.index)
         end = bisect_right(read, event.index, key=lambda one: one.read_event)
-        start = self._past.last(event.index, ev.NodeStarted, node=event.node)
+        start = self._history_index.last(event.index, ev.NodeStarted, node=event.node)
         for message in reversed(read[max(0, end - _SEARCHED) : end]):
             if start is not None and message.read_event <= start.index:
                 break

@@ -8,7 +8,7 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any, NamedTuple
 
-from fencepost.harness.results.analysis.past import fields_of, records_of
+from fencepost.harness.results.analysis.history_index import fields_of, records_of
 from fencepost.histories.event import Event
 
 #: The fields by which events of any kind are compared, and those that make a repetition a new event.

@@ -22,7 +22,15 @@ from fencepost.harness.results.analysis.causes.messages import (
 )
 from fencepost.harness.results.analysis.causes.trace import Message, Trace
 from fencepost.harness.results.analysis.facts.controllers import deposed
-from fencepost.harness.results.analysis.past import CONTEXT, CONTRARY, UNUSUAL, Past, Remark, at, broker_of
+from fencepost.harness.results.analysis.history_index import (
+    CONTEXT,
+    CONTRARY,
+    UNUSUAL,
+    HistoryIndex,
+    Remark,
+    at,
+    broker_of,
+)
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import rounded_duration, seconds
 from fencepost.histories.event import Event
@@ -40,10 +48,10 @@ class Exchanges:
     series: consecutive requests of one node and one kind, with the same flags and the same outcome.
     """
 
-    def __init__(self, past: Past, trace: Trace) -> None:
-        self._past = past
+    def __init__(self, history_index: HistoryIndex, trace: Trace) -> None:
+        self._history_index = history_index
         self.trace = trace
-        self._consensus = ConsensusMessages(past, trace)
+        self._consensus = ConsensusMessages(history_index, trace)
         #: By the id of the request.
         self._responses: dict[int, Message] = {}
         self._requests: list[Message] = []
@@ -59,7 +67,7 @@ class Exchanges:
         self._form_series()
 
     def _pair_messages(self) -> None:
-        ensemble = self._past.header.zookeepers
+        ensemble = self._history_index.header.zookeepers
         # ZooKeeper's requests and replies travel in a stream, and are paired by their xid.
         pending: dict[tuple[int, int, int], Message] = {}
         for message in self.trace.messages:
@@ -114,7 +122,11 @@ class Exchanges:
             return request.read_us == message.read_us if response is None else response.sent_step >= step
 
         waiting = list(filter(is_waiting, queue))
-        recorded = [self._past.events[index] for index in trace.events_of(step) if index < len(self._past.events)]
+        recorded = [
+            self._history_index.events[index]
+            for index in trace.events_of(step)
+            if index < len(self._history_index.events)
+        ]
         names = {(one.f.replace("-", "") + "request", broker_of(one)) for one in recorded}
         named = [one for one in waiting if (type(one.content).__name__.lower(), one.source) in names]
         if not named and message in queue and message not in waiting:
@@ -165,7 +177,7 @@ class Exchanges:
 
     def coordinator_remarks(self, response: Message, partitions: Sequence[str]) -> Iterator[Remark]:
         """Remark if a broker answers for a group or a transactional id although another broker has taken it over."""
-        content, past = response.answers and response.answers.content, self._past
+        content, history_index = response.answers and response.answers.content, self._history_index
         topic = TRANSACTIONS_TOPIC if hasattr(content, "transactional_id") else OFFSETS_TOPIC
         # Only requests to a coordinator count. One with a transactional id and a topic goes to a partition's leader.
         if not hasattr(content, "group") and (topic == OFFSETS_TOPIC or hasattr(content, "topic")):
@@ -176,9 +188,9 @@ class Exchanges:
             return  # the broker did not act as the coordinator
         sent = self.trace.events_of(response.sent_step).stop
         stored = [one for one in partitions if one.startswith(topic)]
-        start = past.last(sent, ev.LeaderStart, key=stored[0]) if len(stored) == 1 else None
+        start = history_index.last(sent, ev.LeaderStart, key=stored[0]) if len(stored) == 1 else None
         if start is not None and start.node != response.source:
-            takeover = f"{past.names(start.node)} had become the leader of {start.key} {at(start)}"
+            takeover = f"{history_index.names(start.node)} had become the leader of {start.key} {at(start)}"
             yield Remark(CONTRARY, f"it was no longer the coordinator: {takeover}", start)
 
     def is_last(self, request: Message) -> bool:
@@ -187,12 +199,12 @@ class Exchanges:
 
     def answer_remarks(self, response: Message, partitions: Sequence[str]) -> Iterator[Remark]:
         """Remark on what happened at a broker between a request and its response."""
-        request, past = response.answers, self._past
+        request, history_index = response.answers, self._history_index
         if request is None or request.read_us is None:
             return
         yield from self.coordinator_remarks(response, partitions)
         sent = self.trace.events_of(response.sent_step).stop
-        appends = past.earlier(sent, ev.LogAppend, node=response.source)
+        appends = history_index.earlier(sent, ev.LogAppend, node=response.source)
         meanwhile = takewhile(lambda one: one.index >= request.read_event, appends)
         append = next((one for one in meanwhile if one.key in partitions and one.marker), None)
         if append is not None and append.marker:
@@ -202,7 +214,7 @@ class Exchanges:
             yield Remark(CONTEXT, f"it had received the request at {seconds(request.read_us)}")
         if partitions and not error_of(response):
             partition = partitions[0]
-            start = past.last(sent, ev.FollowerStart, node=response.source, key=partition)
+            start = history_index.last(sent, ev.FollowerStart, node=response.source, key=partition)
             if start is not None and start.index >= request.read_event:
                 words = f"it had become a follower of {partition} {at(start)}, in leader epoch {start.leader_epoch}"
                 yield Remark(CONTRARY, words)
@@ -213,34 +225,39 @@ class Exchanges:
             yield Remark(CONTRARY, "it joined as a new member, but still claimed the partitions of the old one")
         is_own = any(map(_is_open_to_any_broker, messages.znode_operations(message.content)))
         if is_control(message) or (is_for_zookeeper(message) and not is_steady(message) and not is_own):
-            yield from deposed(self._past, message.source, self.trace.events_of(message.sent_step).start)
+            yield from deposed(self._history_index, message.source, self.trace.events_of(message.sent_step).start)
 
     def remarks(self, message: Message) -> Iterator[Remark]:
         """Remark on a message that was read late, or that came from a deposed controller."""
-        past = self._past
+        history_index = self._history_index
         if is_late(message):
             yield self._lateness(message)
             yield from self._ended_epoch(message)
         if is_for_zookeeper(message) and message.answers and error_of(message) in ("BADVERSION", "NODEEXISTS"):
             yield from self._other_writer(message.answers)
         owner = getattr(message.content, "transactional_id", None)
-        state = owner and past.last(message.read_event, ev.TxnStateWritten, key=owner, node=message.destination)
+        state = owner and history_index.last(
+            message.read_event, ev.TxnStateWritten, key=owner, node=message.destination
+        )
         response = self.response(message)
         if state and response is not None and error_of(response) and response.sent_step == message.read_step:
             words = f"the last state that it had written was {state.state}, in producer epoch {state.producer_epoch}"
             yield Remark(CONTEXT, words)
         if is_control(message):
             yield from self._control_remarks(message)
-        if error_of(message) and message.source in past.quorum:
+        if error_of(message) and message.source in history_index.quorum:
             sent = self.trace.events_of(message.sent_step).start
             if error_of(message) not in ("NOT_CONTROLLER", "NOT_LEADER_OR_FOLLOWER") and not is_steady(message):
-                yield from deposed(past, message.source, sent)
+                yield from deposed(history_index, message.source, sent)
 
     def _lateness(self, message: Message) -> Remark:
         """Say how late a message was, and what had happened in the meantime."""
-        age, sender = rounded_duration((message.read_us or 0) - message.sent_us), self._past.names(message.source)
+        age, sender = (
+            rounded_duration((message.read_us or 0) - message.sent_us),
+            self._history_index.names(message.source),
+        )
         words = f"{messages.name_of(message)} was {age} old: {sender} had sent it at {seconds(message.sent_us)}"
-        stop = self._past.node(message.source).at(message.read_event - 1).stop
+        stop = self._history_index.node(message.source).at(message.read_event - 1).stop
         if stop is not None and stop.time_us >= message.sent_us:
             weight = UNUSUAL if is_steady(message) else CONTRARY - 1
             return Remark(weight, f"{words}, and that process had ended {at(stop)}")
@@ -261,9 +278,11 @@ class Exchanges:
         if request is None or epoch is None:
             return
         producers = messages.producers_of(request)
-        states = self._past.earlier(response.read_event, ev.TxnStateWritten)
+        states = self._history_index.earlier(response.read_event, ev.TxnStateWritten)
         stored = next((one.partition for one in states if one.producer_id in producers), None)
-        load = self._past.last(response.read_event, ev.TxnCoordinatorLoaded, node=response.destination, key=stored)
+        load = self._history_index.last(
+            response.read_event, ev.TxnCoordinatorLoaded, node=response.destination, key=stored
+        )
         if stored and load and load.coordinator_epoch > epoch:
             begun = f"the coordinator had begun epoch {load.coordinator_epoch} {at(load)}"
             yield Remark(CONTRARY - 1, f"its request was of coordinator epoch {epoch}, but {begun}", load)
@@ -284,7 +303,7 @@ class Exchanges:
             is_lost = reply is None or reply.read_us is None
             if error_of(self.response(request)) == "NODEEXISTS" and not is_lost:
                 return  # clients create the znodes that they need without looking first
-            writer = "it" if write.source == request.source else self._past.names(write.source)
+            writer = "it" if write.source == request.source else self._history_index.names(write.source)
             words = (
                 f"{writer} had written {min(paths & messages.written_paths(write))} at {seconds(write.read_us or 0)}"
             )
@@ -293,11 +312,11 @@ class Exchanges:
 
     def _control_remarks(self, request: Message) -> Iterator[Remark]:
         """Remark on a controller's request to a ZooKeeper-mode broker whose epochs are stale, or that was refused."""
-        past, content, before = self._past, request.content, request.read_event
-        start = past.node(request.destination).at(before - 1).start
+        history_index, content, before = self._history_index, request.content, request.read_event
+        start = history_index.node(request.destination).at(before - 1).start
         registrations: list[ev.BrokerRegistration | ev.BrokerRegistered] = [
-            *(one for one in past.earlier(before, ev.BrokerRegistration) if one.broker == request.destination),
-            *past.earlier(before, ev.BrokerRegistered, node=request.destination),
+            *(one for one in history_index.earlier(before, ev.BrokerRegistration) if one.broker == request.destination),
+            *history_index.earlier(before, ev.BrokerRegistered, node=request.destination),
         ]
         meant = [one.index for one in registrations if one.error is None and one.broker_epoch == content.broker_epoch]
         if start is not None and meant and max(meant) < start.index:
@@ -307,19 +326,23 @@ class Exchanges:
         yield from self._refused_states(request)
         newest = max((getattr(one, "controller_epoch", 0) for one in content.partitions), default=0)
         if newest > content.controller_epoch and not content.is_kraft_controller:
-            claims = (one for one in past.earlier(before, ev.ControllerClaimed) if one.controller_epoch == newest)
+            claims = (
+                one for one in history_index.earlier(before, ev.ControllerClaimed) if one.controller_epoch == newest
+            )
             words = f"the partition's state had controller epoch {newest}, above the controller's own"
             yield Remark(CONTRARY, f"{words} ({content.controller_epoch})", next(claims, None))
 
     def _refused_states(self, request: Message) -> Iterator[Remark]:
         """Compare the partitions of a refused LeaderAndIsr with the replicas that the broker had."""
-        past, error, index = self._past, error_of(self.response(request)), request.read_event - 1
+        history_index, error, index = self._history_index, error_of(self.response(request)), request.read_event - 1
         if not error:
             return
         for state in request.content.partitions:
             key = f"{state.topic}-{state.partition}"
-            own = past.replicas(key).at(index).get(request.destination)
-            deletion = past.deletion(past.logs(key).at(index).of(request.destination).topic_id, index + 1)
+            own = history_index.replicas(key).at(index).get(request.destination)
+            deletion = history_index.deletion(
+                history_index.logs(key).at(index).of(request.destination).topic_id, index + 1
+            )
             if error == "INCONSISTENT_TOPIC_ID" and deletion:
                 words = f"it still had the log of {key} from the topic that was deleted {at(deletion)}"
                 yield Remark(CONTRARY - 1, words)
@@ -329,7 +352,9 @@ class Exchanges:
 
     def is_resent_state(self, request: Message) -> bool:
         """Return whether a new controller sends every broker the state that it found. Most brokers have it already."""
-        claim = self._past.last(request.read_event, ev.ControllerClaimed, ev.MigrationClaimed, node=request.source)
+        claim = self._history_index.last(
+            request.read_event, ev.ControllerClaimed, ev.MigrationClaimed, node=request.source
+        )
         return is_control(request) and claim is not None and request.sent_us - claim.time_us < messages.LATE_US
 
 

@@ -12,7 +12,7 @@ from fencepost.harness.results.analysis.causes.messages import is_control, is_fo
 from fencepost.harness.results.analysis.causes.scope import Closeness
 from fencepost.harness.results.analysis.causes.trace import Message
 from fencepost.harness.results.analysis.facts.application import handling
-from fencepost.harness.results.analysis.past import record_partition, records_of
+from fencepost.harness.results.analysis.history_index import record_partition, records_of
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE, OBSERVE, Event
 
@@ -29,8 +29,8 @@ class Origins:
 
     def __init__(self, candidates: Candidates) -> None:
         self._candidates, self._exchanges = candidates, candidates.exchanges
-        self._past, self._scope = candidates.past, candidates.scope
-        self._outside_kafka = (*self._past.header.zookeepers, *self._past.header.clients)
+        self._history_index, self._scope = candidates.history_index, candidates.scope
+        self._outside_kafka = (*self._history_index.header.zookeepers, *self._history_index.header.clients)
 
     def of(self, event: Event) -> Iterator[Candidate]:
         """Yield the step that made the state which an event shows, then those that led to it, the latest first."""
@@ -48,7 +48,7 @@ class Origins:
         elif event.type != INVOKE:
             # A client only reports what a server has told it.
             response = self._handled(event)
-            if response is not None and response.answers and response.destination == self._past.node_of(event):
+            if response is not None and response.answers and response.destination == self._history_index.node_of(event):
                 yield self._candidates.of_answer(response)
                 yield from self._senders(response)
             yield self._candidates.of_event(event)
@@ -56,13 +56,13 @@ class Origins:
     def between(self, first: Event, last: Event) -> Iterator[Candidate]:
         """If a node contradicts its own earlier state, yield its last change of that state in between."""
         if last.type == OBSERVE and first.node == last.node and weight_of(last):
-            before = self._past.last(last.index, type(last), node=last.node, key=last.key)
+            before = self._history_index.last(last.index, type(last), node=last.node, key=last.key)
             if before is not None and before.index > first.index:
                 yield self._candidates.of_event(before)
 
     def of_input(self, partition: str, offset: int) -> Iterator[Candidate]:
         """Yield the requests with which an application handled an input record."""
-        for request, remarks in handling(self._past, partition, offset, self._scope.end):
+        for request, remarks in handling(self._history_index, partition, offset, self._scope.end):
             candidate = self._candidates.of_event(request)
             candidate.remarks += remarks
             yield candidate
@@ -91,7 +91,7 @@ class Origins:
                 yield self._candidates.of_answer(message)
                 yield self._candidates.of_message(message)
             indexes = trace.events_of(message.sent_step)
-            for event in self._past.events[indexes.start : min(indexes.stop, self._scope.end)]:
+            for event in self._history_index.events[indexes.start : min(indexes.stop, self._scope.end)]:
                 if event.type == OBSERVE and weight_of(event) and self._scope.closeness(event) >= Closeness.INVOLVED:
                     yield self._candidates.of_event(event)
             message = trace.trigger(message.sent_step, indexes.stop)
@@ -104,11 +104,11 @@ class Origins:
         """Return the metadata write that first stated the fact that this event repeats."""
         if isinstance(event, ev.MetadataApplied):
             # A ZooKeeper-mode controller records its write when the reply arrives, which is later.
-            before = event.index if event.node in self._past.quorum else self._scope.end
-            writes = self._past.earlier(before, ev.MetadataWrite)
+            before = event.index if event.node in self._history_index.quorum else self._scope.end
+            writes = self._history_index.earlier(before, ev.MetadataWrite)
             return next((write for write in writes if write.end_offset == event.end_offset), None)
         if isinstance(event, ev.LeaderStart | ev.FollowerStart | ev.LogOpened):
-            for write in self._past.earlier(event.index, ev.MetadataWrite):
+            for write in self._history_index.earlier(event.index, ev.MetadataWrite):
                 if any(record_partition(record) == event.key for _, record in write.records):
                     return write
         return None
@@ -121,7 +121,7 @@ class Origins:
             yield from self._of_metadata_row(report)
             return
         kinds = _INDEXED if report.key is None else (*_LOG_CHANGES, *_LOADS)
-        changes = list(self._past.earlier(report.index, *kinds, node=report.node, key=report.key))
+        changes = list(self._history_index.earlier(report.index, *kinds, node=report.node, key=report.key))
         naming = next((one for one in changes if self._names_row(one.value)), None)
         rebuilding = next(
             (one for one in changes if not isinstance(one, ev.LogAppend | ev.RaftAppend | ev.ZkApply)), None
@@ -131,16 +131,16 @@ class Origins:
         yield from self._senders(self._handled(found[0]))
 
     def _of_metadata_row(self, report: ev.DerivedState) -> Iterator[Candidate]:
-        past, node = self._past, report.node
-        applied = past.earlier(report.index, ev.MetadataApplied)
+        history_index, node = self._history_index, report.node
+        applied = history_index.earlier(report.index, ev.MetadataApplied)
         source = next((one for one in applied if any(map(self._is_source, records_of(one)))), None)
         if source is None:
             yield self._candidates.of_event(report)
             return
-        own = (one for one in past.all(ev.MetadataApplied, node=node) if one.end_offset >= source.end_offset)
-        told = past.later(source.index, ev.RequestAccepted, ev.ZkAnswered, node=node)
+        own = (one for one in history_index.all(ev.MetadataApplied, node=node) if one.end_offset >= source.end_offset)
+        told = history_index.later(source.index, ev.RequestAccepted, ev.ZkAnswered, node=node)
         intake = next(own, None) or next(told, None)
-        rebuilt = past.last(report.index, ev.ControllerReady, ev.RaftSnapshotLoaded, node=node)
+        rebuilt = history_index.last(report.index, ev.ControllerReady, ev.RaftSnapshotLoaded, node=node)
         if intake is not None and intake.index < report.index:
             yield self._candidates.of_event(intake)
         if rebuilt is not None and rebuilt.index > source.index:

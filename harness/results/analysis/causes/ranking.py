@@ -20,7 +20,7 @@ from fencepost.harness.results.analysis.causes.origins import Origins
 from fencepost.harness.results.analysis.causes.request_scores import RequestScores
 from fencepost.harness.results.analysis.causes.scope import Closeness
 from fencepost.harness.results.analysis.causes.waits import Waits
-from fencepost.harness.results.analysis.past import (
+from fencepost.harness.results.analysis.history_index import (
     CONTRARY,
     EXCHANGES,
 )
@@ -61,7 +61,7 @@ def rank(candidates: Candidates, passing: Sequence[PassingRun], needed: Mapping[
     needed: for each fault that was left out in an experiment, whether the violation needs it.
     """
     scope = candidates.scope
-    events = [event for event in candidates.past.events if event.index < scope.end and event.type != FAULT]
+    events = [event for event in candidates.history_index.events if event.index < scope.end and event.type != FAULT]
     _add_changes(candidates, events)
     _add_routine(candidates, events)
     _add_faults(candidates, needed)
@@ -84,7 +84,7 @@ def _add_changes(candidates: Candidates, events: Sequence[Event]) -> None:
     related = [event for event in events if weight_of(event) and scope.closeness(event) >= Closeness.REMOTE]
     changes = list(_without_repeated_leaders(related))[-_EXAMINED:]
     repeated = set(repetitions(changes))
-    is_setup_background = scope.has_coordinator or candidates.past.header.application is not None
+    is_setup_background = scope.has_coordinator or candidates.history_index.header.application is not None
     for event in changes:
         candidate = candidates.of_event(event)
         if is_setup_background and _is_setup(event) and not candidate.remarks:
@@ -134,7 +134,7 @@ def _add_routine(candidates: Candidates, events: Sequence[Event]) -> None:
 
 def _add_faults(candidates: Candidates, needed: Mapping[int, bool]) -> None:
     scope = candidates.scope
-    faults = [fault for fault in candidates.past.faults if fault.time_us <= scope.last_us]
+    faults = [fault for fault in candidates.history_index.faults if fault.time_us <= scope.last_us]
     for age, fault in enumerate(reversed(faults)):
         if fault.fault is None or fault.fault not in needed:
             score = _FAULT * scope.closeness(fault)

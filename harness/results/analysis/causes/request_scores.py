@@ -26,7 +26,7 @@ from fencepost.harness.results.analysis.causes.messages import (
 )
 from fencepost.harness.results.analysis.causes.scope import Closeness
 from fencepost.harness.results.analysis.causes.trace import Message
-from fencepost.harness.results.analysis.past import CONTRARY, UNUSUAL, Remark
+from fencepost.harness.results.analysis.history_index import CONTRARY, UNUSUAL, Remark
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
@@ -66,7 +66,7 @@ class RequestScores:
         self._candidates = candidates
         self._exchanges = exchanges
         self._scope = candidates.scope
-        self._all_topics = {topic_of(event.key) for event in candidates.past.all(ev.LogOpened)}
+        self._all_topics = {topic_of(event.key) for event in candidates.history_index.all(ev.LogOpened)}
 
     def add_all(self) -> None:
         """Score each request before the violation that is rare, late, or the first of its series."""
@@ -115,7 +115,9 @@ class RequestScores:
             return Closeness.OTHER_KEY  # every broker asks for these when it first needs them
         if messages.mentions(request, scope.topics) or scope.producers & messages.producers_of(request):
             return Closeness.SUBJECT
-        if request.source in self._candidates.past.header.clients or messages.mentions(request, self._all_topics):
+        if request.source in self._candidates.history_index.header.clients or messages.mentions(
+            request, self._all_topics
+        ):
             return Closeness.OTHER_KEY
         if is_for_zookeeper(request):
             return Closeness.NODE if not scope.keys and request.source in scope.nodes else Closeness.REMOTE

@@ -12,8 +12,8 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from fencepost.checkers.core.details import Details
-from fencepost.harness.results.analysis.past import (
-    Past,
+from fencepost.harness.results.analysis.history_index import (
+    HistoryIndex,
     broker_of,
     fault_nodes,
     producer_of,
@@ -66,10 +66,10 @@ def _as_printed(time_us: int) -> int:
     return round(round(time_us / 1_000_000, 3) * 1_000_000)
 
 
-def _has_replicas(past: Past, key: str) -> bool:
+def _has_replicas(history_index: HistoryIndex, key: str) -> bool:
     """Return whether a key names a partition. A transactional id such as "app-0" only looks like one."""
-    is_observed = past.all(ev.LeaderStart, ev.LeaderSeen, ev.LogTruncate, key=key)
-    return is_partition(key) and (bool(is_observed) or key in past.metadata.now.changed)
+    is_observed = history_index.all(ev.LeaderStart, ev.LeaderSeen, ev.LogTruncate, key=key)
+    return is_partition(key) and (bool(is_observed) or key in history_index.metadata.now.changed)
 
 
 def _keys_of_transactions(states: Sequence[ev.TxnStateWritten]) -> list[str]:
@@ -78,21 +78,21 @@ def _keys_of_transactions(states: Sequence[ev.TxnStateWritten]) -> list[str]:
     return [state.key for state in states] + partitions
 
 
-def _involved_keys(past: Past, own: list[str], details: Details) -> list[str]:
+def _involved_keys(history_index: HistoryIndex, own: list[str], details: Details) -> list[str]:
     involved = list(details.keys)
     # In KRaft mode a wrong row alone is about a node's whole metadata. On ZooKeeper, requests set single partitions.
-    if own or not past.quorum:
-        involved += [name for name in details.row if _has_replicas(past, name)]
-    return involved + _coordinator_partitions(past, own + involved)
+    if own or not history_index.quorum:
+        involved += [name for name in details.row if _has_replicas(history_index, name)]
+    return involved + _coordinator_partitions(history_index, own + involved)
 
 
-def _coordinator_partitions(past: Past, keys: Sequence[str]) -> list[str]:
+def _coordinator_partitions(history_index: HistoryIndex, keys: Sequence[str]) -> list[str]:
     """Return the partitions of internal topics that store the groups and transactional ids among these keys."""
     partitions = []
     for key in dict.fromkeys(keys):
-        if _has_replicas(past, key):
+        if _has_replicas(history_index, key):
             continue
-        for event in past.events:
+        for event in history_index.events:
             partition = stored_in(event) if event.key == key else None
             if partition is not None and partition.startswith("__"):
                 partitions.append(partition)
@@ -122,63 +122,68 @@ class Scope:
     row: the parts of the name of a wrong row of derived state.
     """
 
-    def __init__(self, past: Past, violation: Mapping[str, Any], evidence: Sequence[Event]) -> None:
+    def __init__(self, history_index: HistoryIndex, violation: Mapping[str, Any], evidence: Sequence[Event]) -> None:
         self.time_us: int = violation["time_us"]
         # The end of the recovery period is a deadline too. But the loss of a record is only noticed then.
         is_loss = any(isinstance(one, ev.Produce | ev.ProduceAnswered) for one in evidence)
         is_at_end = any(isinstance(one, ev.QuietEnd) for one in evidence)
         self.is_overdue = bool(_DEADLINE.search(violation["rule"])) or (is_at_end and not is_loss)
         self.last_us = self.time_us - (1 if self.is_overdue else 0)
-        self.end = next((one.index + 1 for one in reversed(past.events) if one.time_us <= self.last_us), 0)
+        self.end = next((one.index + 1 for one in reversed(history_index.events) if one.time_us <= self.last_us), 0)
         self.evidence = [one for one in evidence if one.type != FAULT and one.index < self.end]
         # What the checker has attached for explanations. Its `row` names an entry of a node's state that is wrong.
         details = Details.of(violation)
         self.onset_us = self.time_us if details.since_us is None else _as_printed(details.since_us)
-        self.times_us = [_as_printed(time_us) for time_us in details.times_us or self._usual_times_us(past, details)]
+        self.times_us = [
+            _as_printed(time_us) for time_us in details.times_us or self._usual_times_us(history_index, details)
+        ]
         self.offsets = details.metadata_offsets
         self.input = details.input
         self.row = details.row
         self.errors = {event.error for event in evidence[-1:] if event.error}
-        own = self._own_keys(past, violation.get("key"), details)
-        transactions = self._transaction_states(past, own, details)
+        own = self._own_keys(history_index, violation.get("key"), details)
+        transactions = self._transaction_states(history_index, own, details)
         self.producers = {state.producer_id for state in transactions}
         own += _keys_of_transactions(transactions)
-        involved = _involved_keys(past, own, details)
+        involved = _involved_keys(history_index, own, details)
         self.keys = list(dict.fromkeys([*own, *involved]))
         self.further = set(involved).difference(own) if own else set()
-        self.partitions = [key for key in self.keys if _has_replicas(past, key)]
-        self.has_coordinator = any(past.all(*_COORDINATED, key=key) for key in self.keys)
+        self.partitions = [key for key in self.keys if _has_replicas(history_index, key)]
+        self.has_coordinator = any(history_index.all(*_COORDINATED, key=key) for key in self.keys)
         self.topics = {
-            topic_of(key) if is_partition(key) and not past.all(*_COORDINATED, key=key) else key for key in self.keys
+            topic_of(key) if is_partition(key) and not history_index.all(*_COORDINATED, key=key) else key
+            for key in self.keys
         }
         named = [violation.get("node"), *details.nodes, *(one.node for one in self.evidence)]
         named += map(broker_of, self.evidence)
         if "details" not in violation:  # An earlier version stored it, and named the sender only in the message.
             named += [one.from_ for one in self.evidence if isinstance(one, ev.RequestAccepted) and one.value]
         self.nodes = {node for node in named if node is not None}
-        self.replicas = {one.node for key in self.partitions for one in past.all(ev.LogOpened, key=key)}
-        self._session_owners = past.session_owners
+        self.replicas = {one.node for key in self.partitions for one in history_index.all(ev.LogOpened, key=key)}
+        self._session_owners = history_index.session_owners
         self._sections = {_SECTION.get(one.f) for one in self.evidence} | {
             section for section in SECTIONS if section in violation["rule"]
         }
 
-    def _usual_times_us(self, past: Past, details: Details) -> list[int]:
+    def _usual_times_us(self, history_index: HistoryIndex, details: Details) -> list[int]:
         """Return when the violation showed, and when the wait or the operations began that it is about."""
         if details.since_us is not None:
             return [self.time_us, details.since_us]
         if self.is_overdue:
-            return [self.time_us, *(heal.time_us for heal in past.all(ev.Heal))]
+            return [self.time_us, *(heal.time_us for heal in history_index.all(ev.Heal))]
         return [self.time_us, *(event.time_us for event in self.evidence if event.type == INVOKE)]
 
-    def _own_keys(self, past: Past, key: str | None, details: Details) -> list[str]:
+    def _own_keys(self, history_index: HistoryIndex, key: str | None, details: Details) -> list[str]:
         keys = [key, *(event.key for event in self.evidence if event.f != "disk-lost")]  # its key is a file
-        keys += [name for name in details.row if past.all(*_COORDINATED, key=name)]
+        keys += [name for name in details.row if history_index.all(*_COORDINATED, key=name)]
         return [key for key in keys if key is not None]
 
-    def _transaction_states(self, past: Past, keys: Sequence[str], details: Details) -> list[ev.TxnStateWritten]:
+    def _transaction_states(
+        self, history_index: HistoryIndex, keys: Sequence[str], details: Details
+    ) -> list[ev.TxnStateWritten]:
         """Return the states so far of these transactional ids, and of those whose producers are involved."""
         writers = {*details.producers, *map(producer_of, self.evidence)}
-        states = (state for state in past.all(ev.TxnStateWritten) if state.index < self.end)
+        states = (state for state in history_index.all(ev.TxnStateWritten) if state.index < self.end)
         return [state for state in states if state.key in keys or state.producer_id in writers]
 
     def has_record(self, record: ev.RecordFields) -> bool:

@@ -25,11 +25,11 @@ from fencepost.harness.results.analysis.causes.messages import (
 )
 from fencepost.harness.results.analysis.causes.scope import Closeness, Scope
 from fencepost.harness.results.analysis.causes.trace import Message
-from fencepost.harness.results.analysis.past import (
+from fencepost.harness.results.analysis.history_index import (
     CONTRARY,
     EXCHANGES,
     UNUSUAL,
-    Past,
+    HistoryIndex,
     Remark,
     RemarkKind,
     fields_of,
@@ -230,8 +230,8 @@ def _journey(message: Message | None) -> tuple[int, int, int, int] | None:
 class Wording:
     """Puts the steps of one violation into sentences."""
 
-    def __init__(self, past: Past, scope: Scope, exchanges: Exchanges | None) -> None:
-        self._past, self._scope, self._exchanges = past, scope, exchanges
+    def __init__(self, history_index: HistoryIndex, scope: Scope, exchanges: Exchanges | None) -> None:
+        self._history_index, self._scope, self._exchanges = history_index, scope, exchanges
 
     def steps(self, chosen: Sequence[Sequence[Candidate]]) -> list[Step]:
         """Return the steps. If something is overdue, the last one says for how long nothing followed."""
@@ -239,7 +239,7 @@ class Wording:
         written = [self._step(candidates, sent, [step[0].time_us for step in chosen]) for candidates in chosen]
         steps, scope = [step for step, _ in written], self._scope
         if scope.is_overdue and scope.keys and steps and not any(_has_retry(remarks) for _, remarks in written):
-            before = (one for one in notable(scope, self._past.events) if one.index < scope.end)
+            before = (one for one in notable(scope, self._history_index.events) if one.index < scope.end)
             last_us = max([steps[-1].time_us, *(one.time_us for one in before if scope.closeness(one) == 1)])
             if (quiet_us := scope.time_us - last_us) > _SILENCE_US:
                 quiet = f"nothing but routine traffic concerned {scope.keys[0]} for {rounded_duration(quiet_us)}"
@@ -288,7 +288,7 @@ class Wording:
         if message is None and (handled := self._handled(clauses, is_contrary)) is not None:
             message = handled
             if handled not in sent:
-                sender = self._past.names(handled.source)
+                sender = self._history_index.names(handled.source)
                 has_trigger = is_consensus(handled)
                 start = "it acted on" if has_trigger else "it was handling"
                 lines.insert(0, f"{start} {words_of(handled, self._scope.topics)} from {sender}")
@@ -315,14 +315,18 @@ class Wording:
             if self._exchanges is not None and (message := self._exchanges.acted_on(clause.event)) is not None:
                 return message
         for clause in clauses:
-            if clause.is_traced and clause.message and clause.message.source not in self._past.header.zookeepers:
+            if (
+                clause.is_traced
+                and clause.message
+                and clause.message.source not in self._history_index.header.zookeepers
+            ):
                 return clause.message
         handled = clauses[-1].message
         return handled if handled is not None and self._matters(handled, is_contrary) else None
 
     def _matters(self, handled: Message, is_contrary: bool) -> bool:
         """Return whether the message that a node was handling says more than the node's events do."""
-        if handled.source in self._past.header.zookeepers:
+        if handled.source in self._history_index.header.zookeepers:
             return False
         if handled.answers is not None:
             return error_of(handled) is not None
@@ -335,7 +339,7 @@ class Wording:
     def _clause(self, candidate: Candidate) -> str:
         if candidate.event is not None:
             return self.sentence(candidate.event)
-        message, names = candidate.message, self._past.names
+        message, names = candidate.message, self._history_index.names
         assert message is not None
         assert self._exchanges is not None
         words, response = words_of(message, self._scope.topics), self._exchanges.response(message)
@@ -357,7 +361,7 @@ class Wording:
         about = [one for one in records if scope.has_record(one[1]) or scope.has_broker(one[1].get("broker_id"))]
         records = about if about and scope.keys else records
         if records and isinstance(event, ev.MetadataApplied):
-            return f"{self._past.names(event.node)} committed {records_words(records)}"
+            return f"{self._history_index.names(event.node)} committed {records_words(records)}"
         if records:
             event = event._replace(value={**event.value, "records": records})
-        return event_sentence(event, self._past)
+        return event_sentence(event, self._history_index)

@@ -12,7 +12,7 @@ from fencepost.harness.results.analysis.causes.contrast import repetitions
 from fencepost.harness.results.analysis.causes.exchanges import Exchanges
 from fencepost.harness.results.analysis.causes.messages import is_consensus, is_control, is_for_zookeeper, is_steady
 from fencepost.harness.results.analysis.causes.trace import Message
-from fencepost.harness.results.analysis.past import CONTEXT, UNUSUAL, Remark, RemarkKind
+from fencepost.harness.results.analysis.history_index import CONTEXT, UNUSUAL, Remark, RemarkKind
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE, OBSERVE, Event
 
@@ -31,13 +31,13 @@ class Waits:
 
     def __init__(self, candidates: Candidates, exchanges: Exchanges) -> None:
         self._candidates, self._exchanges, self._trace = candidates, exchanges, exchanges.trace
-        self._past, self._scope = candidates.past, candidates.scope
+        self._history_index, self._scope = candidates.history_index, candidates.scope
         #: The steps at which work may have gone on beyond what was followed.
         self._cut_off: set[Candidate] = set()
 
     def unanswered(self) -> Iterator[Candidate]:
         """Yield the request that a running process has owed for the longest, and its last step for that request."""
-        scope, owed = self._scope, self._past.all(ev.RequestUnanswered)
+        scope, owed = self._scope, self._history_index.all(ev.RequestUnanswered)
         related = [one for one in owed if one in scope.evidence] or [
             one for one in owed if scope.is_overdue or one.node in scope.nodes
         ]
@@ -48,13 +48,13 @@ class Waits:
             yield read
             own = [one for one in self._work(request.read_step, is_of_consensus=False) if one.node == read.node]
             # A node that gives up its role must answer all that waits.
-            ends = self._past.later(request.read_event, *_RESIGNATIONS, node=read.node)
+            ends = self._history_index.later(request.read_event, *_RESIGNATIONS, node=read.node)
             end = next((one for one in ends if one.time_us < min(each.timed_out_us for each in related)), None)
             yield from map(self._as_last, own[-1:])
             yield from [self._candidates.of_event(end)] if end and end.index < scope.end else ()
 
     def _waiting(self, request: Message) -> Remark:
-        words = f"{self._past.names(request.source)} waited for the response in vain"
+        words = f"{self._history_index.names(request.source)} waited for the response in vain"
         return Remark(UNUSUAL, words, kind=RemarkKind.WAITS)
 
     def _request_of(self, owed: ev.RequestUnanswered) -> Message | None:
@@ -79,9 +79,9 @@ class Waits:
 
     def _unanswered_by_zookeeper(self) -> Message | None:
         """Return the first request after the faults at which a server fell silent. The history has no such debts."""
-        past, ensemble = self._past, self._past.header.zookeepers
-        calm_us = max((past.fault_span_us(fault)[1] for fault in past.faults), default=0)
-        serving = [one for one in past.all(ev.ZkState) if one.state != "looking"]
+        history_index, ensemble = self._history_index, self._history_index.header.zookeepers
+        calm_us = max((history_index.fault_span_us(fault)[1] for fault in history_index.faults), default=0)
+        serving = [one for one in history_index.all(ev.ZkState) if one.state != "looking"]
         if not serving:
             return None
         waiting: dict[tuple[int, int], Message] = {}
@@ -98,7 +98,7 @@ class Waits:
     def _first_step(self, event: Event) -> int:
         """An operation begins with its invocation. A write to ZooKeeper fires watches beside its response."""
         if event.type != OBSERVE:
-            own = (one for one in self._past.earlier(event.index, type(event)) if one.process == event.process)
+            own = (one for one in self._history_index.earlier(event.index, type(event)) if one.process == event.process)
             event = event if event.type == INVOKE else next(own, event)
         step = self._trace.step_of(event.index)
         response = self._trace.trigger(step, event.index) if isinstance(event, ev.ZkAnswered) else None
@@ -112,9 +112,11 @@ class Waits:
             work = list(self._work(request.read_step, is_of_consensus=True))
             yield from (read, *map(self._as_last, [*[one for one in work if one.node == read.node][-1:], *work[-1:]]))
             return
-        scope, clients = self._scope, self._past.header.clients
+        scope, clients = self._scope, self._history_index.header.clients
         end = min(scope.end, self._trace.event_count)
-        changes = [one for one in notable(scope, self._past.events[:end]) if one.node not in clients and not one.error]
+        changes = [
+            one for one in notable(scope, self._history_index.events[:end]) if one.node not in clients and not one.error
+        ]
         repeated = set(repetitions(changes))
         changes = [one for one in changes if one.index not in repeated]
         due = [one for one in scope.evidence if one.type == OBSERVE and one.index < end]
@@ -129,7 +131,7 @@ class Waits:
 
     def _work(self, first: int, is_of_consensus: bool) -> Iterator[Candidate]:
         """Yield what servers read and changed in the work that a step began. Consensus only carries other work."""
-        header, trace = self._past.header, self._trace
+        header, trace = self._history_index.header, self._trace
         left_out = {*header.clients, *(() if is_of_consensus else header.zookeepers)}
         #: Neither a retry nor polling is progress, so only the first of equal steps counts.
         found: dict[object, Candidate] = {}
@@ -138,7 +140,7 @@ class Waits:
                 if message.destination not in left_out and _is_progress(message, is_of_consensus):
                     found.setdefault((message.destination, repr(message.content)), self._candidates.of_message(message))
             indexes = trace.events_of(step)
-            for event in self._past.events[indexes.start : indexes.stop]:
+            for event in self._history_index.events[indexes.start : indexes.stop]:
                 if (
                     event.type == OBSERVE
                     and event.node not in left_out

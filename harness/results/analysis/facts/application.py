@@ -1,38 +1,42 @@
 """What a real application did with one input record: who fetched it, who committed past it, and who resumed where.
 
-The explanation of a violation shows these requests as its steps. `past` finds events in the finished history, and a
+The explanation of a violation shows these requests as its steps. `history_index` finds events in the finished history, and a
 remark is a sentence that is printed beside a step.
 """
 
 from collections.abc import Iterator
 
 from fencepost.checkers.kafka.application.facts import Facts
-from fencepost.harness.results.analysis.past import CONTEXT, Past, Remark
+from fencepost.harness.results.analysis.history_index import CONTEXT, HistoryIndex, Remark
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INFO, OK, Event
 from fencepost.histories.partition_names import topic_of
 from fencepost.histories.plurals import count
 
 
-def handling(past: Past, partition: str, offset: int, before: int) -> Iterator[tuple[Event, list[Remark]]]:
+def handling(
+    history_index: HistoryIndex, partition: str, offset: int, before: int
+) -> Iterator[tuple[Event, list[Remark]]]:
     """Yield the requests that decided what became of an input record, each with its remarks.
 
     They are its first and last delivery, the first commit past it, and the first start from a committed offset after
     its first delivery.
     before: the index of the first event that is left out.
     """
-    answered = (fetch for fetch in past.all(ev.AppFetch, key=partition) if fetch.index < before and fetch.type == OK)
+    answered = (
+        fetch for fetch in history_index.all(ev.AppFetch, key=partition) if fetch.index < before and fetch.type == OK
+    )
     fetches = [fetch for fetch in answered if _delivers(fetch, offset)]
     if fetches:
         yield fetches[0], []
     if len(fetches) > 1:
         yield fetches[-1], [Remark(CONTEXT, f"this delivered offset {offset} again")]
-    commits = (one for one in past.all(ev.AppCommit) if one.index < before and one.type in (OK, INFO))
+    commits = (one for one in history_index.all(ev.AppCommit) if one.index < before and one.type in (OK, INFO))
     commit = next((one for one in commits if one.offsets.get(partition, -1) > offset), None)
     if commit is not None:
-        yield commit, [_output_before(past, commit, fetches[0], offset)] if fetches else []
+        yield commit, [_output_before(history_index, commit, fetches[0], offset)] if fetches else []
     first_delivery = fetches[0].index if fetches else -1
-    for start in past.later(first_delivery, ev.AppFetchOffsets):
+    for start in history_index.later(first_delivery, ev.AppFetchOffsets):
         if start.index < before and start.type in (OK, INFO) and partition in start.offsets:
             yield start, []
             return
@@ -43,15 +47,17 @@ def _delivers(fetch: ev.AppFetch, offset: int) -> bool:
     return offset >= fetch.offset and any(base <= offset < end for _, base, end in fetch.batches)
 
 
-def _output_before(past: Past, commit: ev.AppCommit, fetch: ev.AppFetch, offset: int) -> Remark:
+def _output_before(history_index: HistoryIndex, commit: ev.AppCommit, fetch: ev.AppFetch, offset: int) -> Remark:
     """Say how much output the committing instance had had acknowledged since the record was first delivered."""
     sinks = {
         sink
-        for inputs, outputs in Facts.of(past.header).pipelines
+        for inputs, outputs in Facts.of(history_index.header).pipelines
         for sink in outputs.split(",")
         if topic_of(fetch.key) in inputs.split(",")
     }
-    sent = (one for one in past.later(fetch.index, ev.AppProduce) if one.index < commit.index and one.type == OK)
+    sent = (
+        one for one in history_index.later(fetch.index, ev.AppProduce) if one.index < commit.index and one.type == OK
+    )
     records = sum(one.count_ for one in sent if one.instance == commit.instance and topic_of(one.key) in sinks)
     tried = "attempt to commit" if commit.type == INFO else "commit"
     output = count(records, "acknowledged output record") if records else "no acknowledged output"

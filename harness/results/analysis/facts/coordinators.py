@@ -5,7 +5,15 @@ Example: a coordinator accepts a commit. The remark is "its sender, the member m
 
 from collections.abc import Iterator
 
-from fencepost.harness.results.analysis.past import CONTEXT, CONTRARY, UNUSUAL, Past, Remark, at, producer_of
+from fencepost.harness.results.analysis.history_index import (
+    CONTEXT,
+    CONTRARY,
+    UNUSUAL,
+    HistoryIndex,
+    Remark,
+    at,
+    producer_of,
+)
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import rounded_duration, seconds
 from fencepost.histories.event import OK
@@ -14,18 +22,20 @@ from fencepost.histories.event import OK
 _COMMIT_US, _COMPLETION_US = 200_000, 1_000_000
 
 
-def loaded(past: Past, event: ev.CoordinatorLoaded | ev.TxnCoordinatorLoaded) -> Iterator[Remark]:
+def loaded(history_index: HistoryIndex, event: ev.CoordinatorLoaded | ev.TxnCoordinatorLoaded) -> Iterator[Remark]:
     if event.loaded_to < event.log_end_offset:
         yield Remark(CONTRARY, f"it had read its log only up to offset {event.loaded_to} of {event.log_end_offset}")
 
 
-def unloaded(past: Past, event: ev.CoordinatorUnloaded | ev.TxnCoordinatorUnloaded) -> Iterator[Remark]:
-    replica = past.replicas(event.key).at(event.index).get(event.node)
+def unloaded(
+    history_index: HistoryIndex, event: ev.CoordinatorUnloaded | ev.TxnCoordinatorUnloaded
+) -> Iterator[Remark]:
+    replica = history_index.replicas(event.key).at(event.index).get(event.node)
     if replica is not None and replica.leads and replica.start is not None:
         load = ev.CoordinatorLoaded if isinstance(event, ev.CoordinatorUnloaded) else ev.TxnCoordinatorLoaded
         weight, never = (
             (UNUSUAL, "")
-            if past.following(event, load, key=event.key)
+            if history_index.following(event, load, key=event.key)
             else (CONTRARY, ", and it never loaded it again")
         )
         yield Remark(
@@ -36,18 +46,18 @@ def unloaded(past: Past, event: ev.CoordinatorUnloaded | ev.TxnCoordinatorUnload
 # --- groups -----------------------------------------------------------------------------------------------------------
 
 
-def commit(past: Past, event: ev.OffsetsAccepted) -> Iterator[Remark]:
-    for removal in past.earlier(event.index, ev.GroupMemberRemoved, key=event.key):
+def commit(history_index: HistoryIndex, event: ev.OffsetsAccepted) -> Iterator[Remark]:
+    for removal in history_index.earlier(event.index, ev.GroupMemberRemoved, key=event.key):
         if event.member and removal.member == event.member:
             words = f"its sender, the member {event.member}, had been removed {at(removal)} ({removal.why})"
             yield Remark(CONTRARY, words, removal)
             return
 
 
-def rebalanced(past: Past, event: ev.ConsumerRebalanced) -> Iterator[Remark]:
+def rebalanced(history_index: HistoryIndex, event: ev.ConsumerRebalanced) -> Iterator[Remark]:
     if event.how != "assigned":
         return
-    for other in past.consumers.at(event.index).values():
+    for other in history_index.consumers.at(event.index).values():
         shared = [partition for partition in event.partitions if partition in other.owned]
         if shared and other.group == event.key and other.name != event.consumer:
             gain = other.owned[shared[0]]
@@ -55,8 +65,8 @@ def rebalanced(past: Past, event: ev.ConsumerRebalanced) -> Iterator[Remark]:
             yield Remark(UNUSUAL + 1, words, gain)
 
 
-def group_changed(past: Past, event: ev.ConsumerGroupChanged) -> Iterator[Remark]:
-    before = past.last(event.index, ev.ConsumerGroupChanged, key=event.key)
+def group_changed(history_index: HistoryIndex, event: ev.ConsumerGroupChanged) -> Iterator[Remark]:
+    before = history_index.last(event.index, ev.ConsumerGroupChanged, key=event.key)
     if before is None or not _mismatches(before):  # otherwise that one is the origin
         yield from (Remark(CONTRARY, words) for words in _mismatches(event)[:1])
 
@@ -74,19 +84,22 @@ def _mismatches(event: ev.ConsumerGroupChanged) -> list[str]:
 # --- transactions -----------------------------------------------------------------------------------------------------
 
 
-def _last_append(past: Past, partition: str, producer: int, before: int) -> ev.LogAppend | None:
+def _last_append(history_index: HistoryIndex, partition: str, producer: int, before: int) -> ev.LogAppend | None:
     return next(
-        (one for one in past.earlier(before, ev.LogAppend, key=partition) if producer_of(one) == producer), None
+        (one for one in history_index.earlier(before, ev.LogAppend, key=partition) if producer_of(one) == producer),
+        None,
     )
 
 
-def append(past: Past, event: ev.LogAppend) -> Iterator[Remark]:
+def append(history_index: HistoryIndex, event: ev.LogAppend) -> Iterator[Remark]:
     if event.producer is None or producer_of(event) is None:
         return
     producer, epoch, sequence = event.producer
-    last = _last_append(past, event.key, producer, event.index)
+    last = _last_append(history_index, event.key, producer, event.index)
     last_epoch = last.producer[1] if last and last.producer else -1
-    state = next((one for one in past.earlier(event.index, ev.TxnStateWritten) if one.producer_id == producer), None)
+    state = next(
+        (one for one in history_index.earlier(event.index, ev.TxnStateWritten) if one.producer_id == producer), None
+    )
     if last is not None and last_epoch > epoch:
         words = f"its log already had epoch {last_epoch} of that producer, at offset {last.base_offset}"
         yield Remark(CONTRARY, words, last)
@@ -101,7 +114,7 @@ def append(past: Past, event: ev.LogAppend) -> Iterator[Remark]:
             words = f"{was} in epoch {state.producer_epoch}, with no open transaction on this partition"
             yield Remark(CONTRARY - 1, words, state)
     elif state.state.upper() == f"PREPARE{event.marker[0]}":
-        if past.logs(state.partition).at(event.index).committed.end <= state.record_offset:
+        if history_index.logs(state.partition).at(event.index).committed.end <= state.record_offset:
             yield Remark(CONTRARY, f"the coordinator's decision was not yet committed in {state.partition}", state)
     elif last is not None and not last.marker:
         yield Remark(CONTRARY, f"{was}; the marker ended the records that were appended {at(last)}", state)
@@ -109,8 +122,8 @@ def append(past: Past, event: ev.LogAppend) -> Iterator[Remark]:
         yield Remark(CONTEXT, was, state)
 
 
-def state_changed(past: Past, event: ev.TxnStateWritten) -> Iterator[Remark]:
-    before = past.last(event.index, ev.TxnStateWritten, key=event.key)
+def state_changed(history_index: HistoryIndex, event: ev.TxnStateWritten) -> Iterator[Remark]:
+    before = history_index.last(event.index, ev.TxnStateWritten, key=event.key)
     if before is None:
         return
     raised = event.producer_epoch - before.producer_epoch
@@ -122,40 +135,44 @@ def state_changed(past: Past, event: ev.TxnStateWritten) -> Iterator[Remark]:
     if before.state == event.state == "PrepareAbort" and raised > 0:
         yield Remark(CONTRARY, f"it had written PrepareAbort {at(before)}, and now raised the epoch once more")
     if before.state.startswith("Prepare") and not event.state.endswith(before.state.removeprefix("Prepare")):
-        yield Remark(CONTRARY - 1, f"{past.names(before.node)} had written {before.state} {at(before)}", before)
+        yield Remark(
+            CONTRARY - 1, f"{history_index.names(before.node)} had written {before.state} {at(before)}", before
+        )
 
 
-def state_stalled(past: Past, event: ev.TxnStateWritten) -> Iterator[Remark]:
-    marks = (one for one in past.all(ev.HighWatermark, key=event.partition) if one.time_us >= event.time_us)
+def state_stalled(history_index: HistoryIndex, event: ev.TxnStateWritten) -> Iterator[Remark]:
+    marks = (one for one in history_index.all(ev.HighWatermark, key=event.partition) if one.time_us >= event.time_us)
     commit = next((one for one in marks if one.high_watermark > event.record_offset), None)
-    later = next(past.later(event.index, ev.TxnStateWritten, key=event.key), None)
-    if past.waited_us(event, commit) > _COMMIT_US:
+    later = next(history_index.later(event.index, ev.TxnStateWritten, key=event.key), None)
+    if history_index.waited_us(event, commit) > _COMMIT_US:
         until = "never committed" if commit is None else f"not committed until {seconds(commit.time_us)}"
         yield Remark(UNUSUAL + 1, f"its append to {event.partition} was {until}")
-    elif event.state.startswith("Prepare") and past.waited_us(event, later) > _COMPLETION_US:
+    elif event.state.startswith("Prepare") and history_index.waited_us(event, later) > _COMPLETION_US:
         until = "to the end of the run" if later is None else f"until {seconds(later.time_us)}"
         yield Remark(UNUSUAL, f"the transaction stayed in {event.state} {until}")
 
 
-def transactions_loaded(past: Past, event: ev.TxnCoordinatorLoaded) -> Iterator[Remark]:
+def transactions_loaded(history_index: HistoryIndex, event: ev.TxnCoordinatorLoaded) -> Iterator[Remark]:
     """Remark on the decided transactions that a new coordinator takes over and does not complete."""
-    states = [one for one in past.all(ev.TxnStateWritten) if one.partition == event.key and one.index < event.index]
+    states = [
+        one for one in history_index.all(ev.TxnStateWritten) if one.partition == event.key and one.index < event.index
+    ]
     for key, last in {one.key: one for one in states}.items():
-        later = next(past.later(event.index, ev.TxnStateWritten, key=key), None)
+        later = next(history_index.later(event.index, ev.TxnStateWritten, key=key), None)
         is_loaded = last.state.startswith("Prepare") and last.record_offset < event.loaded_to
-        if is_loaded and past.waited_us(event, later) > _COMPLETION_US:
+        if is_loaded and history_index.waited_us(event, later) > _COMPLETION_US:
             until = "again" if later is None else f"until {seconds(later.time_us)}"
             words = f"it took over the transaction of {key} in {last.state}, and that state did not change {until}"
             yield Remark(UNUSUAL + 1, words)
 
 
-def producers_expired(past: Past, event: ev.ProducersExpired) -> Iterator[Remark]:
+def producers_expired(history_index: HistoryIndex, event: ev.ProducersExpired) -> Iterator[Remark]:
     for producer in event.producer_ids:
-        if last := _last_append(past, event.key, producer, event.index):
+        if last := _last_append(history_index, event.key, producer, event.index):
             what, age = "marker" if last.marker else "batch", rounded_duration(event.time_us - last.time_us)
             yield Remark(UNUSUAL, f"the last {what} of producer {producer} was {age} old", last)
 
 
-def completion(past: Past, event: ev.Txn) -> Iterator[Remark]:
+def completion(history_index: HistoryIndex, event: ev.Txn) -> Iterator[Remark]:
     if event.type == OK and (unsent := [record for _, record, offset in event.sends if offset is None]):
         yield Remark(CONTRARY, f"its send of {unsent[0]} had not succeeded, and it committed all the same")

@@ -1,7 +1,7 @@
 """Collects the remarks about one event: what is unusual about it, given the cluster's state at that moment.
 
 Explanations show a remark beside its event, and prefer events with strong remarks. The weights are CONTEXT, UNUSUAL,
-and CONTRARY for a node that acted against the state of the cluster. `past` gives that state at any event.
+and CONTRARY for a node that acted against the state of the cluster. `history_index` gives that state at any event.
 
 The table names the functions that know each kind of event. The two remarks about epochs apply to every observation: a
 request with another epoch than its receiver's, and a leader that acts in an epoch that has ended.
@@ -11,11 +11,11 @@ from collections.abc import Callable, Collection, Iterator
 from typing import Any
 
 from fencepost.harness.results.analysis.facts import controllers, coordinators, partitions, tiers
-from fencepost.harness.results.analysis.past import (
+from fencepost.harness.results.analysis.history_index import (
     CONTEXT,
     CONTRARY,
     UNUSUAL,
-    Past,
+    HistoryIndex,
     Remark,
     RemarkKind,
     at,
@@ -28,7 +28,7 @@ from fencepost.histories.event import OBSERVE, Event
 #: What reading an event raises if it lacks a field. A history from another version may.
 MALFORMED: tuple[type[Exception], ...] = (AttributeError, KeyError, IndexError, TypeError, ValueError)
 
-_Remarker = Callable[[Past, Any], Iterator[Remark]]
+_Remarker = Callable[[HistoryIndex, Any], Iterator[Remark]]
 _REMARKERS: dict[type[Event], tuple[_Remarker, ...]] = {
     ev.HighWatermark: (partitions.high_watermark,),
     ev.FollowerStart: (partitions.follower_start, partitions.topic_identity),
@@ -75,7 +75,7 @@ _REMARKERS: dict[type[Event], tuple[_Remarker, ...]] = {
 }
 
 
-def remarks_on(past: Past, event: Event, about: Collection[str]) -> list[Remark]:
+def remarks_on(history_index: HistoryIndex, event: Event, about: Collection[str]) -> list[Remark]:
     """Return the remarks about an event.
 
     about: the partitions that matter in an event that concerns several.
@@ -83,16 +83,18 @@ def remarks_on(past: Past, event: Event, about: Collection[str]) -> list[Remark]
     try:
         general = (_other_epochs, _superseded) if event.type == OBSERVE else ()
         found = [
-            remark for remarker in (*general, *_REMARKERS.get(type(event), ())) for remark in remarker(past, event)
+            remark
+            for remarker in (*general, *_REMARKERS.get(type(event), ()))
+            for remark in remarker(history_index, event)
         ]
         if isinstance(event, ev.MetadataWrite):
-            found += partitions.metadata_write(past, event, about)
+            found += partitions.metadata_write(history_index, event, about)
         return found
     except MALFORMED:
         return []
 
 
-def _other_epochs(past: Past, event: Event) -> Iterator[Remark]:
+def _other_epochs(history_index: HistoryIndex, event: Event) -> Iterator[Remark]:
     """Compare the epochs of a request with the node's own."""
     epochs = event.epochs or {}
     for name, epoch in epochs.items():
@@ -102,7 +104,7 @@ def _other_epochs(past: Past, event: Event) -> Iterator[Remark]:
             yield Remark(CONTEXT if event.error else CONTRARY, words, kind=RemarkKind.OTHER_EPOCH)
 
 
-def _superseded(past: Past, event: Event) -> Iterator[Remark]:
+def _superseded(history_index: HistoryIndex, event: Event) -> Iterator[Remark]:
     """Remark if a node leads a partition, or coordinates it, in an epoch that has ended."""
     topic_id: str | None = None
     match event:
@@ -118,9 +120,9 @@ def _superseded(past: Past, event: Event) -> Iterator[Remark]:
             partition, epoch = stored, event.coordinator_epoch
         case _:
             return
-    for start in past.earlier(event.index, ev.LeaderStart, key=partition):
+    for start in history_index.earlier(event.index, ev.LeaderStart, key=partition):
         if start.leader_epoch > epoch >= 0 and topic_id in (None, start.topic_id):
-            begun = f"{past.names(start.node)} had begun epoch {start.leader_epoch} of {partition} {at(start)}"
+            begun = f"{history_index.names(start.node)} had begun epoch {start.leader_epoch} of {partition} {at(start)}"
             weight = CONTRARY if start.node == event.node else UNUSUAL
             yield Remark(weight, f"its leader epoch {epoch} was over: {begun}", start)
             return

@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Iterator
 
 from fencepost.checkers.state.snapshots import Log
-from fencepost.harness.results.analysis.past import CONTEXT, Past, Remark
+from fencepost.harness.results.analysis.history_index import CONTEXT, HistoryIndex, Remark
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
 from fencepost.histories.offset_ranges import offsets_words
@@ -28,9 +28,11 @@ def stored_words(events: Iterable[Event], partition: str) -> str:
     return f"{words} in {count(len(stored), 'segment')}" if stored else "nothing"
 
 
-def stored_at(past: Past, partition: str, index: int) -> str:
+def stored_at(history_index: HistoryIndex, partition: str, index: int) -> str:
     """Like `stored_words`, after the event with this index."""
-    return stored_words(sorted(past.earlier(index + 1, ev.SegmentStored, ev.SegmentDeleted, key=partition)), partition)
+    return stored_words(
+        sorted(history_index.earlier(index + 1, ev.SegmentStored, ev.SegmentDeleted, key=partition)), partition
+    )
 
 
 def local_words(log: Log) -> str:
@@ -38,8 +40,8 @@ def local_words(log: Log) -> str:
     return offsets_words(log.local_start, log.end)
 
 
-def both_tiers(past: Past, event: ev.ReplicaEvent) -> Iterator[Remark]:
+def both_tiers(history_index: HistoryIndex, event: ev.ReplicaEvent) -> Iterator[Remark]:
     """Remark on where the records were just before the event."""
-    if past.last(event.index, ev.SegmentStored, key=event.key) is not None:
-        local = local_words(past.logs(event.key).at(event.index - 1).of(event.node))
-        yield Remark(CONTEXT, f"its disk had {local}, and the store {stored_at(past, event.key, event.index)}")
+    if history_index.last(event.index, ev.SegmentStored, key=event.key) is not None:
+        local = local_words(history_index.logs(event.key).at(event.index - 1).of(event.node))
+        yield Remark(CONTEXT, f"its disk had {local}, and the store {stored_at(history_index, event.key, event.index)}")

@@ -4,7 +4,7 @@ Example: an acknowledged record is lost. The report lists the steps that led the
 loses power, 3. another broker leads. The panel shows the logs of all replicas after these steps, and at the violation.
 Other panels show a group's members, a transaction, or who believed in which controller.
 
-- `past` is the run's history with indexes. It gives the state after any event.
+- `history_index` is the run's history with indexes. It gives the state after any event.
 - `subject` has the partitions, groups and transactional ids (all are `keys`) that the violation is about. Those in
   `further` are only involved. The violation lies before the event number `end`.
 - A step is a dict with its `position` in the history and its `events`. Its kind is "contrary" if a node acted against
@@ -18,7 +18,7 @@ from typing import Any
 
 from fencepost.harness.results.analysis.causes.scope import Scope
 from fencepost.harness.results.analysis.facts.remarks import remarks_on
-from fencepost.harness.results.analysis.past import Past, RemarkKind
+from fencepost.harness.results.analysis.history_index import HistoryIndex, RemarkKind
 from fencepost.harness.results.report.panels.logs import log_panel, tiers_panel
 from fencepost.harness.results.report.panels.tables import PanelMoment, controller_panel, group_panel, transaction_panel
 from fencepost.histories import vocabulary as ev
@@ -29,67 +29,67 @@ _MAX_LOGS = 2
 _COMMIT_US = 20_000
 
 
-def panels(past: Past, subject: Scope, steps: Sequence[Mapping[str, Any]]) -> list[dict[str, Any]]:
+def panels(history_index: HistoryIndex, subject: Scope, steps: Sequence[Mapping[str, Any]]) -> list[dict[str, Any]]:
     """Return the panels for a violation, the most important first.
 
     steps: as in `results.json`.
     """
-    moments = _moments(past, subject, steps)
+    moments = _moments(history_index, subject, steps)
     groups_and_ids = [key for key in subject.keys if key not in subject.partitions]
     # A key does not say which of the two it is. The panel that does not apply is None.
-    found = [panel(past, key, moments) for key in groups_and_ids for panel in (group_panel, transaction_panel)]
-    for partition in shown_partitions(past, subject)[:_MAX_LOGS]:
-        found += [tiers_panel(past, partition, moments), log_panel(past, partition, moments, steps)]
-    is_deposed = any(_shows_deposed_controller(past, step) for step in steps)
+    found = [panel(history_index, key, moments) for key in groups_and_ids for panel in (group_panel, transaction_panel)]
+    for partition in shown_partitions(history_index, subject)[:_MAX_LOGS]:
+        found += [tiers_panel(history_index, partition, moments), log_panel(history_index, partition, moments, steps)]
+    is_deposed = any(_shows_deposed_controller(history_index, step) for step in steps)
     # The controllers are shown if a deposed one has acted, or if the violation is about nothing else.
     if is_deposed or not (any(found) or subject.has_coordinator or subject.partitions):
-        found.append(controller_panel(past, subject, moments))
+        found.append(controller_panel(history_index, subject, moments))
     return [panel for panel in found if panel is not None]
 
 
-def _shows_deposed_controller(past: Past, step: Mapping[str, Any]) -> bool:
+def _shows_deposed_controller(history_index: HistoryIndex, step: Mapping[str, Any]) -> bool:
     """Whether a controller acted in this step, or sent its message, after another had taken over.
 
     Stored steps have only the words of their remarks, so this asks the history.
     """
     if step["kind"] != "contrary":
         return False
-    events = [event for event in past.events if event.index in step["events"]]
-    if any(remark.kind is RemarkKind.DEPOSED for event in events for remark in remarks_on(past, event, ())):
+    events = [event for event in history_index.events if event.index in step["events"]]
+    if any(remark.kind is RemarkKind.DEPOSED for event in events for remark in remarks_on(history_index, event, ())):
         return True
     if step["message"] is None:
         return False
     sender, sent_us, _, _ = step["message"]
-    before = next((event.index for event in past.events if event.time_us > sent_us), step["position"])
-    return past.successor(sender, before) is not None
+    before = next((event.index for event in history_index.events if event.time_us > sent_us), step["position"])
+    return history_index.successor(sender, before) is not None
 
 
-def shown_partitions(past: Past, subject: Scope) -> list[str]:
+def shown_partitions(history_index: HistoryIndex, subject: Scope) -> list[str]:
     """Return the partitions to show. One that a group or a transaction merely uses is left out if nothing hit it."""
     return [
         one
         for one in subject.partitions
-        if not (subject.has_coordinator and one in subject.further) or _may_matter(past, one, subject.end)
+        if not (subject.has_coordinator and one in subject.further) or _may_matter(history_index, one, subject.end)
     ]
 
 
-def _may_matter(past: Past, partition: str, end: int) -> bool:
+def _may_matter(history_index: HistoryIndex, partition: str, end: int) -> bool:
     """Whether the partition has had several leaders before the event `end`.
 
     A coordinator's own panel shows that already. So in an internal topic, a new leader must also have lacked committed
     records.
     """
-    starts = list(past.earlier(end, ev.LeaderStart, key=partition))
+    starts = list(history_index.earlier(end, ev.LeaderStart, key=partition))
     if len({start.node for start in starts}) < 2:
         return False
     return not partition.startswith("__") or any(
         mark.high_watermark > start.end_offset
         for start in starts
-        for mark in past.earlier(start.index, ev.HighWatermark, key=partition)
+        for mark in history_index.earlier(start.index, ev.HighWatermark, key=partition)
     )
 
 
-def _moments(past: Past, subject: Scope, steps: Sequence[Mapping[str, Any]]) -> list[PanelMoment]:
+def _moments(history_index: HistoryIndex, subject: Scope, steps: Sequence[Mapping[str, Any]]) -> list[PanelMoment]:
     """Return the steps and the violation as moments. They never go back in the history.
 
     That of a fault includes the fault's immediate effects, and that of a metadata write its prompt commit.
@@ -98,10 +98,12 @@ def _moments(past: Past, subject: Scope, steps: Sequence[Mapping[str, Any]]) -> 
     for number, step in enumerate(steps, 1):
         index = step["position"]
         if step["kind"] == "fault":
-            index = past.events[bisect_right(past.events, step["time_us"], key=lambda one: one.time_us) - 1].index
+            index = history_index.events[
+                bisect_right(history_index.events, step["time_us"], key=lambda one: one.time_us) - 1
+            ].index
         next_position = steps[number]["position"] if number < len(steps) else subject.end
-        for write in (one for one in past.all(ev.MetadataWrite) if one.index in step["events"]):
-            later = past.later(write.index, ev.MetadataApplied)
+        for write in (one for one in history_index.all(ev.MetadataWrite) if one.index in step["events"]):
+            later = history_index.later(write.index, ev.MetadataApplied)
             commit = next((one for one in later if one.end_offset == write.end_offset), None)
             if commit is not None and commit.index < next_position and commit.time_us - write.time_us <= _COMMIT_US:
                 index = max(index, commit.index)

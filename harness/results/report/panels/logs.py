@@ -1,13 +1,13 @@
 """The replicas' logs of one partition side by side, at the decisive moments.
 
-A moment is a position in the history: that of the violation, or of a step that led to it. `past` gives the state
+A moment is a position in the history: that of the violation, or of a step that led to it. `history_index` gives the state
 there. A contrary step is one in which a node acted against the cluster's true state. Each card shows one moment.
 
 All moments share their columns. A column is a range of offsets in which no log changes its epoch or ends.
 
 The result is JSON data for the HTML report. It lets the reader see, for example, that a new leader lacks a committed
-record. `past.logs(partition).at(index)` has each replica's log after that event, and `committed`: the records that have
-been committed so far. `past.metadata` has the controller's view.
+record. `history_index.logs(partition).at(index)` has each replica's log after that event, and `committed`: the records that have
+been committed so far. `history_index.metadata` has the controller's view.
 """
 
 from collections.abc import Mapping, Sequence
@@ -17,7 +17,7 @@ from typing import Any, NamedTuple
 
 from fencepost.checkers.state.snapshots import Log, Logs
 from fencepost.harness.results.analysis.facts.tiers import local_words, stored_at
-from fencepost.harness.results.analysis.past import Past, producer_of
+from fencepost.harness.results.analysis.history_index import HistoryIndex, producer_of
 from fencepost.harness.results.report.panels.tables import Cells, PanelMoment, distinct, heading, table
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.plurals import count
@@ -46,67 +46,73 @@ _MAX_MOMENTS, _MAX_COLUMNS = 3, 6
 
 
 def log_panel(
-    past: Past, partition: str, moments: Sequence[PanelMoment], steps: Sequence[Mapping[str, Any]]
+    history_index: HistoryIndex, partition: str, moments: Sequence[PanelMoment], steps: Sequence[Mapping[str, Any]]
 ) -> dict[str, Any] | None:
     """Return {title, columns: [text], cards: [{`heading`, note, rows: [{name, role, cells, high_watermark}]}]}.
 
     A cell is None or {epoch, text, state: committed/uncommitted/diverging/missing, aborted}. A row's high_watermark is
     the number of columns below it. Empty logs give a table of roles, and a history without logs gives None.
     """
-    brokers = sorted(past.logs(partition).at(moments[-1].index).replicas)
+    brokers = sorted(history_index.logs(partition).at(moments[-1].index).replicas)
     if not brokers:
         return None
 
-    shown = _decisive(past, partition, moments, steps)
-    kinds = _kinds(past, partition)
-    columns = _columns([past.logs(partition).at(group[0].index) for group in shown], kinds)
+    shown = _decisive(history_index, partition, moments, steps)
+    kinds = _kinds(history_index, partition)
+    columns = _columns([history_index.logs(partition).at(group[0].index) for group in shown], kinds)
     if not columns:
-        return table(f"The replicas of {partition}, all empty", moments, partial(_roles, past, partition, brokers))
+        return table(
+            f"The replicas of {partition}, all empty", moments, partial(_roles, history_index, partition, brokers)
+        )
     cards = []
     for group in shown:
         index = group[0].index
-        metadata = _metadata_words(past, partition, index)
-        rows = [_row(past, partition, broker, index, columns, kinds) for broker in brokers]
+        metadata = _metadata_words(history_index, partition, index)
+        rows = [_row(history_index, partition, broker, index, columns, kinds) for broker in brokers]
         cards.append({**heading(group), "note": f"Controller: {metadata}" if metadata else "", "rows": rows})
     labels = [str(low) if high == low + 1 else f"{low}\N{EN DASH}{high - 1}" for low, high in columns]
     return {"kind": "logs", "title": f"The replicas of {partition}", "columns": labels, "cards": cards}
 
 
-def tiers_panel(past: Past, partition: str, moments: Sequence[PanelMoment]) -> dict[str, Any] | None:
+def tiers_panel(history_index: HistoryIndex, partition: str, moments: Sequence[PanelMoment]) -> dict[str, Any] | None:
     """Return a table of what the store and each replica have, or None if nothing of the partition was copied."""
 
     def state(index: int) -> Cells:
-        cells = {"the store": (stored_at(past, partition, index), "")}
-        for broker, log in sorted(past.logs(partition).at(index).replicas.items()):
-            style = "leads" if _role(past, partition, broker, index).leads else ""
-            cells[past.names(broker)] = f"{local_words(log)} on disk\nlog start {log.start}", style
+        cells = {"the store": (stored_at(history_index, partition, index), "")}
+        for broker, log in sorted(history_index.logs(partition).at(index).replicas.items()):
+            style = "leads" if _role(history_index, partition, broker, index).leads else ""
+            cells[history_index.names(broker)] = f"{local_words(log)} on disk\nlog start {log.start}", style
         return cells
 
-    return table(f"The tiers of {partition}", moments, state) if past.all(ev.SegmentStored, key=partition) else None
+    return (
+        table(f"The tiers of {partition}", moments, state)
+        if history_index.all(ev.SegmentStored, key=partition)
+        else None
+    )
 
 
-def _roles(past: Past, partition: str, brokers: Sequence[int], index: int) -> Cells:
-    cells = {"controller": (_metadata_words(past, partition, index), "")}
+def _roles(history_index: HistoryIndex, partition: str, brokers: Sequence[int], index: int) -> Cells:
+    cells = {"controller": (_metadata_words(history_index, partition, index), "")}
     for broker in brokers:
-        role = _role(past, partition, broker, index)
-        cells[past.names(broker)] = role.words, "leads" if role.leads else ""
+        role = _role(history_index, partition, broker, index)
+        cells[history_index.names(broker)] = role.words, "leads" if role.leads else ""
     return cells
 
 
-def _kinds(past: Past, partition: str) -> _Kinds:
+def _kinds(history_index: HistoryIndex, partition: str) -> _Kinds:
     return {
         (record, append.leader_epoch): _Transactional(producer, append.marker[0] if append.marker else None)
-        for append in past.all(ev.LogAppend, key=partition)
+        for append in history_index.all(ev.LogAppend, key=partition)
         if (producer := producer_of(append)) is not None
         for record in append.records
     }
 
 
 def _decisive(
-    past: Past, partition: str, moments: Sequence[PanelMoment], steps: Sequence[Mapping[str, Any]]
+    history_index: HistoryIndex, partition: str, moments: Sequence[PanelMoment], steps: Sequence[Mapping[str, Any]]
 ) -> list[list[PanelMoment]]:
     """Choose the violation, the last step against the cluster's state with the moment before it, then the latest."""
-    logs = past.logs(partition)
+    logs = history_index.logs(partition)
     contrary = [place for place, step in enumerate(steps) if step["kind"] == "contrary"]
     wanted = [moments[-1]]
     before = None
@@ -118,8 +124,10 @@ def _decisive(
 
     def state(index: int) -> Any:
         replicas = logs.at(index).replicas.items()
-        rows = {node: (log.end, log.high_watermark, _role(past, partition, node, index)) for node, log in replicas}
-        return rows, _metadata_words(past, partition, index)
+        rows = {
+            node: (log.end, log.high_watermark, _role(history_index, partition, node, index)) for node, log in replicas
+        }
+        return rows, _metadata_words(history_index, partition, index)
 
     # Consecutive moments with the same state share a card. The label "before" stays only on a card of its own.
     groups = [group for group, (rows, _) in distinct(moments, state) if rows]
@@ -152,8 +160,8 @@ def _edges(log: Log, kinds: _Kinds) -> set[int]:
     return changes | {log.end, log.high_watermark}
 
 
-def _metadata_words(past: Past, partition: str, index: int) -> str:
-    metadata = past.metadata.at(index)
+def _metadata_words(history_index: HistoryIndex, partition: str, index: int) -> str:
+    metadata = history_index.metadata.at(index)
     state = metadata.partitions.get(partition)
     if state is None:
         return "the topic is deleted" if partition in metadata.changed else ""
@@ -163,11 +171,16 @@ def _metadata_words(past: Past, partition: str, index: int) -> str:
 
 
 def _row(
-    past: Past, partition: str, broker: int, index: int, columns: Sequence[tuple[int, int]], kinds: _Kinds
+    history_index: HistoryIndex,
+    partition: str,
+    broker: int,
+    index: int,
+    columns: Sequence[tuple[int, int]],
+    kinds: _Kinds,
 ) -> dict[str, Any]:
     """Return one broker's row of a card. Each cell shows the first entry of its column's range."""
-    logs = past.logs(partition).at(index)
-    state = past.metadata.at(index).partitions.get(partition)
+    logs = history_index.logs(partition).at(index)
+    state = history_index.metadata.at(index).partitions.get(partition)
     log, committed = logs.of(broker), logs.committed
     leader = committed if state is None else logs.of(state.leader)
     cells: list[dict[str, Any] | None] = []
@@ -190,9 +203,9 @@ def _row(
         records = entry.record if is_named else count(high - low, "record")
         is_aborted = marker is None and producer is not None and _ending(kinds, log, low, producer) == "ABORT"
         cells.append({"state": status, "epoch": entry.epoch, "aborted": is_aborted, "text": marker or records})
-    role = _role(past, partition, broker, index)
+    role = _role(history_index, partition, broker, index)
     below = [high for _, high in columns if high <= log.high_watermark]
-    return {"name": past.names(broker), "role": role.words, "cells": cells, "high_watermark": len(below)}
+    return {"name": history_index.names(broker), "role": role.words, "cells": cells, "high_watermark": len(below)}
 
 
 def _ending(kinds: _Kinds, log: Log, offset: int, producer: int) -> str | None:
@@ -204,14 +217,14 @@ def _ending(kinds: _Kinds, log: Log, offset: int, producer: int) -> str | None:
     return None
 
 
-def _role(past: Past, partition: str, broker: int, index: int) -> _Role:
-    topic_id = past.logs(partition).at(index).of(broker).topic_id
-    replica = past.replicas(partition).at(index).get(broker)
-    if past.stopped(broker, index + 1):
+def _role(history_index: HistoryIndex, partition: str, broker: int, index: int) -> _Role:
+    topic_id = history_index.logs(partition).at(index).of(broker).topic_id
+    replica = history_index.replicas(partition).at(index).get(broker)
+    if history_index.stopped(broker, index + 1):
         return _Role("down")
     if topic_id is None:
         return _Role("no replica")
-    if past.deletion(topic_id, index + 1):
+    if history_index.deletion(topic_id, index + 1):
         return _Role("has the deleted topic")
     if replica is None or not replica.role:
         return _Role("not started")

@@ -1,10 +1,10 @@
 """Tables with a column for each moment: who owned what in a group, a transaction's state, and who led which epoch.
 
 They are part of the HTML report. A moment is a position in the history: that of the violation, or of a step that led
-to it. `past` gives the state there. A table sets what each node believed beside what held, and marks wrong beliefs.
+to it. `history_index` gives the state there. A table sets what each node believed beside what held, and marks wrong beliefs.
 
-`past.last(before, Type, key=...)` is the latest such event with an index below `before`, and `past.earlier` yields all
-of them, the latest first. `past.successor(node, before)` is set if another controller has taken over from that node.
+`history_index.last(before, Type, key=...)` is the latest such event with an index below `before`, and `history_index.earlier` yields all
+of them, the latest first. `history_index.successor(node, before)` is set if another controller has taken over from that node.
 """
 
 from collections import Counter
@@ -13,7 +13,7 @@ from itertools import groupby
 from typing import Any, NamedTuple, TypeVar
 
 from fencepost.harness.results.analysis.causes.scope import Scope
-from fencepost.harness.results.analysis.past import Past
+from fencepost.harness.results.analysis.history_index import HistoryIndex
 from fencepost.harness.results.analysis.sentences import without_topic_ids
 from fencepost.histories import vocabulary as ev
 
@@ -66,21 +66,21 @@ def _listed(partitions: Sequence[str]) -> str:
     return without_topic_ids(", ".join(partitions)) or "nothing"
 
 
-def group_panel(past: Past, group: str, moments: Sequence[PanelMoment]) -> dict[str, Any] | None:
+def group_panel(history_index: HistoryIndex, group: str, moments: Sequence[PanelMoment]) -> dict[str, Any] | None:
     """Return what the coordinator had assigned to each member, and what each consumer believed it owned."""
 
     def state(index: int) -> Cells:
-        cells = _assigned(past, group, index + 1)
-        for member, (belief, style) in _believed(past, group, index + 1).items():
+        cells = _assigned(history_index, group, index + 1)
+        for member, (belief, style) in _believed(history_index, group, index + 1).items():
             cells[member] = (cells[member][0] + "\n" if member in cells else "") + belief, style
-        return {**cells, **_offsets(past, group, index + 1)}
+        return {**cells, **_offsets(history_index, group, index + 1)}
 
     return table(f"Who owned what in the group {group}", moments, state)
 
 
-def _assigned(past: Past, group: str, before: int) -> Cells:
+def _assigned(history_index: HistoryIndex, group: str, before: int) -> Cells:
     """Return the coordinator's view: its last assignment in either group protocol, and what has changed since."""
-    last = past.last(before, ev.GroupAssignment, ev.ConsumerGroupChanged, key=group)
+    last = history_index.last(before, ev.GroupAssignment, ev.ConsumerGroupChanged, key=group)
     if isinstance(last, ev.GroupAssignment):
         epoch = f"generation {last.generation}"
         members = {member: f"assigned {_listed(own)}" for member, own in last.assignment.items()}
@@ -93,29 +93,31 @@ def _assigned(past: Past, group: str, before: int) -> Cells:
         }
     else:
         return {}
-    join = past.last(before, ev.GroupGeneration, key=group)
+    join = history_index.last(before, ev.GroupGeneration, key=group)
     if join is not None and join.index > last.index:
         members = {member: f"{text} in {epoch}" for member, text in members.items()}
         epoch = f"generation {join.generation}, not yet assigned"
-    for removal in past.earlier(before, ev.GroupMemberRemoved, key=group):
+    for removal in history_index.earlier(before, ev.GroupMemberRemoved, key=group):
         if removal.index > last.index:
             members[removal.member] = f"removed ({removal.why})"
-    coordinator = _coordinator(past, max(last, join or last), epoch, before)
+    coordinator = _coordinator(history_index, max(last, join or last), epoch, before)
     return {"coordinator": coordinator, **{member: (text, "") for member, text in members.items()}}
 
 
-def _coordinator(past: Past, last: ev.Observation, epoch: str, before: int, has_resigned: bool = False) -> Cell:
+def _coordinator(
+    history_index: HistoryIndex, last: ev.Observation, epoch: str, before: int, has_resigned: bool = False
+) -> Cell:
     """Name the coordinator that recorded the event `last`. It is none if its process has stopped since."""
-    words, stop = f"{past.names(last.node)}, {epoch}", past.node(last.node).at(before - 1).stop
+    words, stop = f"{history_index.names(last.node)}, {epoch}", history_index.node(last.node).at(before - 1).stop
     return (f"none (last: {words})", "") if has_resigned or (stop and stop.index > last.index) else (words, "leads")
 
 
-def _believed(past: Past, group: str, before: int) -> Cells:
+def _believed(history_index: HistoryIndex, group: str, before: int) -> Cells:
     """Return, by member, what the consumers that own something believe they own."""
-    consumers = [one for one in past.consumers.at(before - 1).values() if one.group == group and one.owned]
-    held = {(one.member, past.names(one.node)): list(one.owned) for one in consumers}
+    consumers = [one for one in history_index.consumers.at(before - 1).values() if one.group == group and one.owned]
+    held = {(one.member, history_index.names(one.node)): list(one.owned) for one in consumers}
     # Consumers before Kafka 0.9 claim their partitions in ZooKeeper.
-    claims = {one.partition: one.owner for one in past.all(ev.PartitionOwned, key=group) if one.index < before}
+    claims = {one.partition: one.owner for one in history_index.all(ev.PartitionOwned, key=group) if one.index < before}
     for partition, owner in claims.items():
         if owner is not None:
             held.setdefault((owner, "the consumer"), []).append(partition)
@@ -126,9 +128,9 @@ def _believed(past: Past, group: str, before: int) -> Cells:
     }
 
 
-def _offsets(past: Past, group: str, before: int) -> Cells:
+def _offsets(history_index: HistoryIndex, group: str, before: int) -> Cells:
     """Return the last accepted commit. It is wrong if it came from a replaced static member or an old generation."""
-    commit = past.last(before, ev.OffsetCommitAccepted, ev.TxnOffsetsAccepted, key=group)
+    commit = history_index.last(before, ev.OffsetCommitAccepted, ev.TxnOffsetsAccepted, key=group)
     if commit is None:
         return {}
     offsets = ", ".join(f"{partition} at {offset}" for partition, offset in commit.offsets.items())
@@ -138,19 +140,23 @@ def _offsets(past: Past, group: str, before: int) -> Cells:
     return {_LAST_COMMIT: (offsets + sender, "wrong" if is_stale else "")}
 
 
-def transaction_panel(past: Past, transactional_id: str, moments: Sequence[PanelMoment]) -> dict[str, Any] | None:
+def transaction_panel(
+    history_index: HistoryIndex, transactional_id: str, moments: Sequence[PanelMoment]
+) -> dict[str, Any] | None:
     """Return the state that the coordinator had last written for a transactional id."""
 
     def state(index: int) -> Cells:
-        last = past.last(index + 1, ev.TxnStateWritten, key=transactional_id)
+        last = history_index.last(index + 1, ev.TxnStateWritten, key=transactional_id)
         if last is None:
             return {}
-        loads = past.earlier(index + 1, ev.TxnCoordinatorLoaded, key=last.partition)
+        loads = history_index.earlier(index + 1, ev.TxnCoordinatorLoaded, key=last.partition)
         newest = max([last, *loads], key=lambda one: (one.coordinator_epoch, one.index))
-        unload = past.following(newest, ev.TxnCoordinatorUnloaded, key=last.partition)
+        unload = history_index.following(newest, ev.TxnCoordinatorUnloaded, key=last.partition)
         has_resigned = unload is not None and unload.index <= index
         return {
-            "coordinator": _coordinator(past, newest, f"epoch {newest.coordinator_epoch}", index + 1, has_resigned),
+            "coordinator": _coordinator(
+                history_index, newest, f"epoch {newest.coordinator_epoch}", index + 1, has_resigned
+            ),
             "state": (", ".join([last.state, *last.partitions]), ""),
             "producer": (f"id {last.producer_id}, epoch {last.producer_epoch}", ""),
         }
@@ -158,25 +164,28 @@ def transaction_panel(past: Past, transactional_id: str, moments: Sequence[Panel
     return table(f"The transactions of {transactional_id}", moments, state)
 
 
-def controller_panel(past: Past, subject: Scope, moments: Sequence[PanelMoment]) -> dict[str, Any] | None:
+def controller_panel(
+    history_index: HistoryIndex, subject: Scope, moments: Sequence[PanelMoment]
+) -> dict[str, Any] | None:
     """Return each node's role and epoch in its own view."""
-    ensemble, brokers = past.header.zookeepers, past.header.brokers
-    is_about_ensemble = bool(subject.nodes) and subject.nodes <= set(ensemble) and not past.quorum
+    ensemble, brokers = history_index.header.zookeepers, history_index.header.brokers
+    is_about_ensemble = bool(subject.nodes) and subject.nodes <= set(ensemble) and not history_index.quorum
     # With ZooKeeper any broker may be the controller. With KRaft only the brokers of the violation are shown.
-    others = [*past.quorum, *(broker for broker in brokers if ensemble or broker in subject.nodes)]
+    others = [*history_index.quorum, *(broker for broker in brokers if ensemble or broker in subject.nodes)]
 
     def state(index: int) -> Cells:
         cells = {
-            past.names(node): _belief(past, node, index + 1) for node in (ensemble if is_about_ensemble else others)
+            history_index.names(node): _belief(history_index, node, index + 1)
+            for node in (ensemble if is_about_ensemble else others)
         }
         return {name: cell for name, cell in cells.items() if cell[0]}
 
     return table("Who believed in which epoch", moments, state)
 
 
-def _belief(past: Past, node: int, before: int) -> Cell:
+def _belief(history_index: HistoryIndex, node: int, before: int) -> Cell:
     """Describe a node's role as it sees it: in the quorum or the ensemble, as the controller, or as a broker."""
-    state = past.node(node).at(before - 1)
+    state = history_index.node(node).at(before - 1)
     if state.is_down:
         return "down", ""
     quorum = state.quorum
@@ -191,32 +200,32 @@ def _belief(past: Past, node: int, before: int) -> Cell:
     has_resigned = quorum is not None and quorum.state == "resigned"  # then it can append nothing
     if state.claim is not None and not has_resigned:  # it acts as the controller
         role = "active" if quorum else f"controller in epoch {state.claim.controller_epoch}"
-        role, style = (f"{role}, but replaced", "wrong") if past.successor(node, before) else (role, "leads")
+        role, style = (f"{role}, but replaced", "wrong") if history_index.successor(node, before) else (role, "leads")
         parts.append(role)
-    elif quorum is None and (obedience := _obedience(past, node, before)) is not None:
+    elif quorum is None and (obedience := _obedience(history_index, node, before)) is not None:
         role, style = obedience
         parts.append(role)
-    log = _metadata_log(past, node, before) if quorum else ""
+    log = _metadata_log(history_index, node, before) if quorum else ""
     return "; ".join(parts) + log, style
 
 
-def _obedience(past: Past, broker: int, before: int) -> Cell | None:
+def _obedience(history_index: HistoryIndex, broker: int, before: int) -> Cell | None:
     """Name the controller whose request a ZooKeeper-mode broker has last accepted since it started."""
-    accepted = past.earlier(before, ev.RequestAccepted, node=broker)
+    accepted = history_index.earlier(before, ev.RequestAccepted, node=broker)
     obeyed = next((request for request in accepted if request.controller_epoch is not None), None)
-    start = past.node(broker).at(before - 1).start
+    start = history_index.node(broker).at(before - 1).start
     if obeyed is None or (start is not None and obeyed.index <= start.index):
         return None
-    words = f"obeys {past.names(obeyed.from_)} in epoch {obeyed.controller_epoch}"
+    words = f"obeys {history_index.names(obeyed.from_)} in epoch {obeyed.controller_epoch}"
     if (obeyed.local_controller_epoch or 0) > (obeyed.controller_epoch or 0):
         return f"{words}; knew epoch {obeyed.local_controller_epoch}", "wrong"
-    return words, "wrong" if past.successor(obeyed.from_, obeyed.index) else ""
+    return words, "wrong" if history_index.successor(obeyed.from_, obeyed.index) else ""
 
 
-def _metadata_log(past: Past, node: int, before: int) -> str:
+def _metadata_log(history_index: HistoryIndex, node: int, before: int) -> str:
     """Return a further line about a node's metadata log, if it has one."""
-    if not past.all(ev.RaftAppend, node=node):
+    if not history_index.all(ev.RaftAppend, node=node):
         return ""
-    line = f"\nlog end {past.metadata_end(node, before)}"
-    mark = past.last(before, ev.RaftHighWatermark, node=node)
+    line = f"\nlog end {history_index.metadata_end(node, before)}"
+    mark = history_index.last(before, ev.RaftHighWatermark, node=node)
     return line if mark is None else f"{line}, high watermark {mark.high_watermark}"

@@ -5,7 +5,7 @@ from typing import Any
 import pytest
 
 from fencepost.harness.results.analysis.causes import Causes
-from fencepost.harness.results.analysis.past import Past
+from fencepost.harness.results.analysis.history_index import HistoryIndex
 from fencepost.harness.results.analysis.sentences import event_sentence
 from fencepost.histories.event import FAIL, INFO, INVOKE, OBSERVE, OK, Event
 from fencepost.histories.header import Header
@@ -73,7 +73,7 @@ def _event(index: int, kind: str, f: str, key: str, error: str | None = None, **
     ],
 )
 def test_requests_in_words(event: Event, words: str) -> None:
-    assert event_sentence(event, Past(HEADER, [event])) == f"instance 0 {words}"
+    assert event_sentence(event, HistoryIndex(HEADER, [event])) == f"instance 0 {words}"
 
 
 def test_the_steps_to_a_skipped_input_follow_that_record() -> None:

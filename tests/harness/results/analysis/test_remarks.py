@@ -5,7 +5,7 @@ from typing import Any
 import pytest
 
 from fencepost.harness.results.analysis.facts.remarks import remarks_on
-from fencepost.harness.results.analysis.past import Past
+from fencepost.harness.results.analysis.history_index import HistoryIndex
 from fencepost.histories.header import Header
 from fencepost.histories.recorder import Recorder
 
@@ -13,7 +13,7 @@ HEADER = Header.of({"mode": "kraft", "controllers": [101], "brokers": [1, 2]})
 
 
 def _remarks(recorder: Recorder, index: int) -> str:
-    return ". ".join(one.words for one in remarks_on(Past(HEADER, recorder.events), recorder.events[index], ()))
+    return ". ".join(one.words for one in remarks_on(HistoryIndex(HEADER, recorder.events), recorder.events[index], ()))
 
 
 @pytest.mark.parametrize("commit_us", [3_000, 5_000_000])
@@ -54,6 +54,6 @@ def test_a_late_claim_of_an_older_epoch_is_no_takeover() -> None:
     recorder = Recorder()
     for node, epoch in ((103, 4), (101, 3), (102, 5)):
         recorder.observe(0, "controller-claimed", node, None, {}, None, {"controller_epoch": epoch})
-    past = Past(Header.of({**HEADER, "controllers": [101, 102, 103]}), recorder.events)
-    assert past.successor(103, 2) is None
-    assert past.successor(103, 3) == recorder.events[2]
+    history_index = HistoryIndex(Header.of({**HEADER, "controllers": [101, 102, 103]}), recorder.events)
+    assert history_index.successor(103, 2) is None
+    assert history_index.successor(103, 3) == recorder.events[2]

@@ -19,7 +19,7 @@ from prompt_toolkit.output import DummyOutput
 from zombie_controller import zombie_run
 
 import fencepost
-from fencepost.harness.results.analysis.past import Past
+from fencepost.harness.results.analysis.history_index import HistoryIndex
 from fencepost.harness.results.analysis.sentences import event_sentence
 from fencepost.harness.results.debugger import terminal
 from fencepost.harness.results.debugger.session import Session
@@ -315,9 +315,9 @@ def test_at_a_terminal(
 
 
 def test_every_observation_has_a_sentence(zombie: StoredRun) -> None:
-    past = Past(zombie.header, zombie.events)
+    history_index = HistoryIndex(zombie.header, zombie.events)
     output = {
-        f: event_sentence(Event(0, 0, "observe", f, node=1, key="orders-0", value={"records": []}), past)
+        f: event_sentence(Event(0, 0, "observe", f, node=1, key="orders-0", value={"records": []}), history_index)
         for f in OBSERVATIONS
     }
     assert [f for f, sentence in output.items() if sentence == f"broker 1: {f.replace('-', ' ')}"] == []

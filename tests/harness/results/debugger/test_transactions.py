@@ -6,7 +6,7 @@ import pytest
 from transactional_run import transactional_run
 
 import fencepost
-from fencepost.harness.results.analysis.past import Past
+from fencepost.harness.results.analysis.history_index import HistoryIndex
 from fencepost.harness.results.analysis.sentences import event_sentence
 from fencepost.harness.results.debugger.session import Session
 from fencepost.harness.results.runs.run import store_run
@@ -38,8 +38,8 @@ def test_the_debugger_shows_an_open_transaction_at_its_coordinator_and_its_parti
 
 def test_the_events_of_transactions_have_sentences():
     history = transactional_run()
-    past = Past(history.header, history.events)
-    text = "\n".join(event_sentence(event, past) for event in history.events)
+    history_index = HistoryIndex(history.header, history.events)
+    text = "\n".join(event_sentence(event, history_index) for event in history.events)
     for words in (
         "process 0 committed the transaction of app (sent p0-0 to orders-0 and p0-1 to orders-1)",
         "process 0 aborted the transaction of app",

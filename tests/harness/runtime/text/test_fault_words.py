@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from fencepost.harness.results.analysis.past import Past
+from fencepost.harness.results.analysis.history_index import HistoryIndex
 from fencepost.harness.results.terminal.replay_output import print_moment
 from fencepost.harness.runtime.text.fault_words import scheduled_fault_words
 from fencepost.harness.simulation.generated_cluster import release_of
@@ -54,7 +54,7 @@ def test_a_fault_of_less_than_a_millisecond() -> None:
     recorder = Recorder()
     recorder.fault(21_000_000, "isolate", 1, {"fault": 0, "nodes": [1], "duration_us": 200})
     recorder.fault(30_000_000, "heal", None, {})
-    words = Past(Header.of({"brokers": [1]}), recorder.events).fault_words(recorder.events[0])
+    words = HistoryIndex(Header.of({"brokers": [1]}), recorder.events).fault_words(recorder.events[0])
     assert words == "broker 1 was cut off from everyone at 21.000 s, for less than 1 ms"
 
 
@@ -63,7 +63,7 @@ def test_a_wrong_placeholder_is_named_with_its_kind(monkeypatch: pytest.MonkeyPa
     recorder = Recorder()
     recorder.fault(1_000, "pause", 1, {"fault": 0, "nodes": [1], "duration_us": 200})
     with pytest.raises(KeyError, match=r"kind pause has the placeholder \{node\}, but .* nodes"):
-        Past(Header.of({"brokers": [1]}), recorder.events).fault_words(recorder.events[0])
+        HistoryIndex(Header.of({"brokers": [1]}), recorder.events).fault_words(recorder.events[0])
 
 
 def test_replay_shows_no_isr_for_a_follower(capsys: pytest.CaptureFixture[str]) -> None:

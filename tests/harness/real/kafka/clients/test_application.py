@@ -23,7 +23,7 @@ from fencepost.harness.real.kafka.connection.failures import RequestFailed
 from fencepost.harness.real.kafka.observation.figures import figures
 from fencepost.harness.real.run.spec import RealRunSpec
 from fencepost.harness.real.run.wall_clock import WallClock, WallRecorder
-from fencepost.harness.results.analysis.past import Past
+from fencepost.harness.results.analysis.history_index import HistoryIndex
 from fencepost.harness.results.report.lanes import partition_lanes
 from fencepost.harness.simulation.spec import RunSpec, config_of
 from fencepost.histories.event import Event
@@ -239,7 +239,7 @@ def _seen(index: int, leader: int, epoch: int, told_by: int, isr: list[int]) -> 
 
 def test_a_leader_that_several_brokers_report_appears_once() -> None:
     events = [_seen(0, 1, 0, 1, [1, 2]), _seen(1, 1, 0, 2, [1, 2]), _seen(2, 2, 1, 2, [2]), _seen(3, 1, 0, 1, [1, 2])]
-    (lane,) = partition_lanes(Past(Header(), [*events, Event(len(events), 5_000_000, "fault", "quiet-end")]))
+    (lane,) = partition_lanes(HistoryIndex(Header(), [*events, Event(len(events), 5_000_000, "fault", "quiet-end")]))
     assert lane["roles"] == [
         [0, 2_000_000, "follows", 0, 2],
         [0, 2_000_000, "leads", 0, 1],

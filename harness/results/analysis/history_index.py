@@ -84,7 +84,7 @@ class Remark(NamedTuple):
     kind: RemarkKind = RemarkKind.OTHER
 
 
-class Past(Timeline):
+class HistoryIndex(Timeline):
     """The timeline of a whole history.
 
     end_us: the time of its last event.
