@@ -12,7 +12,7 @@ from fencepost.harness.advice.assessing.changes import BROKERS
 from fencepost.harness.advice.cluster_files.syntax.positions import position_of
 from fencepost.harness.advice.fixes.order import Precaution, safe_order
 from fencepost.harness.advice.fixes.patch.edits import Edit, Patch
-from fencepost.harness.advice.fixes.patch.wishes import Given, retention_wishes
+from fencepost.harness.advice.fixes.patch.setting_edits import Given, retention_edits
 from fencepost.harness.advice.fixes.proposals import Proposal, proposals_of
 from fencepost.harness.advice.fixes.reassignment import Reassignment, reassignment_of
 from fencepost.harness.advice.wording.sentence import Sentence
@@ -44,7 +44,9 @@ def remedies_of(advice: Advice, given: Given) -> Remedies:
     """Find the places of all proposals. It reads the files again."""
     proposals = proposals_of(advice)
     needed, optional = [one for one in proposals if one.is_needed], [one for one in proposals if not one.is_needed]
-    patch = Patch(needed, given, [wish for one in advice.outlook.findings for wish in retention_wishes(one)])
+    patch = Patch(
+        needed, given, [setting_edit for one in advice.outlook.findings for setting_edit in retention_edits(one)]
+    )
     return Remedies(
         needed=_sentences(needed, patch),
         optional=_sentences(optional, Patch(optional, given)),

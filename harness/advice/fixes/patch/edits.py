@@ -20,7 +20,7 @@ from fencepost.harness.advice.cluster_files.syntax.positions import file_of, pos
 from fencepost.harness.advice.fixes.patch.adding import addition, written
 from fencepost.harness.advice.fixes.patch.document import Document, NotSafe, Splice
 from fencepost.harness.advice.fixes.patch.replacing import replacement, stated_key
-from fencepost.harness.advice.fixes.patch.wishes import Given, Wish, wishes
+from fencepost.harness.advice.fixes.patch.setting_edits import Given, SettingEdit, setting_edits
 from fencepost.harness.advice.fixes.proposals import Proposal
 from fencepost.model.configuration.cluster.precedence import MIN_ISR, TRANSACTIONS_MIN_ISR
 from fencepost.model.configuration.values import whole_number
@@ -58,31 +58,33 @@ class Patch:
     splices: what changes in each file.
     """
 
-    def __init__(self, proposals: Sequence[Proposal], given: Given, others: Sequence[Wish] = ()) -> None:
+    def __init__(self, proposals: Sequence[Proposal], given: Given, others: Sequence[SettingEdit] = ()) -> None:
         self.splices: dict[Document, set[Splice]] = {}
         self._given = given
         self._documents: dict[Path, Document] = {}
-        self._refused: dict[Wish, str] = {}
+        self._refused: dict[SettingEdit, str] = {}
         brokers = max(map(self._brokers_after, proposals), default=0)
-        self._wishes = [list(dict.fromkeys(self._wishes_of(proposal, brokers))) for proposal in proposals]
-        self._wishes.append(list(others))
+        self._setting_edits = [list(dict.fromkeys(self._edits_of(proposal, brokers))) for proposal in proposals]
+        self._setting_edits.append(list(others))
         self._make()
-        if any(wish.name in FACTORS for wish in self._refused):
+        if any(setting_edit.name in FACTORS for setting_edit in self._refused):
             # A higher minimum without the replicas for it would stop the writes.
-            self._wishes = [[_after_replicas(wish) for wish in own] for own in self._wishes]
+            self._setting_edits = [
+                [_after_replicas(setting_edit) for setting_edit in own] for own in self._setting_edits
+            ]
             self._make()
 
     def _make(self) -> None:
         self.splices, self._refused = {}, {}
-        self._final = _strongest(wish for own in self._wishes for wish in own)
-        slots: dict[Slot, list[Wish]] = {}
-        for wish in self._final:
-            if wish.by_hand:
+        self._final = _strongest(setting_edit for own in self._setting_edits for setting_edit in own)
+        slots: dict[Slot, list[SettingEdit]] = {}
+        for setting_edit in self._final:
+            if setting_edit.by_hand:
                 continue
-            if wish.slot is None:
-                self._try([wish])
+            if setting_edit.slot is None:
+                self._try([setting_edit])
             else:
-                slots.setdefault(wish.slot, []).append(wish)
+                slots.setdefault(setting_edit.slot, []).append(setting_edit)
         for together in slots.values():
             self._try(together)
 
@@ -93,21 +95,25 @@ class Patch:
 
     def edits_of(self, place: int) -> list[Edit]:
         """The edits of the proposal with this index."""
-        return list(dict.fromkeys(map(self._edit, self._wishes[place])))
+        return list(dict.fromkeys(map(self._edit, self._setting_edits[place])))
 
     def _brokers_after(self, proposal: Proposal) -> int:
         for change in proposal.changes:
             if change.name == BROKERS:
-                (wish,) = wishes(change, proposal.subject, self._given)
-                if not wish.by_hand and self._try([wish]):
+                (setting_edit,) = setting_edits(change, proposal.subject, self._given)
+                if not setting_edit.by_hand and self._try([setting_edit]):
                     return int(change.value)
         return proposal.subject.spec.shape.brokers
 
-    def _wishes_of(self, proposal: Proposal, brokers: int) -> Iterable[Wish]:
+    def _edits_of(self, proposal: Proposal, brokers: int) -> Iterable[SettingEdit]:
         """With too few brokers, more replicas would keep Kafka from creating topics."""
         for change in proposal.changes:
-            for wish in wishes(change, proposal.subject, self._given):
-                yield replace(wish, by_hand="add the brokers first") if change.brokers_needed > brokers else wish
+            for setting_edit in setting_edits(change, proposal.subject, self._given):
+                yield (
+                    replace(setting_edit, by_hand="add the brokers first")
+                    if change.brokers_needed > brokers
+                    else setting_edit
+                )
 
     def _line_at(self, origin: str) -> tuple[Document, int]:
         position = position_of(origin)
@@ -118,7 +124,7 @@ class Patch:
             self._documents[path] = Document(path)
         return self._documents[path], position.line - 1
 
-    def _try(self, together: Sequence[Wish]) -> bool:
+    def _try(self, together: Sequence[SettingEdit]) -> bool:
         """Make one replacement, or all additions to one slot. Returns whether that is safe."""
         first = together[0]
         try:
@@ -127,7 +133,7 @@ class Patch:
                 assert first.present is not None
                 splice = replacement(document, number, first.present, first.value)
             else:
-                settings = {first.slot.spelled(wish.name): wish.value for wish in together}
+                settings = {first.slot.spelled(setting_edit.name): setting_edit.value for setting_edit in together}
                 splice = addition(document, number, first.slot, settings)
             own = self.splices.setdefault(document, set())
             if any(_clashes(splice, other) for other in own):
@@ -138,34 +144,46 @@ class Patch:
         own.add(splice)
         return True
 
-    def _edit(self, wish: Wish) -> Edit:
-        key, syntax = wish.name, Syntax.LINES
-        if wish.slot is not None:
-            key, syntax = wish.slot.spelled(wish.name), wish.slot.syntax
-        elif wish.present is not None:
+    def _edit(self, setting_edit: SettingEdit) -> Edit:
+        key, syntax = setting_edit.name, Syntax.LINES
+        if setting_edit.slot is not None:
+            key, syntax = setting_edit.slot.spelled(setting_edit.name), setting_edit.slot.syntax
+        elif setting_edit.present is not None:
             with suppress(NotSafe):
-                document, number = self._line_at(wish.origin)
+                document, number = self._line_at(setting_edit.origin)
                 found = stated_key(document.line(number), key)
                 key = found.key if found else key
-        lines = tuple(written(syntax, {key: wish.value}))
-        if wish.slot is None and file_of(wish.origin).endswith((".yaml", ".yml")) and key.isalpha():
-            lines = (f"{key}: {wish.value}",)
-        if key in (BROKERS, CONTROLLERS, ZOOKEEPERS) and wish.present is None:  # no key of the files counts them
-            lines = (f"({wish.value} {key} in all)",)
-        return Edit(key, wish.value, wish.origin, lines, by_hand=wish.by_hand or self._refused.get(wish, ""))
+        lines = tuple(written(syntax, {key: setting_edit.value}))
+        if setting_edit.slot is None and file_of(setting_edit.origin).endswith((".yaml", ".yml")) and key.isalpha():
+            lines = (f"{key}: {setting_edit.value}",)
+        if (
+            key in (BROKERS, CONTROLLERS, ZOOKEEPERS) and setting_edit.present is None
+        ):  # no key of the files counts them
+            lines = (f"({setting_edit.value} {key} in all)",)
+        return Edit(
+            key,
+            setting_edit.value,
+            setting_edit.origin,
+            lines,
+            by_hand=setting_edit.by_hand or self._refused.get(setting_edit, ""),
+        )
 
 
-def _after_replicas(wish: Wish) -> Wish:
-    is_minimum = wish.name in (MIN_ISR, TRANSACTIONS_MIN_ISR)
-    return replace(wish, by_hand=wish.by_hand or "raise the replicas first") if is_minimum else wish
+def _after_replicas(setting_edit: SettingEdit) -> SettingEdit:
+    is_minimum = setting_edit.name in (MIN_ISR, TRANSACTIONS_MIN_ISR)
+    return (
+        replace(setting_edit, by_hand=setting_edit.by_hand or "raise the replicas first")
+        if is_minimum
+        else setting_edit
+    )
 
 
-def _strongest(every: Iterable[Wish]) -> list[Wish]:
+def _strongest(every: Iterable[SettingEdit]) -> list[SettingEdit]:
     """Keep the highest value for each place, because later proposals build on earlier ones."""
-    found: dict[Wish, Wish] = {}
-    for wish in every:
-        place = replace(wish, value="")
-        found[place] = max(wish, found.get(place, wish), key=lambda one: whole_number(one.value) or 0)
+    found: dict[SettingEdit, SettingEdit] = {}
+    for setting_edit in every:
+        place = replace(setting_edit, value="")
+        found[place] = max(setting_edit, found.get(place, setting_edit), key=lambda one: whole_number(one.value) or 0)
     return list(found.values())
 
 

@@ -1,7 +1,7 @@
 """Finds the places in the user's input that one proposed change must reach.
 
 A change such as min.insync.replicas=2 may have to be made in the file of each broker, and in each topic that has its
-own value. Each such place gives a `Wish`. It names the line to replace, or the slot where a new setting can be added,
+own value. Each such place gives a `SettingEdit`. It names the line to replace, or the slot where a new setting can be added,
 or else says what to do by hand, such as a command for a running cluster.
 
 An *origin* is where something was read, such as "compose.yaml line 3".
@@ -56,7 +56,7 @@ class Given:
 
 
 @dataclass(frozen=True, slots=True)
-class Wish:
+class SettingEdit:
     """One value in one place. It has one of `present`, `slot` and `by_hand`."""
 
     name: str
@@ -70,14 +70,16 @@ class Wish:
     by_hand: str = ""
 
 
-def wishes(change: SettingChange, subject: AdviceSubject, given: Given) -> list[Wish]:
+def setting_edits(change: SettingChange, subject: AdviceSubject, given: Given) -> list[SettingEdit]:
     """What the change means for this input. Replicas of existing partitions are left to `reassignment`."""
     if change.name == PLACEMENT:
         return []
     if change.name in PRODUCER_SETTINGS:
         return [_of_producer(change, given)]
     if change.name == ELR:
-        return [Wish("eligible.leader.replicas.version", "1", "", by_hand="use kafka-features upgrade --feature")]
+        return [
+            SettingEdit("eligible.leader.replicas.version", "1", "", by_hand="use kafka-features upgrade --feature")
+        ]
     if not change.is_setting:
         return [_of_size(change, given.description)]
     description = given.description
@@ -95,7 +97,7 @@ def wishes(change: SettingChange, subject: AdviceSubject, given: Given) -> list[
     return [*_of_nodes(change, subject, given), *_of_topics(change, [*topics, *offsets])]
 
 
-def retention_wishes(finding: RetentionRisk) -> Iterator[Wish]:
+def retention_edits(finding: RetentionRisk) -> Iterator[SettingEdit]:
     """Yield the places for the settings that remove a finding."""
     if finding.shortage:
         return
@@ -103,9 +105,9 @@ def retention_wishes(finding: RetentionRisk) -> Iterator[Wish]:
         stated = {item.name: item for item in topic.stated_settings}
         for name, value in finding.settings:
             if topic.other_settings or not (name in stated or topic.slot):
-                yield Wish(name, value, topic.origin, by_hand=f"for {topic.name}, {_ALTER_TOPIC}")
+                yield SettingEdit(name, value, topic.origin, by_hand=f"for {topic.name}, {_ALTER_TOPIC}")
             elif value == "delete" and len(finding.settings) > 1:
-                yield Wish(name, value, topic.origin, by_hand=f"for {topic.name}, once its limits are lifted")
+                yield SettingEdit(name, value, topic.origin, by_hand=f"for {topic.name}, once its limits are lifted")
             else:
                 yield _placed(SettingChange(name, value, ""), stated.get(name), topic.slot, topic.origin)
 
@@ -122,27 +124,29 @@ def _falls_short(value: str, change: SettingChange) -> bool:
     return now > wanted if _is_lowering(change) else now < wanted
 
 
-def _placed(change: SettingChange, present: Property | None, slot: Slot | None, origin: str) -> Wish:
+def _placed(change: SettingChange, present: Property | None, slot: Slot | None, origin: str) -> SettingEdit:
     if present is not None and position_of(present.origin):
-        return Wish(present.name, change.value, present.origin, present=present)
+        return SettingEdit(present.name, change.value, present.origin, present=present)
     if slot is not None:
-        return Wish(change.name, change.value, slot.origin, slot=slot)
-    return Wish(change.name, change.value, origin, by_hand="add it where the other settings are")
+        return SettingEdit(change.name, change.value, slot.origin, slot=slot)
+    return SettingEdit(change.name, change.value, origin, by_hand="add it where the other settings are")
 
 
-def _of_producer(change: SettingChange, given: Given) -> Wish:
+def _of_producer(change: SettingChange, given: Given) -> SettingEdit:
     present, in_flight = given.producer.get(change.name), given.producer.get("max.in.flight.requests.per.connection")
     # The other change is idempotence, with which a producer allows at most 5 requests in flight.
     if change.name != "acks" and in_flight and position_of(in_flight.origin) and int(in_flight.value) > _MOST_IN_FLIGHT:
-        return Wish(change.name, change.value, in_flight.origin, by_hand=f"first lower {in_flight.name} to 5")
+        return SettingEdit(change.name, change.value, in_flight.origin, by_hand=f"first lower {in_flight.name} to 5")
     return _placed(change, present, given.producer_slot, "the producers")
 
 
-def _of_size(change: SettingChange, description: Description) -> Wish:
+def _of_size(change: SettingChange, description: Description) -> SettingEdit:
     """Add nodes. A patch can only add brokers, and only if a file has a count for them (`size`), such as `replicas`."""
     size = next((group.size for group in description.groups if group.size), None)
     if change.name == BROKERS and size is not None:
-        return Wish(size.name, str(int(size.value) + int(change.value) - int(change.before)), size.origin, present=size)
+        return SettingEdit(
+            size.name, str(int(size.value) + int(change.value) - int(change.before)), size.origin, present=size
+        )
     how = {
         BROKERS: "each new broker needs its own id, address and volume",
         CONTROLLERS: "a static quorum cannot grow; a dynamic one does with kafka-metadata-quorum add-controller",
@@ -151,17 +155,17 @@ def _of_size(change: SettingChange, description: Description) -> Wish:
     sites = [site for site in description.sites if (site.is_broker if change.name == BROKERS else site.is_voter)]
     if size := next((site.counted_by for site in sites if site.counted_by), None):
         number = int(size.value) + int(change.value) - int(change.before)
-        return Wish(
+        return SettingEdit(
             size.name, str(number), size.origin, by_hand=how[CONTROLLERS if _is_combined(sites) else change.name]
         )
-    return Wish(change.name, change.value, sites[0].origin if sites else "", by_hand=how[change.name])
+    return SettingEdit(change.name, change.value, sites[0].origin if sites else "", by_hand=how[change.name])
 
 
 def _is_combined(sites: Sequence[Site]) -> bool:
     return all(site.is_broker and site.is_voter for site in sites)
 
 
-def _of_nodes(change: SettingChange, subject: AdviceSubject, given: Given) -> Iterator[Wish]:
+def _of_nodes(change: SettingChange, subject: AdviceSubject, given: Given) -> Iterator[SettingEdit]:
     """Yield the edits of the nodes' files, then what must be done by hand."""
     name = change.name
     default = field_text(server_fields()[name], server_fields()[name].default)
@@ -173,7 +177,7 @@ def _of_nodes(change: SettingChange, subject: AdviceSubject, given: Given) -> It
     yield from _outside_files(change, subject, given)
 
 
-def _outside_files(change: SettingChange, subject: AdviceSubject, given: Given) -> Iterator[Wish]:
+def _outside_files(change: SettingChange, subject: AdviceSubject, given: Given) -> Iterator[SettingEdit]:
     """Yield what no edit reaches: a value from an option or a running cluster, and nodes whose files are not given."""
     name, description = change.name, given.description
     of_files = {item.origin for group in description.groups for item in group.properties}
@@ -187,13 +191,13 @@ def _outside_files(change: SettingChange, subject: AdviceSubject, given: Given) 
     ]
     for item in others:
         if _falls_short(item.value, change):
-            yield Wish(item.name, change.value, item.origin, by_hand=how)
+            yield SettingEdit(item.name, change.value, item.origin, by_hand=how)
     if not description.groups and not others:
-        yield Wish(name, change.value, "", by_hand=how)
+        yield SettingEdit(name, change.value, "", by_hand=how)
     elif description.groups and name == MIN_ISR and config_of(subject.spec).kafka.eligible_leader_replicas_enable:
-        yield Wish(name, change.value, "", by_hand=f"a running cluster keeps its old minimum, so also {how}")
+        yield SettingEdit(name, change.value, "", by_hand=f"a running cluster keeps its old minimum, so also {how}")
     if description.groups and name in _OF_ALL_NODES and _lacks_controllers(description, subject):
-        yield Wish(name, change.value, "", by_hand="set it on the controllers too, whose files are not given")
+        yield SettingEdit(name, change.value, "", by_hand="set it on the controllers too, whose files are not given")
 
 
 def _lacks_controllers(description: Description, subject: AdviceSubject) -> bool:
@@ -201,21 +205,21 @@ def _lacks_controllers(description: Description, subject: AdviceSubject) -> bool
     return subject.spec.mode == "kraft" and set(roles) == {"broker"}
 
 
-def _of_replicas(change: SettingChange, topics: Sequence[DescribedTopic]) -> Iterator[Wish]:
+def _of_replicas(change: SettingChange, topics: Sequence[DescribedTopic]) -> Iterator[SettingEdit]:
     for topic in topics:
         if topic.stated_replicas is not None:
             yield _placed(change, topic.stated_replicas, None, topic.origin)
         elif topic.replicas is not None and not topic.placement:
             how = f"for {topic.name}; reassign it first, because some tools would refuse that or re-create the topic"
-            yield Wish(topic.replicas_key, change.value, topic.origin, by_hand=how)
+            yield SettingEdit(topic.replicas_key, change.value, topic.origin, by_hand=how)
 
 
-def _of_topics(change: SettingChange, topics: Sequence[DescribedTopic]) -> Iterator[Wish]:
+def _of_topics(change: SettingChange, topics: Sequence[DescribedTopic]) -> Iterator[SettingEdit]:
     """A topic's own value overrides that of the brokers. __transaction_state always has its own minimum."""
     name, others = _DYNAMIC.get(change.name, ""), []
     how = _ALTER_TOPIC
     if change.name == TRANSACTIONS_MIN_ISR:
-        yield Wish(MIN_ISR, change.value, "", by_hand=f"for an existing {TRANSACTIONS_TOPIC}, {how}")
+        yield SettingEdit(MIN_ISR, change.value, "", by_hand=f"for an existing {TRANSACTIONS_TOPIC}, {how}")
     for topic in topics:
         if name in topic.modelled and _falls_short(topic.modelled[name], change):
             present = {item.name: item for item in topic.stated_settings}.get(name)
@@ -224,4 +228,6 @@ def _of_topics(change: SettingChange, topics: Sequence[DescribedTopic]) -> Itera
             else:
                 yield _placed(change, present, None, topic.origin)
     if others:
-        yield Wish(name, change.value, others[0].origin, by_hand=f"for {some([one.name for one in others])}, {how}")
+        yield SettingEdit(
+            name, change.value, others[0].origin, by_hand=f"for {some([one.name for one in others])}, {how}"
+        )
