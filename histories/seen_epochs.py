@@ -51,7 +51,7 @@ Adoption = (
 Forgetting = ev.NodeStopped | ev.DiskLost | ev.ReplicaStopped
 
 
-class Seen(NamedTuple):
+class SeenEpoch(NamedTuple):
     """An epoch that a node has adopted.
 
     event: the index of the event that shows it, if one does.
@@ -76,9 +76,9 @@ class SeenEpochs:
     """Follows a history. newest: by node and scope."""
 
     def __init__(self) -> None:
-        self.newest: dict[int, dict[Scope, Seen]] = defaultdict(dict)
+        self.newest: dict[int, dict[Scope, SeenEpoch]] = defaultdict(dict)
 
-    def adopt(self, node: int, scope: Scope, seen: Seen) -> None:
+    def adopt(self, node: int, scope: Scope, seen: SeenEpoch) -> None:
         """Note an epoch, unless the node has a newer one."""
         known = self.newest[node].get(scope)
         if known is None or seen.epoch > known.epoch or seen.topic_id != known.topic_id:
@@ -100,7 +100,7 @@ class SeenEpochs:
         else:
             topic_id = event.topic_id if isinstance(event, ev.ReplicaEvent) else None
             for scope, epoch in adopted_by(event):
-                self.adopt(event.node, scope, Seen(epoch, event.index, topic_id))
+                self.adopt(event.node, scope, SeenEpoch(epoch, event.index, topic_id))
 
 
 def adopted_by(event: Event) -> Iterator[tuple[Scope, int]]:

@@ -9,7 +9,7 @@ from functools import partial
 from typing import Any, NamedTuple, get_args
 
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.seen_epochs import CONTROLLER, Adoption, EpochKind, Forgetting, Scope, Seen, SeenEpochs
+from fencepost.histories.seen_epochs import CONTROLLER, Adoption, EpochKind, Forgetting, Scope, SeenEpoch, SeenEpochs
 from fencepost.model.cluster.message_epochs import AUTHORITIES, ControlRequest, RoleRequest, ended_roles, is_accepted
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.simulation import Simulation
@@ -38,7 +38,7 @@ class _Stale(NamedTuple):
 
     scope: Scope
     epoch: int
-    seen: Seen
+    seen: SeenEpoch
 
 
 class _Delivery(NamedTuple):
@@ -91,7 +91,7 @@ class EpochWitness:
         else:
             callback(response, *context)
 
-    def _adopted(self, node: int) -> dict[Scope, Seen]:
+    def _adopted(self, node: int) -> dict[Scope, SeenEpoch]:
         events: list[Any] = self._simulation.recorder.events
         if len(events) > self._events_read:
             for event in events[self._events_read :]:
@@ -129,7 +129,7 @@ class EpochWitness:
             if is_accepted(response, stale.scope):
                 self._record(delivery, stale, "accepted")
         if type(delivery.message) in _CONTROL and is_accepted(response, CONTROLLER):
-            self._seen.adopt(delivery.node, CONTROLLER, Seen(delivery.message.controller_epoch))
+            self._seen.adopt(delivery.node, CONTROLLER, SeenEpoch(delivery.message.controller_epoch))
 
         if type(delivery.message) in _OF_ROLES and response.error is None:
             self._record_kept_roles(delivery)

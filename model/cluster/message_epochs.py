@@ -3,7 +3,7 @@
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any
 
-from fencepost.histories.seen_epochs import CONTROLLER, QUORUM, EpochKind, Scope, Seen
+from fencepost.histories.seen_epochs import CONTROLLER, QUORUM, EpochKind, Scope, SeenEpoch
 from fencepost.model.protocol import controller, data, errors, raft, zk_controller
 
 #: An epoch of a message: its scope, its value, and the id of the topic if the message has one.
@@ -82,7 +82,7 @@ def is_accepted(response: Any, scope: Scope) -> bool:
 RoleRequest = ControlRequest | raft.VoteRequest | raft.BeginQuorumEpochRequest | raft.EndQuorumEpochRequest
 
 
-def ended_roles(request: RoleRequest, held: Mapping[Scope, Seen]) -> Iterator[Scope]:
+def ended_roles(request: RoleRequest, held: Mapping[Scope, SeenEpoch]) -> Iterator[Scope]:
     """Yield those of a node's roles that the request ends. held: the epochs that the node has adopted."""
     if isinstance(request, zk_controller.StopReplicaRequest):
         for state in request.partitions:

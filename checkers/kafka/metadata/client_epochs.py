@@ -1,6 +1,6 @@
 """Checks fencing in general for the epochs that clients bring: producer epochs and generations.
 
-The checker keeps the newest epoch that each node has `Seen` in each `Scope`, which is a kind of epoch and its subject,
+The checker keeps the newest epoch that each node has `SeenEpoch` in each `Scope`, which is a kind of epoch and its subject,
 such as (producer epoch, "producer 7"). A seen epoch `fences` the older ones, and a write with such an epoch is
 reported.
 
@@ -22,10 +22,10 @@ from fencepost.checkers.kafka.metadata.stale_authority import STALE_AUTHORITY, s
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.header import Header
-from fencepost.histories.seen_epochs import EpochKind, Scope, Seen
+from fencepost.histories.seen_epochs import EpochKind, Scope, SeenEpoch
 
 #: The newest epochs in one replica's log, or in one coordinator's group.
-_Epochs = dict[Scope, Seen]
+_Epochs = dict[Scope, SeenEpoch]
 
 
 class ClientEpochs(BaseChecker):
@@ -61,7 +61,7 @@ class ClientEpochs(BaseChecker):
             scope = _of_producer(kind, producer)
             if event.role == "leader":  # a follower copies what its leader has accepted
                 self._compare(event, known, scope, epoch)
-            known[scope] = Seen(epoch, event.index)
+            known[scope] = SeenEpoch(epoch, event.index)
 
     @handles()
     def _on_rebuilt(self, event: ev.LogOpened | ev.LogTruncate | ev.LogReset) -> None:
@@ -81,7 +81,7 @@ class ClientEpochs(BaseChecker):
         """Note the epoch in a successful response to InitProducerId or EndTxn."""
         if event.error is None and self.state.exchanges.answered.api not in ("add", "verify"):
             producer, producer_epoch = event.producer
-            self._given[event.node][_of_producer(EpochKind.PRODUCER, producer)] = Seen(producer_epoch, event.index)
+            self._given[event.node][_of_producer(EpochKind.PRODUCER, producer)] = SeenEpoch(producer_epoch, event.index)
 
     @handles()
     def _on_transaction_state(self, event: ev.TxnStateWritten) -> None:
@@ -98,7 +98,7 @@ class ClientEpochs(BaseChecker):
 
     @handles()
     def _on_generation(self, event: ev.GroupGeneration) -> None:
-        self._group(event)[EpochKind.GENERATION, event.key] = Seen(event.generation, event.index)
+        self._group(event)[EpochKind.GENERATION, event.key] = SeenEpoch(event.generation, event.index)
 
     @handles()
     def _on_stored(self, event: ev.GroupAssignment | ev.OffsetsAccepted) -> None:

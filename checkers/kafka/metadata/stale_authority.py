@@ -1,7 +1,7 @@
 """Checks fencing in general: whatever a node does, it does not do it for an epoch that it has left behind.
 
 There are two sources of evidence. The simulated network records a `StaleObeyed` when a node acts on a message with an
-old epoch; each is a finding. And each write of a node is compared with the newest epoch that this node has `Seen` in
+old epoch; each is a finding. And each write of a node is compared with the newest epoch that this node has `SeenEpoch` in
 the same `Scope`: a kind of epoch and its subject, such as (leader epoch, "orders-0"). A seen epoch `fences` the older
 ones. `SeenEpochs` learns them from the events in which a node adopts an epoch, or may forget one.
 
@@ -42,7 +42,7 @@ from fencepost.histories.seen_epochs import (
     EpochKind,
     Forgetting,
     Scope,
-    Seen,
+    SeenEpoch,
     SeenEpochs,
     adopted_by,
 )
@@ -81,7 +81,7 @@ class StaleAuthority(BaseChecker):
             f"At {seconds(event.time_us)} node {event.node} {effect} the {event.message} of node {event.from_} with "
             f"{event.kind} {event.message_epoch}{about}, although it had seen {event.kind} {event.seen_epoch}",
             event,
-            Seen(event.seen_epoch, event.seen_in).events,
+            SeenEpoch(event.seen_epoch, event.seen_in).events,
             details=Details(nodes=() if event.from_ is None else (event.from_,)),
         )
 
@@ -133,7 +133,7 @@ class StaleAuthority(BaseChecker):
             self.report(STALE_AUTHORITY, stale_change(event, scope, epoch, seen), event, seen.events)
 
 
-def stale_change(event: ev.Observation, scope: Scope, epoch: int, seen: Seen) -> str:
+def stale_change(event: ev.Observation, scope: Scope, epoch: int, seen: SeenEpoch) -> str:
     """Return the message for a change of state in an older epoch than the node has seen."""
     kind, subject = scope
     about = f" of {subject}" if subject else ""

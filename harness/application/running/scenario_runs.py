@@ -41,7 +41,7 @@ NOT_APPLICABLE, NOT_RUN = "not-applicable", "not-run"
 _ALL_APIS = {api for scenario in SCENARIOS.values() if scenario.requires for api in scenario.requires.apis}
 
 
-class Seen(NamedTuple):
+class RunProfile(NamedTuple):
     """What a run has shown of the application. The default is for one whose worker was lost.
 
     apis: the requests that it sent.
@@ -60,14 +60,14 @@ class Seen(NamedTuple):
     quoted_notes: Sequence[str] = ()
 
 
-def _seen_in(result: SeedOutcome | None) -> Seen:
-    return Seen() if result is None else Seen(*result.extra.get("seen", ()))
+def _seen_in(result: SeedOutcome | None) -> RunProfile:
+    return RunProfile() if result is None else RunProfile(*result.extra.get("seen", ()))
 
 
 def reported(run: Run, result: ApplicationResult, seconds: float) -> SeedOutcome:
     """Return the outcome of a run with its whole result, so that it can be printed in full."""
     outcome, profile = outcome_of(run, result), profile_of(result)
-    seen = Seen(
+    seen = RunProfile(
         sorted(profile.apis),
         len(profile.groups),
         profile.has_spare_broker,
@@ -113,7 +113,7 @@ class ScheduleOutcome:
         return cls(run.name, reported(run, watched.result, watched.seconds), run, is_reference=True)
 
     @property
-    def seen(self) -> Seen:
+    def seen(self) -> RunProfile:
         return _seen_in(self.result)
 
     @property
