@@ -12,7 +12,7 @@ from fencepost.harness.application.cluster.waiting import State
 from fencepost.harness.application.cluster.watch import Status
 from fencepost.harness.application.deployment.course import Course
 from fencepost.harness.application.deployment.feeds import Feed
-from fencepost.harness.application.deployment.unusual import NO_FIELDS, UNPARSABLE
+from fencepost.harness.application.deployment.input_mutations import NO_FIELDS, UNPARSABLE
 from fencepost.harness.application.effects.expected import ServiceInput
 from fencepost.harness.application.processes.cluster_server import ClusterServer
 from fencepost.harness.runtime.progress_listener import ProgressListener

@@ -10,8 +10,8 @@ import threading
 
 from fencepost.harness.application.cluster.topic_access import Writer
 from fencepost.harness.application.deployment.description import Deployment
+from fencepost.harness.application.deployment.input_mutations import InputMutation, enlarged
 from fencepost.harness.application.deployment.run_records import UnusualRecord
-from fencepost.harness.application.deployment.unusual import Unusual, enlarged
 from fencepost.harness.application.processes.cluster_server import ClusterServer
 from fencepost.harness.wire.codec.batches import ClientRecord
 
@@ -35,7 +35,7 @@ class UnusualWriter(Writer):
         super().__init__(server, is_over)
         self._deployment = deployment
         self.written: UnusualRecord | None = None
-        self.due: tuple[Unusual, str] | None = None
+        self.due: tuple[InputMutation, str] | None = None
 
     def _write_share(self, topic: str, index: int, records: list[ClientRecord]) -> None:
         kind = self.due[0] if self.due is not None and self.due[1] == topic else None
@@ -49,7 +49,9 @@ class UnusualWriter(Writer):
         else:
             super()._write_share(topic, index, records)
 
-    def _with_unusual(self, kind: Unusual, topic: str, index: int, records: list[ClientRecord]) -> list[ClientRecord]:
+    def _with_unusual(
+        self, kind: InputMutation, topic: str, index: int, records: list[ClientRecord]
+    ) -> list[ClientRecord]:
         """Return what to write in place of these records; nothing if they do not lend themselves to this kind."""
         expected = self._deployment.expected
         place = (len(records) - 1) // 2

@@ -11,9 +11,9 @@ from enum import StrEnum
 from typing import Any, NamedTuple
 
 from fencepost.harness.application.deployment.description import Deployment
+from fencepost.harness.application.deployment.input_mutations import InputMutation
 from fencepost.harness.application.deployment.planned_faults import faults_from_json, faults_to_json
 from fencepost.harness.application.deployment.scenarios import PlannedFault
-from fencepost.harness.application.deployment.unusual import Unusual
 
 #: A service that fails for ever is a stall, which ends the run long before so many restarts.
 _RESTARTS = 10_000
@@ -82,7 +82,7 @@ class Script(NamedTuple):
     steps: Sequence[ScriptStep] = ()
     service: str = ""
     restart: Restart = Restart.NEVER
-    unusual: Unusual | None = None
+    unusual: InputMutation | None = None
     topic: str = ""
     dead_letters: str = ""
     keepers: Sequence[str] = ()
@@ -115,7 +115,7 @@ def script_to_json(script: Script) -> Sequence[Any]:
     return [*data, script.dead_letters, *script.keepers] if script.dead_letters else data
 
 
-def script_from_json(data: Sequence[Any], kinds: Mapping[str, Unusual]) -> Script:
+def script_from_json(data: Sequence[Any], kinds: Mapping[str, InputMutation]) -> Script:
     """Return a script that JSON has turned into lists. Raises KeyError, TypeError or ValueError for other data."""
     steps, service, restart, unusual, topic, *aside = data
     read = [

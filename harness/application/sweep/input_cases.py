@@ -10,7 +10,7 @@ from fencepost.harness.application.cluster.fed_input import ID_STEP, fed_record
 from fencepost.harness.application.cluster.scripted_services import fixed_amount_us, stretch_of
 from fencepost.harness.application.deployment.course import Course
 from fencepost.harness.application.deployment.feeds import Feed
-from fencepost.harness.application.deployment.unusual import NO_FIELDS, UNPARSABLE, Unusual
+from fencepost.harness.application.deployment.input_mutations import NO_FIELDS, UNPARSABLE, InputMutation
 from fencepost.harness.application.running.plan import Run
 from fencepost.harness.application.sweep import scripts
 from fencepost.harness.application.sweep.cases import Area, Likelihood, Proof, Row, SweepCase, in_manual
@@ -109,7 +109,7 @@ class InputCase:
     cases: yields its cases for a service and a feed.
     """
 
-    unusual: Unusual
+    unusual: InputMutation
     what: str
     written: str
     right: str
@@ -147,14 +147,14 @@ INPUTS = (
         area=Area.BAD_RECORD,
     ),
     InputCase(
-        Unusual("tombstone", partial(_changed, value=None)),
+        InputMutation("tombstone", partial(_changed, value=None)),
         what="has a record without a value",
         written="A record without a value",
         right=_ANY_OUTPUT,
         area=Area.BAD_RECORD,
     ),
     InputCase(
-        Unusual("empty", partial(_changed, value=b"")),
+        InputMutation("empty", partial(_changed, value=b"")),
         what="has a value of no bytes",
         written="A value of no bytes",
         right=_ANY_OUTPUT,
@@ -168,7 +168,7 @@ INPUTS = (
         area=Area.BAD_RECORD,
     ),
     InputCase(
-        Unusual("no-key", partial(_changed, key=None)),
+        InputMutation("no-key", partial(_changed, key=None)),
         what="has a record without a key",
         written="A record without a key, unless the topic is compacted",
         right=_ANY_OUTPUT,
@@ -177,7 +177,7 @@ INPUTS = (
         lacks_key=True,
     ),
     InputCase(
-        Unusual("no-headers", partial(_changed, headers=())),
+        InputMutation("no-headers", partial(_changed, headers=())),
         what="has a record without headers",
         written="A record without headers, if the feed writes some",
         right=_ANY_OUTPUT,
@@ -185,7 +185,7 @@ INPUTS = (
         may_count=True,
     ),
     InputCase(
-        Unusual("large", fills_limit=True, waits_for_work=True),
+        InputMutation("large", fills_limit=True, waits_for_work=True),
         what="has a record near the size limit",
         written="A value of 95 % of `max.message.bytes`, up to 16 MiB. A JSON object gets the field `padding`.",
         right="As for `too-large`",
@@ -193,7 +193,7 @@ INPUTS = (
         may_count=True,
     ),
     InputCase(
-        Unusual("repeated", is_repeated=True),
+        InputMutation("repeated", is_repeated=True),
         what="has one record twice",
         written="One record twice",
         right="One output or two",
@@ -201,14 +201,14 @@ INPUTS = (
         may_count=True,
     ),
     InputCase(
-        Unusual("aborted", aborted_bytes=0),
+        InputMutation("aborted", aborted_bytes=0),
         what="has a record of an aborted transaction",
         written="A record in a transaction that is aborted",
         right="No output",
         area=Area.INPUT,
     ),
     InputCase(
-        Unusual("aborted-large", aborted_bytes=3 << 20, waits_for_work=True),
+        InputMutation("aborted-large", aborted_bytes=3 << 20, waits_for_work=True),
         what="has an aborted transaction that fills several fetches",
         written="An aborted transaction of 3 MiB, so that several fetches of the usual size return no record",
         right="No output, and the later records are read",
@@ -217,14 +217,14 @@ INPUTS = (
         part_of="aborted",
     ),
     InputCase(
-        Unusual("transactional", in_transactions=True),
+        InputMutation("transactional", in_transactions=True),
         what="has its records in transactions",
         written="All records in committed transactions, so offsets have gaps and each partition ends with a marker",
         right="The usual output",
         area=Area.INPUT,
     ),
     InputCase(
-        Unusual("transactional", in_transactions=True),
+        InputMutation("transactional", in_transactions=True),
         what="has its records in transactions, and the service is restarted",
         written="The same, with a restart. That catches code that computes its next offset by counting records",
         right="The usual output",
@@ -234,7 +234,7 @@ INPUTS = (
         cases=_before_restart,
     ),
     InputCase(
-        Unusual("flood"),
+        InputMutation("flood"),
         what=f"gets {_FLOOD_RECORDS:,} records at once",
         written="1,000 records at once, unless the amount of input is fixed",
         right="The usual output",
@@ -243,7 +243,7 @@ INPUTS = (
         cases=_flood,
     ),
     InputCase(
-        Unusual("new-partition"),
+        InputMutation("new-partition"),
         what="gets a new partition",
         written="Records in an added partition, at once or after the service has noticed it",
         right="It is read within 10 minutes, from its start",

@@ -24,9 +24,9 @@ from fencepost.harness.application.cluster.topic_access import new_record
 from fencepost.harness.application.deployment.building import describe
 from fencepost.harness.application.deployment.course import Course
 from fencepost.harness.application.deployment.description import Service
+from fencepost.harness.application.deployment.input_mutations import without_fields
 from fencepost.harness.application.deployment.scenarios import SCENARIOS
 from fencepost.harness.application.deployment.script import script_from_json, script_to_json
-from fencepost.harness.application.deployment.unusual import without_fields
 from fencepost.harness.application.results.client_bugs import BUG_IDS
 from fencepost.harness.application.running import real_time
 from fencepost.harness.application.running.plan import Plan

@@ -11,7 +11,7 @@ from fencepost.harness.wire.payloads import framing
 
 
 @dataclass(frozen=True, slots=True)
-class Unusual:
+class InputMutation:
     """What happens to one record of a feed.
 
     name: its value for `--never`, and in a stored script.
@@ -44,8 +44,8 @@ def _unparsable(record: ClientRecord) -> ClientRecord:
     return record._replace(value=GARBAGE)
 
 
-NO_FIELDS = Unusual("no-fields", without_fields)
-UNPARSABLE = Unusual("unparsable", _unparsable)
+NO_FIELDS = InputMutation("no-fields", without_fields)
+UNPARSABLE = InputMutation("unparsable", _unparsable)
 
 
 def enlarged(record: ClientRecord, size_bytes: int) -> ClientRecord:
