@@ -17,7 +17,7 @@ from fencepost.checkers.core.claims import APPLICATION, Claim, ClaimId, ClaimKin
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.observations import ABORTED_ON_PURPOSE, NEVER, acknowledged_records
 from fencepost.checkers.core.rule import KRAFT
-from fencepost.checkers.kafka.application.facts import Facts
+from fencepost.checkers.kafka.application.header import ApplicationHeader
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAIL, OK, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
@@ -63,7 +63,7 @@ def audit(header: Header, events: ByKind, claims: Claims) -> None:
             if number:
                 claims[ClaimId(kind)].count(Count.ACKNOWLEDGED, number)
     elif header.client is None:  # a user's program, and not the test of a client library
-        _audit_application(Facts.of(header), events, claims)
+        _audit_application(ApplicationHeader.of(header), events, claims)
     for claim in claims.values():
         acknowledged, accounted = claim.counts[Count.ACKNOWLEDGED], sum(claim.counts[what] for what in _ACCOUNTED)
         if acknowledged != accounted and not claim.gaps:
@@ -72,7 +72,7 @@ def audit(header: Header, events: ByKind, claims: Claims) -> None:
             claim.leave_open(Gap(GapKind.UNSETTLED, words))
 
 
-def _audit_application(facts: Facts, events: ByKind, claims: Claims) -> None:
+def _audit_application(facts: ApplicationHeader, events: ByKind, claims: Claims) -> None:
     """Retries make the exact number a matter for the checker. It must have found some write, if there was any."""
     has_written = any(
         event.type == OK and event.client_id != facts.own_client and facts.first_event <= event.index < facts.last_event

@@ -8,7 +8,7 @@ requested fault claims that it was injected. A claim that no checker settles mak
 
 from fencepost.checkers.core.claims import APPLICATION, ClaimId, ClaimKind
 from fencepost.checkers.core.rule import ENSEMBLE, ZK
-from fencepost.checkers.kafka.application.facts import Facts
+from fencepost.checkers.kafka.application.header import ApplicationHeader
 from fencepost.checkers.kafka.client_library.facts import ClientFacts
 from fencepost.checkers.kafka.run.requested_faults import claims_about_faults
 from fencepost.histories.header import RELAYED_KAFKA, Header
@@ -86,7 +86,7 @@ def _of_program(header: Header) -> list[ClaimId]:
         return [ClaimId(ClaimKind.CLIENT_LIBRARY, role) for role in dict.fromkeys(ClientFacts.of(header).roles)]
     if header.application is None:
         return []
-    facts = Facts.of(header)
+    facts = ApplicationHeader.of(header)
     claims = [ClaimId(ClaimKind.ACKNOWLEDGED_RECORDS, APPLICATION), ClaimId(ClaimKind.RECOVERY, APPLICATION)]
     claims += [ClaimId(ClaimKind.PIPELINE, ":".join(pipeline)) for pipeline in facts.pipelines]
     if facts.has_verify:

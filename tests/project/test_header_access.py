@@ -6,7 +6,7 @@ from typing import get_args
 
 from locations import ROOT
 
-from fencepost.checkers.kafka.application.facts import Facts
+from fencepost.checkers.kafka.application.header import ApplicationHeader
 from fencepost.harness.simulation.spec import RunSpec, config_of
 from fencepost.histories.header import Header, TimingName
 from fencepost.model.configuration.known import modelled_fields, old_consumer_fields, zookeeper_fields
@@ -36,8 +36,10 @@ def test_no_field_of_the_header_is_read_by_its_key() -> None:
 
 
 def test_the_facts_of_an_application_are_stored_and_read_again() -> None:
-    facts = Facts(own_client="own", ended_us=5, environment_gap="busy", verified=0, output_ids=[], fed=["in"])
+    facts = ApplicationHeader(
+        own_client="own", ended_us=5, environment_gap="busy", verified=0, output_ids=[], fed=["in"]
+    )
     header = Header(application=facts.to_data())
-    assert Facts.of(header) == facts
+    assert ApplicationHeader.of(header) == facts
     assert (header.application["doubt"], "last_event" in header.application) == ("busy", False)
     assert [name for name in header.lacking() if name.startswith("application.")] == []

@@ -8,7 +8,7 @@ from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
 from fencepost.checkers.core.rule import Rule
-from fencepost.checkers.kafka.application.facts import Facts
+from fencepost.checkers.kafka.application.header import ApplicationHeader
 from fencepost.checkers.kafka.guarantees.damage import Blame, Damage, Party
 
 
@@ -56,7 +56,7 @@ class Suspect(NamedTuple):
         )
 
 
-def bug_behind(facts: Facts, rule: Rule, damage: Damage, subjects: Sequence[str]) -> Suspect | None:
+def bug_behind(facts: ApplicationHeader, rule: Rule, damage: Damage, subjects: Sequence[str]) -> Suspect | None:
     """Return the suspect of a run that explains a finding about these groups or topics, or None."""
     suspects = (Suspect(*fields) for fields in facts.suspects)
     return next((one for one in suspects if one.explains(rule, damage, subjects)), None)

@@ -19,7 +19,7 @@ from typing import NamedTuple
 from fencepost.checkers.core.observations import NEVER, weak_settings
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.kafka.application.effects import FoundEffects, Severity
-from fencepost.checkers.kafka.application.facts import Facts
+from fencepost.checkers.kafka.application.header import ApplicationHeader
 from fencepost.checkers.kafka.application.process_ends import ProcessEnds
 from fencepost.checkers.kafka.application.share_outcomes import SharedPartition
 from fencepost.checkers.kafka.guarantees.traffic import (
@@ -111,7 +111,7 @@ class ApplicationReader(Reader):
 
     def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
-        self.facts = Facts.of(header)
+        self.facts = ApplicationHeader.of(header)
         self.effects = FoundEffects.from_data(self.facts.effects or {})
         self.has_tokens_as_ids = False
         self.partitions: dict[str, Partition] = {}

@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 from fencepost.checkers.core.details import Details
 from fencepost.checkers.kafka.application import rules as application_rules
-from fencepost.checkers.kafka.application.facts import Pipeline
+from fencepost.checkers.kafka.application.header import Pipeline
 from fencepost.checkers.kafka.application.pipelines.account import Account
 from fencepost.checkers.kafka.application.pipelines.findings import findings_in
 from fencepost.checkers.kafka.application.pipelines.sides import Sides

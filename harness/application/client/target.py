@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
-from fencepost.checkers.kafka.application.facts import Facts
+from fencepost.checkers.kafka.application.header import ApplicationHeader
 from fencepost.checkers.kafka.client_library.facts import (
     GROUPS,
     TRANSACTION_TIMEOUT_MS,
@@ -74,7 +74,7 @@ class RoleTarget:
     @property
     def hosts(self) -> list[int]:
         """The node of a case's first instance."""
-        return list(Facts.of(self.watched.run.header).hosts[:1])
+        return list(ApplicationHeader.of(self.watched.run.header).hosts[:1])
 
     @property
     def work_point(self) -> str:

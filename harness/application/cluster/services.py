@@ -14,7 +14,7 @@ from collections.abc import Callable, Sequence
 
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.notes import Note, NoteKind
-from fencepost.checkers.kafka.application.facts import LONGEST_LEASE_US
+from fencepost.checkers.kafka.application.header import LONGEST_LEASE_US
 from fencepost.harness.application.cluster.dead_members import DeadMembers
 from fencepost.harness.application.cluster.feeder import Feeder, least_us
 from fencepost.harness.application.cluster.readiness import Readiness

@@ -5,7 +5,7 @@ records of the feeder, the supervisors and the script, what the user's commands 
 (its gaps). In the fields' comments, "it" is the application.
 
 The checkers see only the history. So at the end, `final_header` copies what they need from the course into the
-history's header, as `Facts`.
+history's header, as `ApplicationHeader`.
 """
 
 import math
@@ -18,7 +18,7 @@ from typing import NamedTuple
 
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.observations import NEVER
-from fencepost.checkers.kafka.application.facts import Facts
+from fencepost.checkers.kafka.application.header import ApplicationHeader
 from fencepost.checkers.kafka.application.pipelines.sides import IDS
 from fencepost.checkers.suite.requested import with_claims
 from fencepost.harness.application.deployment.description import Deployment, Expectations
@@ -205,14 +205,14 @@ class Course:
             self.gaps.append(Gap(GapKind.COMMAND_FAILED, failure))
 
 
-def running_facts(execution: WireExecution, course: Course, healed_us: list[int]) -> Facts:
+def running_facts(execution: WireExecution, course: Course, healed_us: list[int]) -> ApplicationHeader:
     """Return what the checkers can be told while the application runs.
 
     healed_us: the times at which the user ended all faults. It is not copied, so the caller can add later ones.
     """
     contents = execution.wire_spec.contents or ContentSpec()
     in_outboxes = held_inputs(course.observed, course.effects) if course.observed and course.effects else []
-    return Facts(
+    return ApplicationHeader(
         pipelines=[pipeline.sides for pipeline in course.expected.pipelines],
         dead_letters={name: list(topics) for name, topics in course.expected.dead_letters.items()} or None,
         owners={str(each): one.name for one in course.deployment.services for each in one.pipelines} or None,
@@ -249,7 +249,7 @@ def final_header(execution: WireExecution, course: Course, gaps: Iterable[Gap]) 
     return with_claims(header)
 
 
-def _final_facts(execution: WireExecution, course: Course, gaps: Iterable[Gap]) -> Facts:
+def _final_facts(execution: WireExecution, course: Course, gaps: Iterable[Gap]) -> ApplicationHeader:
     contents, kinds = execution.wire_spec.contents or ContentSpec(), {gap.message: gap.kind.value for gap in gaps}
     healed_us = [one.time_us for one in execution.inputs if one.kind in (Kind.END_FAULTS, Kind.FINISH)]
     script = course.script

@@ -5,7 +5,7 @@ A third shows whether the keys of its new feeds can repeat.
 
 from dataclasses import replace
 
-from fencepost.checkers.kafka.application.facts import Facts
+from fencepost.checkers.kafka.application.header import ApplicationHeader
 from fencepost.harness.application.deployment.building import with_service
 from fencepost.harness.application.deployment.description import Deployment, Expectations
 from fencepost.harness.application.deployment.feeds import Feed
@@ -41,7 +41,7 @@ def find_effects(plan: Plan, seen: Discovery, seed: int, sample: Feed, watch: Pr
             output += errors
     # The user's own checks may go by the key.
     if not (failures or declared.pipelines or declared.verify) and with_repeating_key(sample) != sample:
-        compacted = Facts.of(first.run.header).compacted
+        compacted = ApplicationHeader.of(first.run.header).compacted
         topics = [topic for topic in new_feeds if topic not in compacted]
         if topics and _takes_repeating_keys(plan, run._replace(effects=effects), topics, watch):
             seen = replace(seen, with_repeated_keys=topics)

@@ -17,7 +17,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, NamedTuple, Protocol
 
-from fencepost.checkers.kafka.application.facts import instance_name
+from fencepost.checkers.kafka.application.header import instance_name
 from fencepost.harness.application.processes.call_sites import CallSite
 from fencepost.harness.application.processes.cluster_server import ClusterServer
 from fencepost.harness.application.processes.command import ENTRY, Command, placeholders_in

@@ -1,7 +1,7 @@
 """Finds the services and the instances that a run has not tested, because no request is known to be theirs."""
 
 from fencepost.checkers.core.gaps import Gap, GapKind
-from fencepost.checkers.kafka.application.facts import instance_name
+from fencepost.checkers.kafka.application.header import instance_name
 from fencepost.harness.application.deployment.course import Course
 from fencepost.harness.application.deployment.description import Service
 from fencepost.harness.wire.execution import WireExecution

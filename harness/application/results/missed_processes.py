@@ -12,7 +12,7 @@ found none is like one that was skipped: the run counts if another fault had an 
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from fencepost.checkers.kafka.application.facts import instance_name
+from fencepost.checkers.kafka.application.header import instance_name
 from fencepost.checkers.kafka.run.requested_faults import injected_faults
 from fencepost.harness.application.deployment.course import Course
 from fencepost.harness.application.deployment.scenarios import SCENARIOS

@@ -12,7 +12,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from fencepost.checkers.kafka.application.facts import Facts
+from fencepost.checkers.kafka.application.header import ApplicationHeader
 from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.wire.broker.census import has_fetch_sessions
 from fencepost.harness.wire.dependency_calls import POINTS
@@ -88,7 +88,7 @@ class Profile:
 
 def profile_of(result: ApplicationResult) -> Profile:
     """Read the profile from a run's history."""
-    facts, events = Facts.of(result.run.header), result.events
+    facts, events = ApplicationHeader.of(result.run.header), result.events
     requests = [
         event
         for event in events[facts.first_event : facts.last_event]

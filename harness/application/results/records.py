@@ -10,7 +10,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from itertools import chain
 
-from fencepost.checkers.kafka.application.facts import Facts
+from fencepost.checkers.kafka.application.header import ApplicationHeader
 from fencepost.checkers.kafka.application.pipelines.baseline import by_key
 from fencepost.checkers.kafka.application.pipelines.sides import IDS
 from fencepost.checkers.kafka.application.rules import KEY_ORDER
@@ -54,7 +54,7 @@ def disagreement(course: Course, one: Outputs, other: Outputs) -> str | None:
                 f"two runs without faults wrote different records to {topic}, so there is no baseline; take times "
                 f"and random values out of the output, or use {flags.expect('each')} or {flags.VERIFY}"
             )
-        is_ordered = not is_final and not Facts(allow=course.expected.allow).allows(KEY_ORDER, topic)
+        is_ordered = not is_final and not ApplicationHeader(allow=course.expected.allow).allows(KEY_ORDER, topic)
         # Records without a key may come in any order.
         if is_ordered and {**by_key(records), None: []} != {**by_key(others), None: []}:
             return (

@@ -7,7 +7,7 @@ from typing import Any
 
 from fencepost.checkers.core.observations import NEVER
 from fencepost.checkers.core.story import Act, StoryStep
-from fencepost.checkers.kafka.application.facts import instance_name
+from fencepost.checkers.kafka.application.header import instance_name
 from fencepost.harness.application.deployment.course import Course
 from fencepost.harness.application.processes.call_sites import CallSite
 from fencepost.harness.application.processes.probe.call_sites import SEEK, THREAD_END

@@ -15,7 +15,7 @@ from fencepost.checkers.core.claims import Claim, ClaimKind
 from fencepost.checkers.core.conclusion import Conclusion
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.series import OF_SCENARIOS, Series, is_accepted, is_by_chance
-from fencepost.checkers.kafka.application.facts import Facts
+from fencepost.checkers.kafka.application.header import ApplicationHeader
 from fencepost.harness.application.deployment.scenarios import GROUPS, SCENARIOS, TRANSACTIONS, Schedule
 from fencepost.harness.application.results.profile import profile_of
 from fencepost.harness.application.results.verdict import ApplicationResult, data_without_records
@@ -71,7 +71,7 @@ def reported(run: Run, result: ApplicationResult, seconds: float) -> SeedOutcome
         sorted(profile.apis),
         len(profile.groups),
         profile.has_spare_broker,
-        not Facts.of(result.run.header).was_stopped,
+        not ApplicationHeader.of(result.run.header).was_stopped,
         has_only_missed(run.name, result),
         result.is_interrupted,
         result.quoted_notes(),

@@ -12,7 +12,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
-from fencepost.checkers.kafka.application.facts import Facts
+from fencepost.checkers.kafka.application.header import ApplicationHeader
 from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.histories.event import Event
 from fencepost.histories.vocabulary import Injected
@@ -52,7 +52,7 @@ def with_fewer_instances(
 
     The steps of the others are gone, so each fault gets the time at which it began, and the node that its step chose.
     """
-    hosts = Facts.of(result.run.header).hosts  # the node id of each instance
+    hosts = ApplicationHeader.of(result.run.header).hosts  # the node id of each instance
     from_us = result.data["application"]["faults_from_us"]  # `at_us` counts from here
     # Old node id -> new one, or None if the instance is removed.
     new_ids: dict[int | None, int | None] = dict.fromkeys(hosts)

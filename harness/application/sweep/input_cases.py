@@ -5,7 +5,7 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any
 
-from fencepost.checkers.kafka.application.facts import Facts
+from fencepost.checkers.kafka.application.header import ApplicationHeader
 from fencepost.harness.application.cluster.fed_input import ID_STEP, fed_record
 from fencepost.harness.application.cluster.scripted_services import fixed_amount_us, stretch_of
 from fencepost.harness.application.deployment.course import Course
@@ -40,7 +40,7 @@ def _changed(record: ClientRecord, **parts: Any) -> ClientRecord:
 
 def _among_usual_input(declared: "InputCase", target: SweptService, feed: Feed) -> Iterator[SweepCase]:
     unusual = declared.unusual
-    if declared.lacks_key and feed.topic in Facts.of(target.watched.run.header).compacted:
+    if declared.lacks_key and feed.topic in ApplicationHeader.of(target.watched.run.header).compacted:
         return
     records = (fed_record(feed, ID_STEP + number, 0) for number in range(_SAMPLES))
     if unusual.damage is not None and all(unusual.damage(record) == record for record in records):

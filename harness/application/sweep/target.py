@@ -11,7 +11,7 @@ from itertools import pairwise
 from statistics import median_low
 from typing import NamedTuple
 
-from fencepost.checkers.kafka.application.facts import Facts
+from fencepost.checkers.kafka.application.header import ApplicationHeader
 from fencepost.harness.application.deployment.description import Deployment, Service
 from fencepost.harness.application.deployment.scenarios import PlannedFault
 from fencepost.harness.application.deployment.script import Restart, Script, ScriptStep
@@ -148,7 +148,7 @@ class SweptService:
 
     def hosts(self, instances: int = 1) -> list[int]:
         """Return the nodes of its instances in a run that has at least so many."""
-        first = Facts.of(self.watched.run.header).hosts[0]
+        first = ApplicationHeader.of(self.watched.run.header).hosts[0]
         return [first + one for one in self.deployment.with_instances(instances, self.name).numbers_of(self.name)]
 
     def run(self, steps: Sequence[ScriptStep], faults: Sequence[PlannedFault] = (), instances: int = 1) -> Run:

@@ -18,7 +18,7 @@ from typing import Any
 
 import click
 
-from fencepost.checkers.kafka.application.facts import Facts
+from fencepost.checkers.kafka.application.header import ApplicationHeader
 from fencepost.harness.application.results import summary
 from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.application.running.plan import Plan
@@ -183,7 +183,7 @@ def _debug(plan: Plan, time: VirtualTime, command: StoredCommand, time_us: int) 
     except LeftDebugger:
         return EXIT_VALID
     if not time.observed.has_debugged:
-        ended = seconds(Facts.of(result.run.header).ended_us or 0)
+        ended = seconds(ApplicationHeader.of(result.run.header).ended_us or 0)
         raise InputError(f"--at: none of the application's own code ran after {seconds(time_us)}; it ended at {ended}")
     _show(Screen(), result)
     return EXIT_VALID

@@ -1,6 +1,6 @@
 """Compares a real run with the range of what the model did under the same faults.
 
-`fencepost conform` simulates the real run with several seeds, and reduces each run to its `Facts`: how often each
+`fencepost conform` simulates the real run with several seeds, and reduces each run to its `ObservedBehaviour`: how often each
 operation got each answer, and what came `After` each fault. A role is that of the controller or of a leader. Its
 *succession* is the sequence of its holders, such as (faulted, A, faulted): the leader is killed, another broker leads,
 and the first one returns. Real servers are only polled, so each role has a set of possible successions.
@@ -23,7 +23,7 @@ from dataclasses import dataclass, field
 from itertools import chain
 
 from fencepost.checkers.core.findings import INVALID, UNKNOWN, VALID
-from fencepost.harness.real.conform.facts import POLLING_DELAY_US, After, Facts, Succession, answer_of
+from fencepost.harness.real.conform.facts import POLLING_DELAY_US, After, ObservedBehaviour, Succession, answer_of
 from fencepost.harness.real.conform.real_run import REPEATED, RealRun, downtimes
 from fencepost.histories.durations import rough_duration, seconds
 from fencepost.histories.event import INVOKE, OK, Event
@@ -72,8 +72,8 @@ class ModelComparison:
         return VALID if self.agreed[ERRORS] and self.seeds >= MIN_SEEDS else UNKNOWN
 
 
-def compare(real: RealRun, found: Facts, simulated: Sequence[Facts]) -> ModelComparison:
-    """Compare the real run's facts (`found`) with the model's, one `Facts` for each seed."""
+def compare(real: RealRun, found: ObservedBehaviour, simulated: Sequence[ObservedBehaviour]) -> ModelComparison:
+    """Compare the real run's facts (`found`) with the model's, one `ObservedBehaviour` for each seed."""
     comparison = ModelComparison(len(simulated), POLLING_DELAY_US + _slowest_answer_us(real))
     if len(simulated) < MIN_SEEDS:
         comparison.not_compared.append(f"{MIN_SEEDS} seeds are needed, but only {len(simulated)} completed")
@@ -89,7 +89,11 @@ def compare(real: RealRun, found: Facts, simulated: Sequence[Facts]) -> ModelCom
 
 
 def _compare_answers(
-    comparison: ModelComparison, real: RealRun, found: Facts, simulated: Sequence[Facts], operation: str
+    comparison: ModelComparison,
+    real: RealRun,
+    found: ObservedBehaviour,
+    simulated: Sequence[ObservedBehaviour],
+    operation: str,
 ) -> None:
     here: Counter[str] = found.answers.get(operation, Counter())
     there = [one.answers.get(operation, Counter()) for one in simulated]

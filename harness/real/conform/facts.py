@@ -50,7 +50,7 @@ class After:
 
 
 @dataclass(slots=True)
-class Facts:
+class ObservedBehaviour:
     """What a run shows from outside, so that a real and a simulated one can be compared.
 
     answers: operation -> error or `ok` -> count.
@@ -61,7 +61,7 @@ class Facts:
     after: list[After]
 
 
-def facts(events: Sequence[Event], faults: Sequence[ev.Injected]) -> Facts:
+def facts(events: Sequence[Event], faults: Sequence[ev.Injected]) -> ObservedBehaviour:
     """Return the facts of a whole history.
 
     faults: the events of the faults to follow, in order.
@@ -70,7 +70,7 @@ def facts(events: Sequence[Event], faults: Sequence[ev.Injected]) -> Facts:
     heal_us = next(event.time_us for event in events if event.f == "heal")
     ends_us = [*(event.time_us for event in faults[1:]), heal_us]
     after = [_after(event, end_us, roles, asked) for event, end_us in zip(faults, ends_us, strict=False)]
-    return Facts(_answers(events), after)
+    return ObservedBehaviour(_answers(events), after)
 
 
 # --- answers ----------------------------------------------------------------------------------------------------------

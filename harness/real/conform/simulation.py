@@ -1,13 +1,13 @@
 """Runs the model on the spec of a real run, with several seeds, in several processes.
 
 `fencepost conform` asks whether the simulated Kafka (the model) could have done what real servers did. The spec has the
-real run's cluster, operations and faults; the seed varies the latencies. Each simulation is reduced to its `Facts`: the
+real run's cluster, operations and faults; the seed varies the latencies. Each simulation is reduced to its `ObservedBehaviour`: the
 clients' errors, and the leaders and recovery times after each fault. The caller compares the real run's with those.
 """
 
 from dataclasses import replace
 
-from fencepost.harness.real.conform.facts import Facts, facts
+from fencepost.harness.real.conform.facts import ObservedBehaviour, facts
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.runtime.workers import Workers
@@ -16,7 +16,7 @@ from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.vocabulary import Injected
 
 
-def simulate(spec: RunSpec, seeds: int, jobs: int, watch: ProgressListener) -> list[Facts]:
+def simulate(spec: RunSpec, seeds: int, jobs: int, watch: ProgressListener) -> list[ObservedBehaviour]:
     """Return the facts of each seed. Seeds with which the model crashed are left out."""
     watch.begin("playing", "seeds", seeds)
     with Workers(simulate_seed, jobs) as workers:
@@ -27,7 +27,7 @@ def simulate(spec: RunSpec, seeds: int, jobs: int, watch: ProgressListener) -> l
     return [one for one in found if one is not None]
 
 
-def simulate_seed(spec: RunSpec) -> Facts:
+def simulate_seed(spec: RunSpec) -> ObservedBehaviour:
     """Run the model once. The facts have an entry for every fault of the spec, even a skipped one."""
     with infrequent_gc():
         execution = Execution(spec)

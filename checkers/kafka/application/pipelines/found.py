@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 
 from fencepost.checkers.kafka.application.effects import FoundPipeline
-from fencepost.checkers.kafka.application.facts import Pipeline
+from fencepost.checkers.kafka.application.header import Pipeline
 from fencepost.checkers.kafka.application.pipelines.account import Account
 from fencepost.checkers.kafka.application.pipelines.sides import Sides, stored_in
 from fencepost.checkers.kafka.application.progress import ApplicationProgress

@@ -3,7 +3,7 @@
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 
-from fencepost.checkers.kafka.application.facts import Pipeline
+from fencepost.checkers.kafka.application.header import Pipeline
 from fencepost.checkers.kafka.application.requests import ApplicationReader
 from fencepost.checkers.kafka.guarantees.traffic import Stored
 from fencepost.histories import flags

@@ -6,7 +6,7 @@ remark is a sentence that is printed beside a step.
 
 from collections.abc import Iterator
 
-from fencepost.checkers.kafka.application.facts import Facts
+from fencepost.checkers.kafka.application.header import ApplicationHeader
 from fencepost.harness.results.analysis.history_index import CONTEXT, HistoryIndex, Remark
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INFO, OK, Event
@@ -51,7 +51,7 @@ def _output_before(history_index: HistoryIndex, commit: ev.AppCommit, fetch: ev.
     """Say how much output the committing instance had had acknowledged since the record was first delivered."""
     sinks = {
         sink
-        for inputs, outputs in Facts.of(history_index.header).pipelines
+        for inputs, outputs in ApplicationHeader.of(history_index.header).pipelines
         for sink in outputs.split(",")
         if topic_of(fetch.key) in inputs.split(",")
     }

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from fencepost.harness.real.conform.comparison import ERRORS, MIN_SEEDS, RECOVERIES, ROLES, ModelComparison, compare
-from fencepost.harness.real.conform.facts import Facts, answer_of, facts
+from fencepost.harness.real.conform.facts import ObservedBehaviour, answer_of, facts
 from fencepost.harness.real.conform.real_run import STARTED_US, RealRun, downtimes, read_real_run
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.event import FAIL, FAULT, INFO, INVOKE, OK
@@ -79,7 +79,7 @@ def _fake_run(
     return fake
 
 
-def _facts(fake: FakeRun) -> Facts:
+def _facts(fake: FakeRun) -> ObservedBehaviour:
     run = fake.run()
     return facts(run.events, run.faults)
 

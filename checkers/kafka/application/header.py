@@ -49,7 +49,7 @@ class Pipeline(NamedTuple):
 
 
 @dataclass(frozen=True, slots=True)
-class Facts:
+class ApplicationHeader:
     """Ids, keys and values are keyed hashes, as in `app-records`.
 
     pipelines: [inputs, outputs]; each is topics with commas, or "" for `input_ids` or `output_ids`.
