@@ -24,7 +24,7 @@ from fencepost.harness.runtime.text.words import joined
 from fencepost.harness.search.branching.counts import BranchCounts
 from fencepost.harness.search.journal import Journal
 from fencepost.harness.search.outcome import ReasonKind, SeedOutcome
-from fencepost.harness.search.subject import About, AnnouncedFailure, Case, Keeping, Round
+from fencepost.harness.search.subject import AnnouncedFailure, Case, Keeping, Round, SystemInfo
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.errors import FencepostError
 from fencepost.histories.plurals import count
@@ -44,7 +44,7 @@ class SystemUnderTest(ABC):
 
     @property
     @abstractmethod
-    def about(self) -> About:
+    def about(self) -> SystemInfo:
         """Its name, its cluster and its faults."""
 
     @abstractmethod
@@ -89,11 +89,11 @@ class Simulation(SystemUnderTest):
     spec: RunSpec
 
     @property
-    def about(self) -> About:
+    def about(self) -> SystemInfo:
         spec = self.spec
         draw_from = spec.draw_from if spec.faults is None else None
         overtime_s = 0 if spec.flaws is None else _ATTRIBUTION_S
-        return About(spec.mode, spec.mode, spec.bugs, draw_from, is_exact=True, overtime_s=overtime_s)
+        return SystemInfo(spec.mode, spec.mode, spec.bugs, draw_from, is_exact=True, overtime_s=overtime_s)
 
     def identity(self) -> object:
         return {name: value for name, value in self.spec.to_data().items() if name != "seed"}

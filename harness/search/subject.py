@@ -79,7 +79,7 @@ class Round(NamedTuple):
         return cls(title, cases, len(cases), is_limited)
 
 
-class About(NamedTuple):
+class SystemInfo(NamedTuple):
     """What a campaign must know of its subject.
 
     name: that of its files, and of its JUnit cases.

@@ -27,7 +27,7 @@ from fencepost.harness.results.terminal.screen import Screen
 from fencepost.harness.search import subject as subjects
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign
-from fencepost.harness.search.subject import About, Keeping, Round
+from fencepost.harness.search.subject import Keeping, Round, SystemInfo
 from fencepost.histories.plurals import count
 
 #: The sweep gets this part of a time limit, and random runs the rest.
@@ -49,7 +49,7 @@ class SweepingSubject(ApplicationSubject):
     _done: dict[str, SeedOutcome] = field(default_factory=dict, init=False)
 
     @property
-    def about(self) -> About:
+    def about(self) -> SystemInfo:
         unlimited = 1 if self.is_limited else len(self.cases)
         return super().about._replace(overtime_s=self.plan.longest_s * (1 + unlimited))
 

@@ -31,7 +31,7 @@ from fencepost.harness.runtime.pool import ending_cleanly
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import CampaignConfig, SystemUnderTest
-from fencepost.harness.search.subject import About, Case, Keeping
+from fencepost.harness.search.subject import Case, Keeping, SystemInfo
 from fencepost.histories.errors import InputError
 from fencepost.histories.fault_traits import Trait, kinds_with
 from fencepost.model.kernel.randomness import Stream
@@ -64,10 +64,10 @@ class ApplicationSubject(SystemUnderTest):
     schedules: Sequence[Schedule] = ()
 
     @property
-    def about(self) -> About:
+    def about(self) -> SystemInfo:
         plan, cluster = self.plan, self.plan.deployment.cluster
         draw_from = None if self.schedules else plan.draw_from
-        return About(plan.name, cluster.mode, cluster.bugs, draw_from, plan.is_exact, overtime_s=plan.longest_s)
+        return SystemInfo(plan.name, cluster.mode, cluster.bugs, draw_from, plan.is_exact, overtime_s=plan.longest_s)
 
     @cached_property
     def _fingerprint(self) -> Fingerprint:

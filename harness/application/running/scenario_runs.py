@@ -34,7 +34,7 @@ from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressLis
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign
 from fencepost.harness.search.shrinking.reduced import Reduced
-from fencepost.harness.search.subject import About, Case, Keeping, Round
+from fencepost.harness.search.subject import Case, Keeping, Round, SystemInfo
 from fencepost.histories.errors import InputError
 
 NOT_APPLICABLE, NOT_RUN = "not-applicable", "not-run"
@@ -176,7 +176,7 @@ class ScenarioSubject(ApplicationSubject):
         return planned
 
     @property
-    def about(self) -> About:
+    def about(self) -> SystemInfo:
         return super().about._replace(has_summary=False, has_journal=len(self.planned) > 1)
 
     def identity(self) -> str:

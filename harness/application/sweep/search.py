@@ -20,7 +20,7 @@ from fencepost.harness.application.sweep.planner import SweepPlanner
 from fencepost.harness.search import subject
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign
-from fencepost.harness.search.subject import About, AnnouncedFailure, Round
+from fencepost.harness.search.subject import AnnouncedFailure, Round, SystemInfo
 from fencepost.histories.errors import InputError
 from fencepost.histories.suggestions import did_you_mean
 
@@ -43,7 +43,7 @@ class Sweep(ApplicationSubject):
     _cut_off_s: float = field(default=math.inf, init=False)
 
     @property
-    def about(self) -> About:
+    def about(self) -> SystemInfo:
         return super().about._replace(name="sweep", draw_from=None, has_summary=False, cuts_runs_off=True)
 
     def identity(self) -> str:

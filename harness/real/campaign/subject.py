@@ -15,7 +15,7 @@ from fencepost.harness.results.runs.program_files import digest_of
 from fencepost.harness.runtime.pool import ending_cleanly
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import CampaignConfig, SystemUnderTest
-from fencepost.harness.search.subject import About, Case, Keeping
+from fencepost.harness.search.subject import Case, Keeping, SystemInfo
 
 
 @dataclass
@@ -33,10 +33,10 @@ class RealSubject(SystemUnderTest):
     class_paths: Sequence[str]
 
     @property
-    def about(self) -> About:
+    def about(self) -> SystemInfo:
         request = self.job.request
         draw_from = request.selection if request.faults is None else None
-        return About("real-kafka", self.mode, (), draw_from, overtime_s=self.job.limit_s)
+        return SystemInfo("real-kafka", self.mode, (), draw_from, overtime_s=self.job.limit_s)
 
     def identity(self) -> str:
         """Return a hash that tells this campaign from others when one is resumed."""

@@ -10,13 +10,13 @@ import pytest
 from fencepost.harness.runtime import pool
 from fencepost.harness.search.campaign import run_campaign
 from fencepost.harness.search.results import Campaign, CampaignConfig, SystemUnderTest
-from fencepost.harness.search.subject import About, Case, Round
+from fencepost.harness.search.subject import Case, Round, SystemInfo
 
 
 class Named(SystemUnderTest):
     """Each text has the cases of one round. A case does what its name begins with."""
 
-    about = About("named", "kraft", has_summary=False)
+    about = SystemInfo("named", "kraft", has_summary=False)
     is_edited = False
 
     def __init__(self, *rounds: str) -> None:

@@ -11,7 +11,7 @@ from fencepost.harness.runtime.pool import NotYet, TaskResult
 from fencepost.harness.search.campaign import run_campaign
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign, CampaignConfig, SystemUnderTest
-from fencepost.harness.search.subject import About, AnnouncedFailure, Case, Round
+from fencepost.harness.search.subject import AnnouncedFailure, Case, Round, SystemInfo
 
 
 @dataclass
@@ -23,7 +23,7 @@ class Scripted(SystemUnderTest):
 
     runs: dict[str, list[str]]
     alone: list[str] = field(default_factory=list)
-    about = About("scripted", "kraft", has_summary=False)
+    about = SystemInfo("scripted", "kraft", has_summary=False)
     is_remote = False
     deaths = 0
 
