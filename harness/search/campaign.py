@@ -28,7 +28,7 @@ from fencepost.harness.search.branching.rarity import Guidance, Rarity
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.overdue import overdue_outcome
 from fencepost.harness.search.results import TIME_IS_UP, UNLIMITED, Campaign, CampaignConfig
-from fencepost.harness.search.subject import Case, Keeping, Round
+from fencepost.harness.search.subject import Case, Round, StorePolicy
 from fencepost.harness.search.summary import options, store_campaign
 from fencepost.harness.search.suspects import Suspects
 from fencepost.histories.errors import FencepostError, StoreError
@@ -51,7 +51,7 @@ class Task(NamedTuple):
 
     case: Case
     number: int
-    keeping: Keeping
+    store_policy: StorePolicy
 
 
 def available_cpus() -> int:
@@ -120,7 +120,7 @@ class _Search:
                 self._resumed_from = campaign.journal.earlier()
             elif not self._about.is_exact:  # an older pass must not replace a failure when this campaign is resumed
                 journals.delete(*campaign.journal.earlier())
-        self._earlier = journals.Earlier(self._resumed_from, config.keeping)
+        self._earlier = journals.Earlier(self._resumed_from, config.store_policy)
         self.early: dict[int, SeedOutcome] = {}
         #: By number, the cases that are running.
         self._begun: dict[int, Case] = {}
@@ -173,7 +173,7 @@ class _Search:
         self._crowded.discard(number)
         if outcome is None:
             return
-        is_open = outcome.verdict == "unknown" and not self._config.keeping.sets_aside(outcome)
+        is_open = outcome.verdict == "unknown" and not self._config.store_policy.sets_aside(outcome)
         if is_open and self._about.cuts_runs_off and self._is_late():
             self.campaign.stopped = TIME_IS_UP
         self._take(case, outcome)
@@ -191,7 +191,7 @@ class _Search:
                 self._take(case, outcome)
                 continue
             self._begun[outcome.seed] = case
-            yield Task(case, outcome.seed, self._config.keeping)
+            yield Task(case, outcome.seed, self._config.store_policy)
             while self._begun:
                 yield NotYet()
 
@@ -247,7 +247,11 @@ class _Search:
                 if failure := self._earlier.unconfirmed.pop(case.name, None):
                     self._suspects.resume(number, failure)
                 is_seed = case.perform is None
-                yield (config, number, self._rarity.guidance(number)) if is_seed else Task(case, number, config.keeping)
+                yield (
+                    (config, number, self._rarity.guidance(number))
+                    if is_seed
+                    else Task(case, number, config.store_policy)
+                )
 
     def _is_late(self) -> bool:
         """Whether the time is up. It begins with the first call, so one case runs however short the limit is."""
@@ -278,7 +282,7 @@ class _Search:
             store_runs(config, outcome)
         elif case.perform is not None and config.is_remote and config.stores(outcome) and not outcome.run_directory:
             # Such a case sends no run. It uses remote workers only if its runs repeat exactly, so run it again here.
-            again = case.perform(config.keeping._replace(is_remote=False))
+            again = case.perform(config.store_policy._replace(is_remote=False))
             outcome.run_directory, outcome.unstored = again.run_directory, again.unstored
         self.early[outcome.seed] = outcome
         if (most := self._most_failures) and campaign.is_found(outcome):
@@ -349,9 +353,9 @@ def run_seed(item: Item) -> SeedOutcome:
 
 def run_case(task: Task) -> SeedOutcome:
     """Like `run_seed`, for a case of another subject."""
-    (name, perform), number, keeping = task
+    (name, perform), number, store_policy = task
     assert perform is not None
-    return replace(_guarded(number, lambda: perform(keeping)), seed=number, case=name)
+    return replace(_guarded(number, lambda: perform(store_policy)), seed=number, case=name)
 
 
 def _guarded(number: int, perform: Callable[[], SeedOutcome]) -> SeedOutcome:

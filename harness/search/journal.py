@@ -22,7 +22,7 @@ from typing import IO, Any
 from fencepost.checkers.core.gaps import GapKind
 from fencepost.harness.results.runs.fingerprint import code_version
 from fencepost.harness.search.outcome import SeedOutcome
-from fencepost.harness.search.subject import Keeping
+from fencepost.harness.search.subject import StorePolicy
 
 SUFFIX = ".journal"
 #: The key in `SeedOutcome.extra` of the violations that were seen, but not confirmed.
@@ -86,14 +86,14 @@ class Earlier:
     unconfirmed: those that must run again, and cannot simply pass then.
     """
 
-    def __init__(self, paths: Sequence[Path], keeping: Keeping) -> None:
+    def __init__(self, paths: Sequence[Path], store_policy: StorePolicy) -> None:
         self._paths = paths
         self.named: dict[str, SeedOutcome] = {}
         self.unconfirmed: dict[str | None, SeedOutcome] = {}
         for path in paths:
             # Seeds come last, and may be millions.
             for outcome in takewhile(lambda one: one.case, read_journal(path)):
-                if _is_complete(outcome) and (outcome.verdict != "unknown" or keeping.sets_aside(outcome)):
+                if _is_complete(outcome) and (outcome.verdict != "unknown" or store_policy.sets_aside(outcome)):
                     self.named[outcome.name] = outcome
                 elif UNCONFIRMED in outcome.extra:
                     self.unconfirmed[outcome.name] = outcome

@@ -24,7 +24,7 @@ from fencepost.harness.runtime.text.words import joined
 from fencepost.harness.search.branching.counts import BranchCounts
 from fencepost.harness.search.journal import Journal
 from fencepost.harness.search.outcome import ReasonKind, SeedOutcome
-from fencepost.harness.search.subject import AnnouncedFailure, Case, Keeping, Round, SystemInfo
+from fencepost.harness.search.subject import AnnouncedFailure, Case, Round, StorePolicy, SystemInfo
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.errors import FencepostError
 from fencepost.histories.plurals import count
@@ -157,18 +157,18 @@ class CampaignConfig:
         return self.subject.about.name
 
     @property
-    def keeping(self) -> Keeping:
+    def store_policy(self) -> StorePolicy:
         """Which runs are stored, and which are set aside."""
         by_chance = OF_SCENARIOS if self.subject.about.draw_from is None else OF_GENERATED_FAULTS
-        return Keeping(self.keep == "all", by_chance, self.is_remote)
+        return StorePolicy(self.keep == "all", by_chance, self.is_remote)
 
     def stores(self, outcome: SeedOutcome) -> bool:
         """Whether the run with this outcome is stored."""
-        return self.keeping.stores(outcome)
+        return self.store_policy.stores(outcome)
 
     def sets_aside(self, outcome: SeedOutcome) -> bool:
         """Whether a run does not count, because chance kept it from testing anything."""
-        return self.keeping.sets_aside(outcome)
+        return self.store_policy.sets_aside(outcome)
 
 
 class Campaign:
@@ -223,7 +223,7 @@ class Campaign:
         self.expected_losses = Counter[str]()
         self.branches = BranchCounts()
         self.refusals = Counter[str]()
-        self.series = Series(config.keeping.by_chance)
+        self.series = Series(config.store_policy.by_chance)
         self._unstored = Counter[str]()
         self._kinds = Counter[object]()
         self._hasher = hashlib.sha256()

@@ -18,7 +18,7 @@ from fencepost.checkers.core.series import is_by_chance
 from fencepost.harness.search.outcome import SeedOutcome
 
 
-class Keeping(NamedTuple):
+class StorePolicy(NamedTuple):
     """Which runs go into the store.
 
     keeps_all: also those that pass.
@@ -47,7 +47,7 @@ class Case(NamedTuple):
     """
 
     name: str | None = None
-    perform: Callable[[Keeping], SeedOutcome] | None = None
+    perform: Callable[[StorePolicy], SeedOutcome] | None = None
 
 
 class AnnouncedFailure(NamedTuple):

@@ -27,7 +27,7 @@ from fencepost.harness.results.terminal.screen import Screen
 from fencepost.harness.search import subject as subjects
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign
-from fencepost.harness.search.subject import Keeping, Round, SystemInfo
+from fencepost.harness.search.subject import Round, StorePolicy, SystemInfo
 from fencepost.histories.plurals import count
 
 #: The sweep gets this part of a time limit, and random runs the rest.
@@ -75,8 +75,8 @@ class SweepingSubject(ApplicationSubject):
         )
 
 
-def _run_case(plan: Plan, case: SweepCase, delay_s: float, keeping: Keeping) -> SeedOutcome:
-    outcome = run_in_worker(plan, case.run, keeping, delay_s=delay_s)
+def _run_case(plan: Plan, case: SweepCase, delay_s: float, store_policy: StorePolicy) -> SeedOutcome:
+    outcome = run_in_worker(plan, case.run, store_policy, delay_s=delay_s)
     # If the only gap is that the request never came, say so. The campaign tolerates NOT_TRIGGERED.
     if outcome.gaps and all(gap.kind.reported == GapKind.FAULT_MISSED for gap in outcome.gaps):
         kind = GapKind.FAULT_MISSED if case.is_required else GapKind.NOT_TRIGGERED

@@ -31,7 +31,7 @@ from fencepost.harness.runtime.pool import ending_cleanly
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import CampaignConfig, SystemUnderTest
-from fencepost.harness.search.subject import Case, Keeping, SystemInfo
+from fencepost.harness.search.subject import Case, StorePolicy, SystemInfo
 from fencepost.histories.errors import InputError
 from fencepost.histories.fault_traits import Trait, kinds_with
 from fencepost.model.kernel.randomness import Stream
@@ -141,7 +141,9 @@ def with_faults_of(outcome: SeedOutcome, run: Run) -> Run:
     return run._replace(faults=faults_from_json(json.loads(outcome.faults or "[]")))
 
 
-def run_in_worker(plan: Plan, run: Run, keeping: Keeping, *, delay_s: float = 0, may_miss: bool = False) -> SeedOutcome:
+def run_in_worker(
+    plan: Plan, run: Run, store_policy: StorePolicy, *, delay_s: float = 0, may_miss: bool = False
+) -> SeedOutcome:
     """Perform, check and store a run. Raises InputError.
 
     may_miss: the run is set aside if its scenario does not happen.
@@ -157,7 +159,7 @@ def run_in_worker(plan: Plan, run: Run, keeping: Keeping, *, delay_s: float = 0,
         outcome.extra |= {"repeated_for_load": was_late}
         if may_miss and has_only_missed(run.name, result):
             outcome.gaps = [NOT_TRIGGERED]
-        if keeping.stores(outcome) and not keeping.is_remote:
+        if store_policy.stores(outcome) and not store_policy.is_remote:
             plan.store(result, run.name)
     outcome.run_directory, outcome.unstored = result.data["run_directory"], result.data["unstored"]
     return replace(outcome, wall_seconds=time.monotonic() - began_s, cpu_seconds=time.process_time() - cpu_s)

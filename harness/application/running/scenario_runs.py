@@ -34,7 +34,7 @@ from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressLis
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign
 from fencepost.harness.search.shrinking.reduced import Reduced
-from fencepost.harness.search.subject import Case, Keeping, Round, SystemInfo
+from fencepost.harness.search.subject import Case, Round, StorePolicy, SystemInfo
 from fencepost.histories.errors import InputError
 
 NOT_APPLICABLE, NOT_RUN = "not-applicable", "not-run"
@@ -282,7 +282,13 @@ class ScenarioSubject(ApplicationSubject):
 
 
 def _perform(
-    plan: Plan, run: Run, title: str, progress: AbstractContextManager[ProgressListener], _: Keeping, *, delay_s: float
+    plan: Plan,
+    run: Run,
+    title: str,
+    progress: AbstractContextManager[ProgressListener],
+    _: StorePolicy,
+    *,
+    delay_s: float,
 ) -> SeedOutcome:
     time.sleep(delay_s)
     began_s = time.monotonic()

@@ -26,7 +26,7 @@ from fencepost.harness.application.sweep.steps import ServiceStep, steps_in
 from fencepost.harness.runtime.pool import ending_cleanly, report
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS
 from fencepost.harness.search.outcome import SeedOutcome
-from fencepost.harness.search.subject import Keeping
+from fencepost.harness.search.subject import StorePolicy
 from fencepost.harness.search.suspects import unconfirmed
 
 
@@ -107,13 +107,13 @@ class Cell:
         return list(map(ServiceStep._make, self._extra.get("steps", ())))
 
 
-def run_case(plan: Plan, case: SweepCase, keeping: Keeping) -> SeedOutcome:
+def run_case(plan: Plan, case: SweepCase, store_policy: StorePolicy) -> SeedOutcome:
     """Perform and check the runs of a case, and return the outcome of the worst. Raises InputError."""
     began_s = time.monotonic()
     cpu_s = time.process_time()
     outcomes = []
     for variant in (case, *case.other_errors):
-        outcomes.append(outcome := _run_with_one_error(plan, variant, keeping))
+        outcomes.append(outcome := _run_with_one_error(plan, variant, store_policy))
         cell = Cell(case, outcome)
         if not (cell.has_only_exited or (case.needs_each_error and cell.state in (State.PASSED, State.ACCEPTED))):
             break
@@ -130,7 +130,7 @@ def run_case(plan: Plan, case: SweepCase, keeping: Keeping) -> SeedOutcome:
     return worst
 
 
-def _run_with_one_error(plan: Plan, case: SweepCase, keeping: Keeping) -> SeedOutcome:
+def _run_with_one_error(plan: Plan, case: SweepCase, store_policy: StorePolicy) -> SeedOutcome:
     plan = replace(plan, on_unconfirmed=lambda failure: report(_outcome_of(case, case.run, failure)))
     with ending_cleanly():
         result = plan.run(run := case.run, NO_PROGRESS, case.area)
@@ -140,7 +140,7 @@ def _run_with_one_error(plan: Plan, case: SweepCase, keeping: Keeping) -> SeedOu
             result = plan.run(run := case.fallback or run, NO_PROGRESS, case.area)
         if missed := _why_missed(case, result):
             result = result.with_gap(missed)
-        if keeping.keeps_all or result.verdict != "valid":
+        if store_policy.keeps_all or result.verdict != "valid":
             plan.store(result, f"sweep-{case.cell}")
     outcome = _outcome_of(case, run, result)
     outcome.extra["repeated_for_load"] = was_late

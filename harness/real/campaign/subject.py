@@ -15,7 +15,7 @@ from fencepost.harness.results.runs.program_files import digest_of
 from fencepost.harness.runtime.pool import ending_cleanly
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import CampaignConfig, SystemUnderTest
-from fencepost.harness.search.subject import Case, Keeping, SystemInfo
+from fencepost.harness.search.subject import Case, StorePolicy, SystemInfo
 
 
 @dataclass
@@ -57,7 +57,7 @@ class RealSubject(SystemUnderTest):
         return Case(None, partial(_run, self.job_of(seed)))
 
 
-def _run(job: RealJob, keeping: Keeping) -> SeedOutcome:
-    stored = (INVALID, UNKNOWN, VALID) if keeping.keeps_all else (INVALID, UNKNOWN)
+def _run(job: RealJob, store_policy: StorePolicy) -> SeedOutcome:
+    stored = (INVALID, UNKNOWN, VALID) if store_policy.keeps_all else (INVALID, UNKNOWN)
     with ending_cleanly():
         return perform(job._replace(stored_verdicts=stored))

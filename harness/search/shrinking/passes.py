@@ -186,7 +186,7 @@ def drop_generated_settings(shrinker: Shrinker) -> None:
     spec = shrinker.spec
     generated = [name for name, source in spec.sources.items() if source == GENERATED]
 
-    def keeping(names: Sequence[str]) -> dict[str, Any]:
+    def store_policy(names: Sequence[str]) -> dict[str, Any]:
         return {
             field: {
                 name: value for name, value in getattr(spec, field).items() if name in names or name not in generated
@@ -194,7 +194,7 @@ def drop_generated_settings(shrinker: Shrinker) -> None:
             for field in ("properties", "consumer_properties", "producer_properties", "zookeeper_properties", "sources")
         }
 
-    minimise(generated, lambda lists: shrinker.first_accepted(map(keeping, lists)))
+    minimise(generated, lambda lists: shrinker.first_accepted(map(store_policy, lists)))
 
 
 def drop_faults(shrinker: Shrinker) -> None:

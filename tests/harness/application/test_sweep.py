@@ -47,7 +47,7 @@ from fencepost.harness.cli.commands import application, campaign_output
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign
-from fencepost.harness.search.subject import Keeping
+from fencepost.harness.search.subject import StorePolicy
 from fencepost.nemesis.core.faults import Fault, Trigger
 
 pytest.importorskip("aiokafka")
@@ -90,7 +90,7 @@ class Planned:
         self.restart = self.run(self.cases["instance/restart"])
 
     def run(self, case: SweepCase) -> Cell:
-        return Cell(case, run_case(self.plan, case, Keeping()))
+        return Cell(case, run_case(self.plan, case, StorePolicy()))
 
 
 @pytest.fixture(scope="module")
