@@ -54,7 +54,7 @@ class Moment(NamedTuple):
 
 
 @dataclass(frozen=True, slots=True)
-class Scene:
+class HandoverContext:
     """What a run did around a handover.
 
     handover_us: when the successor took over.
@@ -67,7 +67,7 @@ class Scene:
     moments: Sequence[Moment]
 
 
-def _moment(context: Context, scene: Scene, moments: Sequence[Moment]) -> Moment:
+def _moment(context: Context, around: HandoverContext, moments: Sequence[Moment]) -> Moment:
     """Choose a point, then one of its occurrences. The group's own messages and infrequent points are preferred."""
     by_point: dict[str, list[Moment]] = {}
     for moment in moments:
@@ -77,12 +77,12 @@ def _moment(context: Context, scene: Scene, moments: Sequence[Moment]) -> Moment
         weight = 6 if point.removeprefix(SENT) in context.group.messages else 1
         weighted.append((same, weight * 3 if len(same) <= _MOST_IF_SPECIAL else weight))
     occurrences = context.rng.weighted(weighted)
-    chosen: Moment = context.rng.weighted([(one, 3 if one.node in scene.nodes else 1) for one in occurrences])
+    chosen: Moment = context.rng.weighted([(one, 3 if one.node in around.nodes else 1) for one in occurrences])
     return chosen
 
 
-def _trigger(context: Context, scene: Scene, moment: Moment) -> Trigger:
-    earlier_us = [one.time_us + 1 for one in scene.moments if one[1:] == moment[1:] and one.time_us < moment.time_us]
+def _trigger(context: Context, around: HandoverContext, moment: Moment) -> Trigger:
+    earlier_us = [one.time_us + 1 for one in around.moments if one[1:] == moment[1:] and one.time_us < moment.time_us]
     return Trigger(
         moment.point,
         from_us=max(context.at_us, moment.time_us - SLACK_US, *earlier_us),
@@ -99,11 +99,11 @@ def _until_replaced_us(context: Context) -> int:
     return context.rng.between(context.timeout_us * 9 // 8, context.timeout_us * 5 // 2)
 
 
-def _hit(context: Context, scene: Scene) -> list[Fault]:
+def _hit(context: Context, around: HandoverContext) -> list[Fault]:
     """At one moment, hit a node that takes part in it, or in the handover."""
-    rng, moment = context.rng, _moment(context, scene, scene.moments)
-    trigger = _trigger(context, scene, moment)
-    targets = [(HERE, 6), (_node(rng.choice(scene.nodes)), 2), (leader_or_follower(context), 1)]
+    rng, moment = context.rng, _moment(context, around, around.moments)
+    trigger = _trigger(context, around, moment)
+    targets = [(HERE, 6), (_node(rng.choice(around.nodes)), 2), (leader_or_follower(context), 1)]
     if moment.peer is not None:
         targets.append((PEER, 3))
         if rng.chance(1, 3):
@@ -116,10 +116,10 @@ def _hit(context: Context, scene: Scene) -> list[Fault]:
     return [fault_of(context, name, trigger, rng.weighted(targets), duration_us)]
 
 
-def _hit_several(context: Context, scene: Scene) -> list[Fault]:
+def _hit_several(context: Context, around: HandoverContext) -> list[Fault]:
     """At one moment, crash several nodes, so that only what they have made durable is left."""
-    moment, name = _moment(context, scene, scene.moments), kind_with(context, (CRASH,))
-    trigger, faults = _trigger(context, scene, moment), list[Fault]()
+    moment, name = _moment(context, around, around.moments), kind_with(context, (CRASH,))
+    trigger, faults = _trigger(context, around, moment), list[Fault]()
     targets = [HERE, context.group.leader if moment.peer is None else PEER, context.group.follower]
     for target in targets[: context.rng.between(2, 3)]:
         duration_us = context.rng.choice((brief_us, brief_us, _until_replaced_us))(context)
@@ -127,23 +127,23 @@ def _hit_several(context: Context, scene: Scene) -> list[Fault]:
     return faults
 
 
-def _hold(context: Context, scene: Scene, message: Moment, duration_us: int) -> Fault:
-    return hold_at(context, _trigger(context, scene, message), duration_us)
+def _hold(context: Context, around: HandoverContext, message: Moment, duration_us: int) -> Fault:
+    return hold_at(context, _trigger(context, around, message), duration_us)
 
 
-def _delay_message(context: Context, scene: Scene) -> list[Fault]:
+def _delay_message(context: Context, around: HandoverContext) -> list[Fault]:
     """Deliver a message after the handover, or after others that it should precede."""
-    messages = [moment for moment in scene.moments if moment.peer is not None]
+    messages = [moment for moment in around.moments if moment.peer is not None]
     if not messages:
         return []
-    message = _moment(context, scene, messages)
+    message = _moment(context, around, messages)
     late_us = log_uniform(context.rng, 4 * MILLISECOND_US, context.timeout_us * 2)
-    return [_hold(context, scene, message, max(0, scene.handover_us - message.time_us) + late_us)]
+    return [_hold(context, around, message, max(0, around.handover_us - message.time_us) + late_us)]
 
 
-def _leave_zombie(context: Context, scene: Scene) -> list[Fault]:
+def _leave_zombie(context: Context, around: HandoverContext) -> list[Fault]:
     """Stall the leader in the middle of its work, which it takes up again after it was replaced."""
-    rng, trigger = context.rng, _trigger(context, scene, _moment(context, scene, scene.moments))
+    rng, trigger = context.rng, _trigger(context, around, _moment(context, around, around.moments))
     stall = fault_of(context, "pause", trigger, context.group.leader, _until_replaced_us(context))
     if not context.group.has_operator or rng.chance(1, 3):
         return [stall]
@@ -153,25 +153,25 @@ def _leave_zombie(context: Context, scene: Scene) -> list[Fault]:
     return [stall, *hand_over_at(later, _soon(later))]
 
 
-def _use_opt_in_kind(context: Context, scene: Scene) -> list[Fault]:
+def _use_opt_in_kind(context: Context, around: HandoverContext) -> list[Fault]:
     """Inject a kind that only this run has, such as a change of the voters."""
     names = opt_in_kinds(context)
     if not names:
-        return _hit(context, scene)
-    trigger = _trigger(context, scene, _moment(context, scene, scene.moments))
+        return _hit(context, around)
+    trigger = _trigger(context, around, _moment(context, around, around.moments))
     return [fault_of(context, context.rng.choice(names), trigger, HERE, _until_replaced_us(context))]
 
 
-def _request_change(context: Context, scene: Scene) -> list[Fault]:
+def _request_change(context: Context, around: HandoverContext) -> list[Fault]:
     """An operator requests a change that is unfinished at the handover, or that the successor gets at once."""
-    trigger = _trigger(context, scene, _moment(context, scene, scene.moments))
+    trigger = _trigger(context, around, _moment(context, around, around.moments))
     name = kind_with(context, (REQUEST,))
     change = fault_of(context, name, trigger, context.group.follower, _until_replaced_us(context))
     then = mix((steps.interrupt, 3), (steps.change_again, 2), (chain(steps.hold_message, steps.follow_up), 2))
     return _with_sequel(context, [change], sometimes(then, 3, 4))
 
 
-_OPENINGS: tuple[tuple[Callable[[Context, Scene], list[Fault]], int], ...] = (
+_OPENINGS: tuple[tuple[Callable[[Context, HandoverContext], list[Fault]], int], ...] = (
     (_hit, 6),
     (_hit_several, 2),
     (_delay_message, 3),
@@ -189,9 +189,9 @@ _SEQUEL = mix(
 )
 
 
-def continuation(context: Context, scene: Scene) -> list[Fault]:
+def continuation(context: Context, around: HandoverContext) -> list[Fault]:
     """Return a few faults, of which the first lands inside the scene. They may be of kinds that are not enabled."""
-    faults: list[Fault] = context.rng.weighted(_OPENINGS)(context, scene)
+    faults: list[Fault] = context.rng.weighted(_OPENINGS)(context, around)
     return _with_sequel(context, faults, sometimes(_SEQUEL, 1, 2)) if faults else []
 
 
@@ -222,7 +222,7 @@ def outdating(context: Context, messages: Sequence[Moment]) -> list[Fault]:
     rng, group = context.rng, context.group
     message = rng.choice(messages)
     duration_us = rng.between(context.timeout_us * 3 // 2, context.timeout_us * 3)
-    hold = _hold(context, Scene(message.time_us, (message.node,), messages), message, duration_us)
+    hold = _hold(context, HandoverContext(message.time_us, (message.node,), messages), message, duration_us)
     later = replace(context, at_us=message.time_us).after(hold)
     if rng.chance(1, 2):
         point = rng.choice((*group.takeover[:2], group.rejoined))
@@ -237,7 +237,7 @@ def repetition(context: Context, requests: Sequence[Moment]) -> list[Fault]:
     rng, request = context.rng, context.rng.choice(requests)
     assert request.peer is not None
     context = replace(context, at_us=request.time_us)
-    hold = _hold(context, Scene(request.time_us, (request.node,), requests), request, 3 * context.timeout_us)
+    hold = _hold(context, HandoverContext(request.time_us, (request.node,), requests), request, 3 * context.timeout_us)
     later = context.after(hold)
     name = rng.choice(("pause", "shutdown"))
     leaving = fault_of(later, name, _soon(later), HERE, _until_replaced_us(context))
@@ -255,7 +255,7 @@ def late_commit(context: Context, commits: Sequence[Moment]) -> list[Fault]:
     commit, timing = context.rng.choice(commits), context.timing
     rejoining_us = context.rng.between(context.timeout_us // 8, context.timeout_us)
     duration_us = max(timing.client_session_us, timing.broker_request_timeout_us) + rejoining_us
-    return [_hold(context, Scene(commit.time_us, (commit.node,), commits), commit, duration_us)]
+    return [_hold(context, HandoverContext(commit.time_us, (commit.node,), commits), commit, duration_us)]
 
 
 def overtaking(context: Context, requests: Sequence[Moment]) -> list[Fault]:
@@ -265,7 +265,7 @@ def overtaking(context: Context, requests: Sequence[Moment]) -> list[Fault]:
     # The sender must not give up on its connection.
     duration_us = rng.between(context.timeout_us // 4, context.timeout_us * 5 // 8)
     context = replace(context, at_us=request.time_us)
-    hold = _hold(context, Scene(request.time_us, (request.node,), requests), request, duration_us)
+    hold = _hold(context, HandoverContext(request.time_us, (request.node,), requests), request, duration_us)
     later = context.after(hold)
     restart = rng.choice(("shutdown", kind_with(context, (CRASH,))))
     name, target, lasts_us = rng.weighted(
@@ -292,7 +292,7 @@ def interruption(context: Context, messages: Sequence[Moment], roles: tuple[str,
     roles: those of the messages' sender and receiver, as in the field `others`.
     """
     rng, message = context.rng, context.rng.choice(messages)
-    trigger = _trigger(context, Scene(message.time_us, (message.node,), messages), message)
+    trigger = _trigger(context, HandoverContext(message.time_us, (message.node,), messages), message)
     # A node depends on all of its upstream. Cut off from only one of them, it would just use another.
     target, others = (PEER, roles[0]) if roles[0] == context.group.upstream else (HERE, roles[1])
     name = rng.choice(("reset", "cut-roles"))

@@ -32,8 +32,8 @@ from fencepost.nemesis.generators.bursts import (
     succession,
 )
 from fencepost.nemesis.generators.continuations import (
+    HandoverContext,
     Moment,
-    Scene,
     continuation,
     interruption,
     late_commit,
@@ -146,8 +146,8 @@ class Aim:
         moments = self._trace.between(from_us, handover.time_us + log_uniform(self._rng, _LEAST_US, context.timeout_us))
         if not moments:
             return []
-        scene = Scene(handover.time_us, handover.nodes or (moments[0].node,), moments)
-        return continuation(replace(context, at_us=from_us), scene)
+        around = HandoverContext(handover.time_us, handover.nodes or (moments[0].node,), moments)
+        return continuation(replace(context, at_us=from_us), around)
 
     def _outdating(self, context: Context, messages: _Messages) -> list[Fault]:
         """Return faults that outdate a message. Requests with more epochs are preferred: they meet more checks."""
