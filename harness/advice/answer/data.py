@@ -67,10 +67,10 @@ def advice_data(advice: Advice, times: int) -> dict[str, Any]:
 
 
 def _retention(advice: Advice) -> dict[str, Any]:
-    by_time, by_size = advice.outlook.shortest(TIME), advice.outlook.shortest(SIZE)
+    by_time, by_size = advice.forecast.shortest(TIME), advice.forecast.shortest(SIZE)
     return {
         "records_ms": by_time and by_time[0],
-        "store_outage": advice.outlook.store_outage or None,
+        "store_outage": advice.forecast.store_outage or None,
         "partition_bytes": by_size and by_size[0],
         "offsets_ms": offsets_retention_ms(advice),
         "findings": [
@@ -81,7 +81,7 @@ def _retention(advice: Advice) -> dict[str, Any]:
                 "settings": dict(one.settings),
                 "source": one.source or None,
             }
-            for one in advice.outlook.findings
+            for one in advice.forecast.findings
         ],
     }
 

@@ -106,7 +106,7 @@ def summary_of(
     # What no setting can fix comes first, then the settings, then what the files leave open.
     first = [*fault_lines(advice.deployment), *(Sentence(whole=text, brief=text) for text in texts)]
     questions = question_lines(advice.deployment)
-    of_retention = [one for one in advice.outlook.findings if one.harm is not Harm.WARNING]
+    of_retention = [one for one in advice.forecast.findings if one.harm is not Harm.WARNING]
     needed = [*first, *(Sentence(one.text, one.text) for one in of_retention), *remedies.needed, *questions]
     besides = [
         *(one.whole for one in (*first, *questions)),
@@ -119,7 +119,7 @@ def summary_of(
     # Those about this cluster come before those that hold for any.
     warnings = (
         removed_replica_warning(advice.release, [group.subject for group in advice.groups]),
-        *(one.text for one in sorted(advice.outlook.having(Harm.WARNING), key=lambda finding: not finding.shortage)),
+        *(one.text for one in sorted(advice.forecast.having(Harm.WARNING), key=lambda finding: not finding.shortage)),
         _short_session(advice, times),
         remedies.warning,
         order_warning(remedies.order),
@@ -158,7 +158,7 @@ def _causes(advice: Advice, risk: str, remedies: Remedies) -> list[str]:
         gravest = next(problem for problem in problems if problem.headline)
         return [*(line.whole for line, own in remedies.needed.items() if own.changes == gravest.changes), gravest.text]
     if risk == RETENTION:
-        return [advice.outlook.findings[0].text]
+        return [advice.forecast.findings[0].text]
     of_problems = [line.whole for line, proposal in remedies.needed.items() if proposal.rows is None]
     if risk in _ROWS_AT_RISK:
         helping = [
@@ -177,7 +177,7 @@ def _causes(advice: Advice, risk: str, remedies: Remedies) -> list[str]:
             line.whole for line, own in remedies.needed.items() if own.changes[-1].name in (CONTROLLERS, ZOOKEEPERS)
         ]
         return [*of_facts, *of_problems, *of_quorum]
-    if filling := advice.outlook.having(Harm.MAY_FILL):
+    if filling := advice.forecast.having(Harm.MAY_FILL):
         return [filling[0].text]
     if risk != NOT_ASSESSED:
         return []
@@ -189,7 +189,7 @@ def _still_lost(advice: Advice) -> str:
     losing = [name for name, row in advice.table.items() if row.loss]
     if advice.plan.gated or not losing:
         return ""
-    gate = "--must-survive" if advice.outlook.having(Harm.MAY_FILL) else "that gate"  # the other headlines name one
+    gate = "--must-survive" if advice.forecast.having(Harm.MAY_FILL) else "that gate"  # the other headlines name one
     return f"The exit code is 1 without {gate}, because data is still lost {when(losing)}"
 
 
@@ -199,13 +199,13 @@ def _risk(advice: Advice) -> str:
     levels = (
         (BROKEN, any(one.headline for group in advice.groups for one in group.problems)),
         (BROKEN, advice.deployment.split),
-        (RETENTION, advice.outlook.having(Harm.DELETES)),
+        (RETENTION, advice.forecast.having(Harm.DELETES)),
         (ONE, losing & ONE_FAILURE),
         # A record was acknowledged while at most one broker had it, and these topics lose data in some row.
         (LAGGING, any(group.fewest_copies in (0, 1) and group.mildest() for group in advice.groups)),
         (DURING_MAINTENANCE, losing & MAINTENANCE),
         (EXPIRING, EXPIRY in losing),
-        (RETENTION, advice.outlook.having(*_OF_HARMS)),
+        (RETENTION, advice.forecast.having(*_OF_HARMS)),
         (NOT_ASSESSED, any(row.verdict == UNKNOWN for row in table.values())),
         (RARE, losing),
     )
@@ -218,7 +218,7 @@ def _headline(advice: Advice, risk: str, has_actions: bool) -> tuple[str, str]:
     passes = " The gates pass." if gate == VALID else ""
     if problem is not None:
         return INVALID, f"Change needed: {problem}.{passes}"
-    if gate != INVALID and advice.outlook.having(Harm.MAY_FILL):
+    if gate != INVALID and advice.forecast.having(Harm.MAY_FILL):
         return UNKNOWN, f"Change advised: retention may keep more than the disks hold.{passes}"
     if gate == INVALID and risk == NOT_ASSESSED:
         return INVALID, "A gate fails, and some rows are UNKNOWN."
@@ -242,7 +242,7 @@ def _problem(advice: Advice, risk: str) -> str | None:
     if risk == BROKEN:
         return next(one.headline for group in advice.groups for one in group.problems if one.headline)
     if risk == RETENTION:
-        return _OF_HARMS[advice.outlook.findings[0].harm]
+        return _OF_HARMS[advice.forecast.findings[0].harm]
     if risk in _ROWS_AT_RISK:
         return _WORDS[risk]
     if wrong := faults(advice.deployment):

@@ -31,7 +31,7 @@ from fencepost.harness.advice.results.outcome import DataLoss
 from fencepost.harness.advice.results.reliance import with_facts
 from fencepost.harness.advice.results.rows import EXPIRED_RECORDS, RANDOM, ROWS
 from fencepost.harness.advice.results.table import RowResult, Table, merged, verdict_of
-from fencepost.harness.advice.retention.outlook import Outlook
+from fencepost.harness.advice.retention.forecast import RetentionForecast
 from fencepost.harness.runtime.pool import MakePool, Pool
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.runtime.workers import Workers
@@ -122,7 +122,7 @@ class Advice:
     #: Why the workers were lost, if that interrupted it.
     lost: str | None = None
     deployment: DeploymentFacts = field(default_factory=DeploymentFacts)
-    outlook: Outlook = field(default_factory=Outlook)
+    forecast: RetentionForecast = field(default_factory=RetentionForecast)
     #: The rows that belong to no group.
     own_rows: Table = field(default_factory=dict)
     #: Set if the user has given no cluster.
@@ -131,7 +131,7 @@ class Advice:
     @property
     def left_out(self) -> list[str]:
         """The rows of this cluster that the user has excluded."""
-        present = _present_rows([group.subject for group in self.groups], self.outlook)
+        present = _present_rows([group.subject for group in self.groups], self.forecast)
         return [name for name in ROWS if name in present and name not in self.plan.rows]
 
     @property
@@ -160,13 +160,13 @@ class Advice:
         return dict(Counter(rule for row in self.table.values() for run in row.outcomes for rule in run.other_rules))
 
 
-def _present_rows(subjects: Sequence[AdviceSubject], outlook: Outlook) -> set[str]:
-    return {RANDOM, *outlook.own_rows()}.union(*(scenarios(layout_of(subject)) for subject in subjects))
+def _present_rows(subjects: Sequence[AdviceSubject], forecast: RetentionForecast) -> set[str]:
+    return {RANDOM, *forecast.own_rows()}.union(*(scenarios(layout_of(subject)) for subject in subjects))
 
 
-def check_gates(subjects: Sequence[AdviceSubject], plan: AssessmentOptions, outlook: Outlook) -> None:
+def check_gates(subjects: Sequence[AdviceSubject], plan: AssessmentOptions, forecast: RetentionForecast) -> None:
     """Raise InputError if an option names a row that does not exist, or that this cluster does not have."""
-    present = _present_rows(subjects, outlook)
+    present = _present_rows(subjects, forecast)
     for option, names in (
         ("--must-survive", plan.must_survive),
         ("--must-stay-writable", plan.must_stay_writable),
@@ -214,7 +214,7 @@ def advise(
             search = Search(simulator, group.subject, release, listed, group.table, plan.rows)
             of_machines = simulator.table(group.subject, _machine_cases(group, known.deployment), "simulating failures")
             group.table = with_problems(with_facts(group.table, known.deployment, of_machines), group.problems)
-            group.table = known.outlook.applied_to(group.table)
+            group.table = known.forecast.applied_to(group.table)
             if any(one.voids and not one.changes for one in group.problems):
                 continue  # a problem makes the simulated losses meaningless, and no change removes it
             start = _without_problems(group)
@@ -234,8 +234,8 @@ def advise(
         interrupted=simulator.interrupted,
         lost=simulator.lost,
         deployment=known.deployment,
-        outlook=known.outlook,
-        own_rows=with_facts(merged([known.outlook.own_rows()], plan.rows), known.deployment, {}),
+        forecast=known.forecast,
+        own_rows=with_facts(merged([known.forecast.own_rows()], plan.rows), known.deployment, {}),
         example=known.example,
     )
     if plan.shrink_seconds and not advice.interrupted:

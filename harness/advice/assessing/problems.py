@@ -22,7 +22,7 @@ from fencepost.harness.advice.names import some_topics
 from fencepost.harness.advice.results.outcome import PERMANENT_US, UNTIL_REPAIRED_US, FailureOutcome
 from fencepost.harness.advice.results.rows import LOSING_DISKS, ONE_NODE, RANDOM, ROWS
 from fencepost.harness.advice.results.table import RowResult, Table
-from fencepost.harness.advice.retention.outlook import Outlook
+from fencepost.harness.advice.retention.forecast import RetentionForecast
 from fencepost.harness.runtime.text.words import joined
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.plurals import count
@@ -103,7 +103,7 @@ class Circumstances:
     partly_shown: tuple[str, ...] = ()
     is_minimum_unsure: bool = False
     deployment: DeploymentFacts = field(default_factory=DeploymentFacts)
-    outlook: Outlook = field(default_factory=Outlook)
+    forecast: RetentionForecast = field(default_factory=RetentionForecast)
     example: ExampleCluster | None = None
 
 

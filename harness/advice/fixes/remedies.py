@@ -45,7 +45,7 @@ def remedies_of(advice: Advice, given: Given) -> Remedies:
     proposals = proposals_of(advice)
     needed, optional = [one for one in proposals if one.is_needed], [one for one in proposals if not one.is_needed]
     patch = Patch(
-        needed, given, [setting_edit for one in advice.outlook.findings for setting_edit in retention_edits(one)]
+        needed, given, [setting_edit for one in advice.forecast.findings for setting_edit in retention_edits(one)]
     )
     return Remedies(
         needed=_sentences(needed, patch),
@@ -66,7 +66,7 @@ def with_fitting_limits(advice: Advice) -> Advice:
         for topic in (*subject.topics, *([""] if subject.has_new_topics else []))
     }
     brokers = max((int(change.value) for change, _ in changes if change.name == BROKERS), default=0)
-    return replace(advice, outlook=advice.outlook.with_limits(replicas, brokers))
+    return replace(advice, forecast=advice.forecast.with_limits(replicas, brokers))
 
 
 def _sentences(proposals: Sequence[Proposal], patch: Patch) -> dict[Sentence, Proposal]:

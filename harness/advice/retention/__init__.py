@@ -1,5 +1,5 @@
 """What time does to a cluster without any failure. This is arithmetic, and needs no simulation.
 
 A topic's *policy* is what it keeps, by its own settings or the brokers'. `space` compares the `policies` with the
-volumes, `purposes` with what each topic is for, and `outlook` collects their *findings*.
+volumes, `purposes` with what each topic is for, and `forecast` collects their *findings*.
 """

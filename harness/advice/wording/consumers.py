@@ -33,9 +33,9 @@ def offsets_retention_ms(advice: Advice) -> int:
 
 def retention_line(advice: Advice) -> str:
     """Say how long a consumer may be away, and how much space that takes."""
-    outlook = advice.outlook
+    forecast = advice.forecast
     return "; ".join(
-        filter(None, (outlook.absence(offsets_retention_ms(advice)), outlook.store_outage or outlook.demand))
+        filter(None, (forecast.absence(offsets_retention_ms(advice)), forecast.store_outage or forecast.demand))
     )
 
 
@@ -50,8 +50,8 @@ def consumer_lines(advice: Advice, auto_offset_reset: str | None) -> list[tuple[
     lines = [("expiry", f"A group's offsets expire when {since} for {kept}.")]
     lines.append(("offsets", _of_offsets_topic(advice)))
     truncating = [name for name, row in table.items() if row.records and name != EXPIRED_RECORDS]
-    of_log = f"By retention, {advice.outlook.absence(offsets_ms)}."
-    if compacted := [one for one in advice.outlook.policies if one.compacts and not one.purpose]:
+    of_log = f"By retention, {advice.forecast.absence(offsets_ms)}."
+    if compacted := [one for one in advice.forecast.policies if one.compacts and not one.purpose]:
         first = min(compacted, key=lambda one: one.number(_TOMBSTONES))
         of_log += f" After {time_words(first.number(_TOMBSTONES))} it can miss tombstones of {names_of([first])}."
     if truncating:

@@ -295,7 +295,7 @@ def assumptions(advice: Advice) -> list[str]:
 def retention_section(advice: Advice, in_brief: str) -> Section:
     """Return the row `expired-records`, and the topics that were taken for stores."""
     stores: dict[str, dict[str, None]] = {}
-    for policy in advice.outlook.policies:
+    for policy in advice.forecast.policies:
         if policy.purpose:
             stores.setdefault(policy.purpose.value, {})[policy.topic.name] = None
     lines = [("", in_brief), *(("store", f"{some(list(names))}: {held}") for held, names in stores.items())]

@@ -33,7 +33,7 @@ if TYPE_CHECKING:
     from fencepost.harness.advice.assessing.assessment import AssessmentOptions
     from fencepost.harness.advice.cluster.subjects import AdviceSubject
     from fencepost.harness.advice.cluster_files.described.description import Description
-    from fencepost.harness.advice.retention.outlook import Outlook
+    from fencepost.harness.advice.retention.forecast import RetentionForecast
     from fencepost.harness.cli.run_spec import RunOptions
 
 #: An enumerated failure is small already, so a few runs remove most of what is not needed.
@@ -280,14 +280,14 @@ def _advise_failures(options: AdviseOptions, form: str) -> int:
         spec, given.description, asked.weak_partitions, [given.producers, given.consumers], deployment, typed
     )
     known = inputs.circumstances_of(release, given.description, given.topics, bool(given.consumers.items))
-    outlook = _outlook(options, given.description, groups)
-    deployment = deployment_of(given.description, spec, _vouched(options), typed, outlook.open_facts())
-    known = replace(known, deployment=deployment, outlook=outlook, example=advise_input.example_of(options, asked))
+    forecast = _forecast(options, given.description, groups)
+    deployment = deployment_of(given.description, spec, _vouched(options), typed, forecast.open_facts())
+    known = replace(known, deployment=deployment, forecast=forecast, example=advise_input.example_of(options, asked))
     cluster = replace(cluster_under_test(spec), release=release.name, model=model_of(spec, release.name))
     if options.show_input:
         advise_input.print_input(asked, cluster, known, form)
         return EXIT_VALID
-    assessment.check_gates(groups, plan, known.outlook)
+    assessment.check_gates(groups, plan, known.forecast)
     check_store(plan.store)
     remove_junit(options.junit)
     # Simulate the failures of each row, and shrink a run that loses data.
@@ -352,10 +352,10 @@ def _rows(option: str, texts: Iterable[str]) -> tuple[str, ...]:
     return tuple(dict.fromkeys(rows))
 
 
-def _outlook(options: AdviseOptions, description: "Description", groups: "list[AdviceSubject]") -> "Outlook":
+def _forecast(options: AdviseOptions, description: "Description", groups: "list[AdviceSubject]") -> "RetentionForecast":
     """Compare retention with the volumes and the topics' purposes. Raises InputError for a wrong option."""
     from fencepost.harness.advice.cluster_files.described.volumes import quantity_bytes
-    from fencepost.harness.advice.retention.outlook import RetentionOptions, outlook_of
+    from fencepost.harness.advice.retention.forecast import RetentionOptions, forecast_of
     from fencepost.harness.cli.configuration_files import named
 
     def topics(option: str, texts: Iterable[str]) -> list[str]:
@@ -376,7 +376,7 @@ def _outlook(options: AdviseOptions, description: "Description", groups: "list[A
         of_brokers=named("--broker-property", options.broker_property),
         of_topics=named("--topic-config", options.topic_config),
     )
-    return outlook_of(description, given)
+    return forecast_of(description, given)
 
 
 def _vouched(options: AdviseOptions) -> set[FactName]:

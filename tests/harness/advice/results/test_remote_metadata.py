@@ -5,7 +5,7 @@ from advice_clusters import written
 
 from fencepost.harness.advice.cluster_files.described.remote_metadata import remote_metadata_topics
 from fencepost.harness.advice.cluster_files.reading.combined import read_cluster_files
-from fencepost.harness.advice.retention.outlook import RetentionOptions, outlook_of
+from fencepost.harness.advice.retention.forecast import RetentionOptions, forecast_of
 from fencepost.model.broker.tiered.reads import RemoteReads
 
 NAME = "__remote_log_metadata"
@@ -88,4 +88,4 @@ def test_how_long_the_disks_last_without_the_store(tmp_path, limit, volume_gib, 
     if limit:
         files.append(written(tmp_path / "topics.txt", described("a", 3, f"remote.storage.enable=true,{limit}")))
     options = RetentionOptions(has_new_topics=False, volume_bytes=volume_gib << 30)
-    assert words in outlook_of(read_cluster_files(files), options).store_outage
+    assert words in forecast_of(read_cluster_files(files), options).store_outage

@@ -12,7 +12,7 @@ from fencepost.harness.advice.cluster_files.described.volumes import GIB, quanti
 from fencepost.harness.advice.cluster_files.reading.combined import read_cluster_files
 from fencepost.harness.advice.cluster_files.reports.live import read_running_cluster
 from fencepost.harness.advice.retention.findings import Harm
-from fencepost.harness.advice.retention.outlook import RetentionOptions, outlook_of
+from fencepost.harness.advice.retention.forecast import RetentionOptions, forecast_of
 from fencepost.histories.errors import InputError
 
 STRIMZI = "---\napiVersion: kafka.strimzi.io/v1\nkind: {}\nmetadata: {{name: {}}}\nspec: {{{}}}\n"
@@ -40,9 +40,9 @@ def sized(gib, partitions, more=FOR_EVER, replicas=3):
     return topic("orders", f"retention.bytes: {gib * GIB}, {more}", partitions, replicas)
 
 
-def outlook(text, *others, **options):
+def forecast(text, *others, **options):
     description = read_cluster_files([written(Path("kafka.yaml"), text), *others])
-    return outlook_of(description, RetentionOptions(has_new_topics=not description.topics, **options))
+    return forecast_of(description, RetentionOptions(has_new_topics=not description.topics, **options))
 
 
 def harms(found):
@@ -73,7 +73,7 @@ def harms(found):
     ids=lambda _: "",
 )
 def test_the_limits_are_compared_with_the_volumes(text, expected):
-    assert harms(outlook(text)) == expected
+    assert harms(forecast(text)) == expected
 
 
 @pytest.mark.parametrize(
@@ -89,8 +89,8 @@ def test_the_limits_are_compared_with_the_volumes(text, expected):
     ids=lambda _: "",
 )
 def test_warnings(text, words):
-    assert any(words in one.text for one in outlook(text).having(Harm.WARNING))
-    assert not outlook(cluster() + sized(1, 1)).findings
+    assert any(words in one.text for one in forecast(text).having(Harm.WARNING))
+    assert not forecast(cluster() + sized(1, 1)).findings
 
 
 SET = """\
@@ -125,25 +125,25 @@ MODULE = MSK.replace('resource "aws_msk_cluster" "a" {', 'module "a" {\nsource =
     ids=lambda _: "",
 )
 def test_each_form_gives_its_volumes(text, gib):
-    assert [sum(one.sizes_bytes) for one in outlook(text).volumes] == [gib * GIB]
+    assert [sum(one.sizes_bytes) for one in forecast(text).volumes] == [gib * GIB]
 
 
 def test_without_a_limit_or_a_size_it_says_what_writes_take():
-    assert "fills 591 GiB" in outlook(cluster(storage="")).demand
-    assert "new keys in orders fills a disk in 2 hours" in outlook(cluster() + topic(config=COMPACT)).demand
+    assert "fills 591 GiB" in forecast(cluster(storage="")).demand
+    assert "new keys in orders fills a disk in 2 hours" in forecast(cluster() + topic(config=COMPACT)).demand
 
 
 def test_quantities():
     assert list(map(quantity_bytes, ("1.5Ki", "2G", "1 GiB", "1e3", "0", "x"))) == [1536, 2e9, GIB, 1000, None, None]
     with pytest.raises(InputError, match="must be a whole number without a unit"):
-        outlook(cluster() + topic(config="retention.ms: 7d"))
+        forecast(cluster() + topic(config="retention.ms: 7d"))
 
 
 def test_a_running_cluster_gives_its_volumes_and_retention():
     settings = {"min.insync.replicas": "2", "retention.ms": "-1", "retention.bytes": str(5 * GIB)}
     with answering_broker() as broker:
         broker.topics = {"orders": (settings, [([1, 2], [1, 2])] * 2)}
-        found = outlook_of(read_running_cluster([broker.address], {}), RetentionOptions())
+        found = forecast_of(read_running_cluster([broker.address], {}), RetentionOptions())
     assert (harms(found), "90% full" in found.findings[1].text) == ([Harm.FILLS, Harm.MAY_FILL], True)
 
 
@@ -161,10 +161,10 @@ def test_a_running_cluster_gives_its_volumes_and_retention():
     ],
 )
 def test_a_store_is_compared_with_its_purpose(name, right, wrong, harm):
-    assert harms(outlook(cluster() + topic(name, right))) == []
-    found = outlook(cluster() + topic(name, wrong))
+    assert harms(forecast(cluster() + topic(name, right))) == []
+    found = forecast(cluster() + topic(name, wrong))
     assert (harms(found), bool(found.findings[0].source)) == ([harm], True)
-    assert harm not in harms(outlook(cluster() + topic(name, wrong), not_stores=[name]))
+    assert harm not in harms(forecast(cluster() + topic(name, wrong), not_stores=[name]))
 
 
 @pytest.mark.parametrize(
@@ -177,7 +177,7 @@ def test_a_store_is_compared_with_its_purpose(name, right, wrong, harm):
     ],
 )
 def test_another_programs_file_names_its_store(other):
-    assert harms(outlook(cluster() + topic(partitions=2), written(Path("other"), other))) == [Harm.DELETES, Harm.UNFIT]
+    assert harms(forecast(cluster() + topic(partitions=2), written(Path("other"), other))) == [Harm.DELETES, Harm.UNFIT]
 
 
 @pytest.mark.parametrize(("factor", "code"), [(1, 1), (3, 0)])
@@ -196,7 +196,7 @@ def test_disks_that_fill_together_pass_no_gate(advise_files):
 
 
 def test_more_replicas_may_not_fit():
-    found = outlook(cluster() + sized(1, 6, replicas=1))
+    found = forecast(cluster() + sized(1, 6, replicas=1))
     assert [len(found.with_limits({"orders": replicas}, 3).findings) for replicas in (2, 3)] == [0, 1]
 
 
@@ -213,7 +213,7 @@ def test_more_replicas_may_not_fit():
 )
 def test_the_proposed_limits_fit_with_the_proposed_replicas(config, partitions, names):
     def with_topic(settings, replicas):
-        return outlook(cluster() + topic("orders", json.dumps(settings)[1:-1], partitions, replicas))
+        return forecast(cluster() + topic("orders", json.dumps(settings)[1:-1], partitions, replicas))
 
     [finding] = [own for own in with_topic(config, 1).with_limits({"orders": 3}, 3).findings if own.shortage]
     assert [name for name, value in finding.settings if f"{name}={value}" in finding.text] == names
@@ -221,7 +221,7 @@ def test_the_proposed_limits_fit_with_the_proposed_replicas(config, partitions, 
 
 
 def test_open_segments_count_without_a_limit_of_size():
-    assert [harms(outlook(cluster() + topic(partitions=number))) for number in (10, 11)] == [[], [Harm.MAY_FILL]]
+    assert [harms(forecast(cluster() + topic(partitions=number))) for number in (10, 11)] == [[], [Harm.MAY_FILL]]
 
 
 @pytest.mark.parametrize(
@@ -257,4 +257,4 @@ def test_a_permanent_topic_fails_the_gates_until_it_is_patched(advise_files):
 
 def test_a_misspelt_permanent_topic_does_not_pass():
     text = cluster(config="log.retention.hours: -1") + sized(1, 1)
-    assert outlook(text, permanent=["ordres"]).own_rows()["expired-records"].verdict == "unknown"
+    assert forecast(text, permanent=["ordres"]).own_rows()["expired-records"].verdict == "unknown"

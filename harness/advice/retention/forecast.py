@@ -50,7 +50,7 @@ class RetentionOptions:
 
 
 @dataclass(frozen=True, slots=True)
-class Outlook:
+class RetentionForecast:
     """What retention will do to the cluster. The findings are sorted by their harm."""
 
     findings: Sequence[RetentionRisk] = ()
@@ -96,7 +96,7 @@ class Outlook:
             row = replace(row, outcomes=tuple(blocked))
         return {**table, FULL_DISK: row}
 
-    def with_limits(self, replicas: Mapping[str, int], brokers: int) -> "Outlook":
+    def with_limits(self, replicas: Mapping[str, int], brokers: int) -> "RetentionForecast":
         """Propose limits that fit the volumes today, and also with these replicas by topic and this many brokers."""
 
         def grown(policy: Policy) -> Policy:
@@ -175,7 +175,7 @@ def _on_disks(policies: Sequence[Policy]) -> list[Policy]:
     return [one for one in policies if one.purpose is not Purpose.REPARTITION and one.topic.name not in small]
 
 
-def outlook_of(description: Description, options: RetentionOptions) -> Outlook:
+def forecast_of(description: Description, options: RetentionOptions) -> RetentionForecast:
     """Compare retention with the volumes and the topics' purposes. Raises PropertyError for a wrong number."""
     nodes = [properties for _, properties in description.nodes if "broker" in roles_of(properties)]
     brokers, volumes = max(options.brokers, len(nodes), len(description.placed_brokers)), description.volumes
@@ -204,7 +204,9 @@ def outlook_of(description: Description, options: RetentionOptions) -> Outlook:
     stated = (*description.unmodelled, *options.of_brokers, *(item for own in nodes for item in own))
     if not outage and not has_topics and any(item.name == TIERED_BROKERS and is_on(item.value) for item in stated):
         outage = "for how long the disks last if the store is down, give the output of kafka-topics --describe"
-    return Outlook(ranked, variants, volumes, brokers, space.demand(), has_topics=has_topics, store_outage=outage)
+    return RetentionForecast(
+        ranked, variants, volumes, brokers, space.demand(), has_topics=has_topics, store_outage=outage
+    )
 
 
 def _policies(description: Description, options: RetentionOptions, brokers: dict[str, Property]) -> Iterator[Policy]:
