@@ -134,7 +134,7 @@ class Application(Guarantees):
         whole.limits += coverage.not_covered(self.reader, losses, progress)
         if any(accepts_of(account).unchecked for account in accounts):
             whole.limits.append("whether each record was accepted only after its output was durable (NoEarlyAccept)")
-        has_read = any(one.advances for one in progress.standings) and facts.ended_us is not None
+        has_read = any(one.advances for one in progress.group_lags) and facts.ended_us is not None
         has_checked = (
             coverage.own_records(losses)
             or has_read
@@ -266,7 +266,7 @@ class Application(Guarantees):
         if facts.verified == 0:
             return
         failed = f"command of {flags.VERIFY} exited with code {facts.verified}"
-        has_work_left = any(one.left and one not in progress.unseen for one in progress.standings)
+        has_work_left = any(one.left and one not in progress.unseen for one in progress.group_lags)
         if facts.halted_by is not None:
             claim.waive(NOT_OBSERVED.name)
         elif facts.was_stopped and has_work_left:
@@ -428,7 +428,7 @@ class Application(Guarantees):
             claim.count(Count.RECORDS, self.reader.count_in([source]) if source else len(effects.accepted_us))
             claim.count(Count.CHALLENGES, len(self.reader.faults))
             claim.covers.append(f"the final state of {place}")
-        is_unfinished = self._facts.has_failed or any(standing.left for standing in coverage.checked_groups(progress))
+        is_unfinished = self._facts.has_failed or any(group_lag.left for group_lag in coverage.checked_groups(progress))
         for severity, what, advice in effects.differences:
             if severity == Severity.VIOLATION and not is_unfinished:
                 self.report(rules.SAME_OUTPUT, f"The place {what}", end)
@@ -521,8 +521,8 @@ class Application(Guarantees):
         self.compared(rules.CONSUMER_PROGRESS, len(coverage.checked_groups(progress)))
         if not self.reader.faults:  # a fault can shorten a log
             self.compared(rules.COMMIT_AHEAD, len(coverage.checked_groups(progress)))
-            for standing in progress.standings:
-                self.found(rules.COMMIT_AHEAD, commit_beyond_end(self.reader, standing))
+            for group_lag in progress.group_lags:
+                self.found(rules.COMMIT_AHEAD, commit_beyond_end(self.reader, group_lag))
         self._report_progress(progress, end)
         if not claim.comparisons:
             claim.waive(NOTHING_TO_COMPARE.name)
@@ -551,9 +551,9 @@ class Application(Guarantees):
             self.gap(f"the application never read {', '.join(unread)}; give --feed a topic that it consumes")
         self.notes += progress.notes
         inputs = self.reader.checked_inputs
-        for standing in progress.unseen:
-            if self._facts.verified is None and not inputs.issuperset(each.topic for each in standing.partitions):
+        for group_lag in progress.unseen:
+            if self._facts.verified is None and not inputs.issuperset(each.topic for each in group_lag.partitions):
                 self.gap(
-                    f"group {standing.group.name} fetched its records but committed no offset, so its progress is "
+                    f"group {group_lag.group.name} fetched its records but committed no offset, so its progress is "
                     f"not known; commit offsets, or give {flags.PIPELINE} or {flags.VERIFY}"
                 )

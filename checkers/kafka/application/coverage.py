@@ -12,7 +12,7 @@ from collections import Counter
 from collections.abc import Iterator, Mapping
 from itertools import chain
 
-from fencepost.checkers.kafka.application.groups import Standing
+from fencepost.checkers.kafka.application.groups import GroupLag
 from fencepost.checkers.kafka.application.logins import first_expiry_us
 from fencepost.checkers.kafka.application.progress import ApplicationProgress, end_of
 from fencepost.checkers.kafka.application.requests import ApplicationReader
@@ -43,9 +43,9 @@ def covered_writes(losses: Mapping[Partition, Losses]) -> list[str]:
     return [f"writes to {_few(topics)}"] if topics else []
 
 
-def checked_groups(progress: ApplicationProgress) -> list[Standing]:
+def checked_groups(progress: ApplicationProgress) -> list[GroupLag]:
     """Return the groups whose progress can be seen."""
-    return [one for one in progress.standings if one.partitions and one not in progress.unseen]
+    return [one for one in progress.group_lags if one.partitions and one not in progress.unseen]
 
 
 def covered_groups(progress: ApplicationProgress) -> list[str]:
@@ -112,7 +112,7 @@ def _other_limits(
     yield "what a new process wrote again to {}, which is compacted", rewritten
     yield "records of {} that were deleted or compacted", [each.topic for each in losses if losses[each].unchecked]
     yield "records of {} that retention deleted before their commit", list(reader.expired)
-    yield "progress of group {}, which commits no offsets", [standing.group.name for standing in progress.unseen]
+    yield "progress of group {}, which commits no offsets", [group_lag.group.name for group_lag in progress.unseen]
 
 
 def without_repeated_keys(reader: ApplicationReader) -> Iterator[str]:

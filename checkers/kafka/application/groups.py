@@ -1,6 +1,6 @@
 """Finds out how far a consumer group of the application has come, and when it last moved on.
 
-The result is a `Standing`, from which the check of progress decides whether the group is stuck. Everything is read from
+The result is a `GroupLag`, from which the check of progress decides whether the group is stuck. Everything is read from
 the requests that the consumers sent, and from the logs:
 
 - The group's *position* in a partition is its committed offset. The records beyond it are *left*.
@@ -46,7 +46,7 @@ class Advance(NamedTuple):
 
 
 @dataclass(slots=True, eq=False)
-class Standing:
+class GroupLag:
     """A group's position at one time.
 
     left: the number of records beyond its position.
@@ -92,32 +92,32 @@ class Standing:
         return 0 if self.oldest is None else _arrival_us(Batch(0, (), self.oldest[1].send))
 
 
-def standing_of(reader: ApplicationReader, group: Group, now_us: int, faults_end_us: int) -> Standing:
+def standing_of(reader: ApplicationReader, group: Group, now_us: int, faults_end_us: int) -> GroupLag:
     """Return the group's position. Records that arrived after `now_us` do not count."""
     partitions = _partitions(reader, group)
     owed = _owed_topics(reader, group, partitions)
-    standing = Standing(group, [each for each in partitions if each.topic in owed])
-    standing.exempt = [each for each in partitions if each.topic not in owed and each.log and each.log.batches]
+    group_lag = GroupLag(group, [each for each in partitions if each.topic in owed])
+    group_lag.exempt = [each for each in partitions if each.topic not in owed and each.log and each.log.batches]
     last = {event.instance: event for event in group.membership if event.time_us <= now_us}
     if last and all(event.f == "app-leave" for event in last.values()):
-        standing.left_us = max(event.time_us for event in last.values())
-    standing.restarting = {
+        group_lag.left_us = max(event.time_us for event in last.values())
+    group_lag.restarting = {
         instance
         for instance, event in last.items()
         for stop in reader.stops.get(instance, ())
         if stop.index > event.index
     }
-    for partition in standing.partitions:
-        _add_partition(standing, partition, now_us, faults_end_us, reader.expired.get(partition.key, 0))
-    standing.advances.sort()
-    return standing
+    for partition in group_lag.partitions:
+        _add_partition(group_lag, partition, now_us, faults_end_us, reader.expired.get(partition.key, 0))
+    group_lag.advances.sort()
+    return group_lag
 
 
-def commit_beyond_end(reader: ApplicationReader, standing: Standing) -> Damage | None:
+def commit_beyond_end(reader: ApplicationReader, group_lag: GroupLag) -> Damage | None:
     """Return a last commit of the application that is beyond a partition's end, and beyond all that it has fetched."""
-    name = standing.group.name
-    for partition in standing.partitions:
-        if partition.key not in standing.beyond_end or not (partition.log and partition.commits.get(name)):
+    name = group_lag.group.name
+    for partition in group_lag.partitions:
+        if partition.key not in group_lag.beyond_end or not (partition.log and partition.commits.get(name)):
             continue
         offset, event = partition.commits[name][-1]
         is_own = any((one.key, one.offsets.get(partition.key)) == (name, offset) for one in reader.commit_attempts)
@@ -148,18 +148,18 @@ def unfetched(reader: ApplicationReader, group: Group, now_us: int) -> tuple[ev.
     return None
 
 
-def crash_rounds(reader: ApplicationReader, standing: Standing, since_us: int, healed_us: int) -> int:
+def crash_rounds(reader: ApplicationReader, group_lag: GroupLag, since_us: int, healed_us: int) -> int:
     """Return how many processes have fetched the oldest record since the last progress, and then exited.
 
     It is 0 while they do not count: soon after a fault, or if the user has set the recovery timeout.
     """
     facts = reader.facts
-    if standing.oldest is None or facts.recover_within_us is not None:
+    if group_lag.oldest is None or facts.recover_within_us is not None:
         return 0
-    partition, record = standing.oldest
+    partition, record = group_lag.oldest
     ends = {}
     for read in partition.reads:
-        is_own = read.instance in standing.group.instances
+        is_own = read.instance in group_lag.group.instances
         if is_own and read.answer.time_us >= since_us and record.offset in read.offsets:
             end = reader.ends.after(read.instance, read.answer.index)
             if end is not None and end.is_exit:
@@ -203,13 +203,13 @@ def _partitions(reader: ApplicationReader, group: Group) -> list[Partition]:
     return list(filter(belongs_to_group, reader.partitions.values()))
 
 
-def _add_partition(standing: Standing, partition: Partition, now_us: int, faults_end_us: int, expired: int) -> None:
+def _add_partition(group_lag: GroupLag, partition: Partition, now_us: int, faults_end_us: int, expired: int) -> None:
     """Add one partition to the standing: the steps forward in it, and the records that are left.
 
     expired: the offset below which retention has deleted its records.
     """
     assert partition.log is not None
-    group = standing.group
+    group = group_lag.group
     batches = partition.log.batches
     instances = group.instances
     reads = [read for read in partition.reads if not instances or read.instance in instances]
@@ -219,25 +219,25 @@ def _add_partition(standing: Standing, partition: Partition, now_us: int, faults
         steps = [(commit.offset, commit.event.time_us) for commit in commits]
     else:
         steps = [(read.offsets[-1] + 1, read.answer.time_us) for read in reads if read.offsets]
-    standing.advances += _advances(batches, start, steps)
+    group_lag.advances += _advances(batches, start, steps)
     committed = _committed(commits, reads, partition.log.next_offset) if commits else start
     if commits and committed > commits[-1].offset:
-        standing.set_back.append(partition.key)
+        group_lag.set_back.append(partition.key)
     position = max(committed, expired, partition.log.expired_below)
     if position > partition.log.next_offset:
-        standing.beyond_end.append(partition.key)
+        group_lag.beyond_end.append(partition.key)
     waiting = [batch for batch in batches[_place_of(position, batches) :] if _arrival_us(batch) <= now_us]
     if not waiting or waiting[0].send is None:
         return
     place = max(0, position - waiting[0].offset)
-    standing.behind.append(partition.key)
-    standing.left += sum(len(batch.records) for batch in waiting) - place
-    if standing.oldest is None or _arrival_us(waiting[0]) < standing.arrival_us:
-        standing.oldest = partition, Stored(waiting[0].offset + place, waiting[0].send, place)
+    group_lag.behind.append(partition.key)
+    group_lag.left += sum(len(batch.records) for batch in waiting) - place
+    if group_lag.oldest is None or _arrival_us(waiting[0]) < group_lag.arrival_us:
+        group_lag.oldest = partition, Stored(waiting[0].offset + place, waiting[0].send, place)
     delivered = max((read.offsets[-1] for read in reads if read.offsets), default=-1)
-    standing.is_delivered &= max(delivered, fetch_position(reads) - 1) >= waiting[-1].offset
-    standing.has_jumped |= _has_jumped(reads, waiting)
-    standing.is_looping |= _is_looping([read for read in reads if read.answer.time_us >= faults_end_us], position)
+    group_lag.is_delivered &= max(delivered, fetch_position(reads) - 1) >= waiting[-1].offset
+    group_lag.has_jumped |= _has_jumped(reads, waiting)
+    group_lag.is_looping |= _is_looping([read for read in reads if read.answer.time_us >= faults_end_us], position)
 
 
 def fetch_position(reads: Sequence[Read]) -> int:

@@ -1,7 +1,7 @@
 """Finds output that goes on after the input has ended.
 
 A `Stored` is a record in a log, with its send and its place in that. An output is a *copy* of an input if both have the
-same id. A consumer group's `Standing` lists when it moved on (`advances`).
+same id. A consumer group's `GroupLag` lists when it moved on (`advances`).
 
 *OutputEnds.* Example: a service reads its own dead-letter topic, fails again, and writes each record back to it. The
 rule counts the copies of one input that are written after the last input was passed and the last fault has ended. It
@@ -15,7 +15,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from itertools import pairwise
 
-from fencepost.checkers.kafka.application.groups import Standing
+from fencepost.checkers.kafka.application.groups import GroupLag
 from fencepost.checkers.kafka.application.requests import ApplicationReader
 from fencepost.checkers.kafka.guarantees.damage import Damage, Party, reference
 from fencepost.checkers.kafka.guarantees.traffic import Partition, Send, Stored
@@ -90,7 +90,7 @@ class LateOutput:
     batches: by topic, the first record of each. Topics with too few for a loop are left out.
     """
 
-    def __init__(self, reader: ApplicationReader, standings: Sequence[Standing], healed_us: int, now_us: int) -> None:
+    def __init__(self, reader: ApplicationReader, group_lags: Sequence[GroupLag], healed_us: int, now_us: int) -> None:
         self._reader = reader
         self._now_us = now_us
         partitions = reader.finish()
@@ -101,13 +101,13 @@ class LateOutput:
         self._inputs = [send for send in readable if send.owner is None and send.sent.time_us <= now_us]
         self.batches: dict[str, list[Stored]] = {}
         if self._inputs:
-            late = self._output_since(partitions, max(healed_us, self._end_of_input_us(standings)))
+            late = self._output_since(partitions, max(healed_us, self._end_of_input_us(group_lags)))
             self.batches = {topic: firsts for topic, firsts in late.items() if len(firsts) >= _LEAST_COPIES}
 
-    def _end_of_input_us(self, standings: Sequence[Standing]) -> int:
+    def _end_of_input_us(self, group_lags: Sequence[GroupLag]) -> int:
         """Return when an input was last written, or passed by a consumer group."""
         times_us = [send.sent.time_us for send in self._inputs]
-        times_us += [step.time_us for standing in standings for step in standing.advances if step.is_of_input]
+        times_us += [step.time_us for group_lag in group_lags for step in group_lag.advances if step.is_of_input]
         # A commit at the application's exit does not undo what came before it.
         return max(time_us for time_us in times_us if time_us <= self._now_us)
 

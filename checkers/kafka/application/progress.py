@@ -30,7 +30,7 @@ from statistics import median
 from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.notes import Note, NoteKind
 from fencepost.checkers.core.rule import Rule
-from fencepost.checkers.kafka.application.groups import Standing, crash_rounds, standing_of, unfetched
+from fencepost.checkers.kafka.application.groups import GroupLag, crash_rounds, standing_of, unfetched
 from fencepost.checkers.kafka.application.identities import group_changes
 from fencepost.checkers.kafka.application.logins import blame_of, open_refusals
 from fencepost.checkers.kafka.application.loops import LateOutput, Loop
@@ -80,7 +80,7 @@ class ApplicationProgress:
     """What is known about the application's progress at `now_us`.
 
     reader: has the application's requests, and the `facts` about how it was run and how it ended.
-    standings: for each consumer group, how many records it has `left`, and its `advances`: the steps past records.
+    group_lags: for each consumer group, how many records it has `left`, and its `advances`: the steps past records.
     has_ended: it is not running any more.
     stalls: the violations.
     gaps: the work that was left without a violation.
@@ -90,11 +90,11 @@ class ApplicationProgress:
     reader: ApplicationReader
     now_us: int
     has_ended: bool = True
-    standings: list[Standing] = field(default_factory=list)
+    group_lags: list[GroupLag] = field(default_factory=list)
     stalls: list[tuple[Rule, Damage]] = field(default_factory=list)
     gaps: list[str] = field(default_factory=list)
     notes: list[str] = field(default_factory=list)
-    unseen: list[Standing] = field(default_factory=list)
+    unseen: list[GroupLag] = field(default_factory=list)
     #: A producer has not succeeded since the faults, and still has time to.
     is_writing: bool = False
     limit_us: int = 0
@@ -122,17 +122,17 @@ class ApplicationProgress:
         for group in self.reader.groups.values():
             if group.name in self.replaced:
                 continue
-            standing = standing_of(self.reader, group, self.now_us, self.healed_us)
-            self.standings.append(standing)
-            if standing.left:
-                self._check_group(standing)
+            group_lag = standing_of(self.reader, group, self.now_us, self.healed_us)
+            self.group_lags.append(group_lag)
+            if group_lag.left:
+                self._check_group(group_lag)
             elif self.healed_us:
-                self._check_start(standing)
-            self._note_exceptions(standing)
+                self._check_start(group_lag)
+            self._note_exceptions(group_lag)
             self.gaps += [
                 f"group {group.name} committed an offset beyond the end of {key}, so its offsets do not show "
                 "its progress"
-                for key in standing.beyond_end
+                for key in group_lag.beyond_end
             ]
         if self.healed_us and (self.reader.facts.is_service or self.reader.facts.must_catch_up):
             self._check_readers()
@@ -145,7 +145,7 @@ class ApplicationProgress:
             self._check_loops()
 
     def _check_loops(self) -> None:
-        output = LateOutput(self.reader, self.standings, self.healed_us, self.now_us)
+        output = LateOutput(self.reader, self.group_lags, self.healed_us, self.now_us)
         self.has_late_output = bool(output.batches)
         self.loops = output.loops()
         for loop in self.loops:
@@ -161,7 +161,7 @@ class ApplicationProgress:
     def unread(self) -> list[str]:
         """The topics that the setup has filled, if the application has not begun to read any topic."""
         partitions = self.reader.finish()
-        if self.standings or any(each.reads for each in partitions):
+        if self.group_lags or any(each.reads for each in partitions):
             return []
         filled = [each for each in partitions if each.sends and all(send.owner is None for send in each.sends)]
         return list(dict.fromkeys(each.topic for each in filled))
@@ -189,21 +189,21 @@ class ApplicationProgress:
 
     # --- consumers ----------------------------------------------------------------------------------------------------
 
-    def _note_exceptions(self, standing: Standing) -> None:
-        group = f"group {standing.group.name}"
-        if topics := ", ".join(dict.fromkeys(each.topic for each in standing.exempt)):
+    def _note_exceptions(self, group_lag: GroupLag) -> None:
+        group = f"group {group_lag.group.name}"
+        if topics := ", ".join(dict.fromkeys(each.topic for each in group_lag.exempt)):
             self.notes.append(
                 f"{group} never committed {topics}, so no progress was demanded there; "
                 f"name an input in {flags.PIPELINE}"
             )
-        if standing.set_back:
+        if group_lag.set_back:
             self.notes.append(
-                f"a late commit of {group} set {', '.join(standing.set_back)} back, so a new consumer would repeat work"
+                f"a late commit of {group} set {', '.join(group_lag.set_back)} back, so a new consumer would repeat work"
             )
 
-    def _check_start(self, standing: Standing) -> None:
+    def _check_start(self, group_lag: GroupLag) -> None:
         """The feed waits for the consumers, so no record would show that one is stuck."""
-        group = standing.group
+        group = group_lag.group
         if (found := unfetched(self.reader, group, self.now_us)) is None:
             return
         assignment, partition = found
@@ -228,7 +228,7 @@ class ApplicationProgress:
 
     def _check_readers(self) -> None:
         """Without a group only fetches show progress. A consumer may pause them while it works off its buffer."""
-        if not (waiting := list(unread_outside_groups(self.reader, self.standings))):
+        if not (waiting := list(unread_outside_groups(self.reader, self.group_lags))):
             return
         record = min(waiting, key=lambda record: record.send.number)
         partitions = [str(record.send.sent.key) for record in waiting]
@@ -249,17 +249,17 @@ class ApplicationProgress:
         )
         self.stalls.append((CONSUMER_PROGRESS, damage))
 
-    def _check_group(self, standing: Standing) -> None:
+    def _check_group(self, group_lag: GroupLag) -> None:
         """Decide what it means that a group has records left: nothing certain, a note, a violation or a gap."""
-        facts, group = self.reader.facts, standing.group
-        left = f"group {group.name} had {count(standing.left, 'record')} left"
-        has_quit = standing.left_us is not None
-        was_gone_before_fault = (standing.left_us or self.now_us) < self.began_us
-        has_gone_on = self._has_gone_on(standing) or was_gone_before_fault
-        may_be_done = self._may_be_done_without_commits(standing)
-        since_us = self._stalled_since_us(standing)
+        facts, group = self.reader.facts, group_lag.group
+        left = f"group {group.name} had {count(group_lag.left, 'record')} left"
+        has_quit = group_lag.left_us is not None
+        was_gone_before_fault = (group_lag.left_us or self.now_us) < self.began_us
+        has_gone_on = self._has_gone_on(group_lag) or was_gone_before_fault
+        may_be_done = self._may_be_done_without_commits(group_lag)
+        since_us = self._stalled_since_us(group_lag)
         is_late = self.now_us - since_us >= self.limit_us
-        if self._has_closed_on_purpose(standing):
+        if self._has_closed_on_purpose(group_lag):
             is_unseen = False
             has_ended_on_purpose = True
         elif facts.was_stopped or facts.must_catch_up or facts.is_service:
@@ -269,19 +269,19 @@ class ApplicationProgress:
         else:
             # A test may read a few records after the fault, and then end.
             is_unseen = may_be_done and not has_gone_on
-            has_ended_on_purpose = has_gone_on and not standing.is_looping and (has_quit or may_be_done or not is_late)
+            has_ended_on_purpose = has_gone_on and not group_lag.is_looping and (has_quit or may_be_done or not is_late)
         has_exited_cleanly = self.has_ended and not facts.was_stopped and not facts.has_failed
         if is_unseen:
-            self.unseen.append(standing)
+            self.unseen.append(group_lag)
         elif has_ended_on_purpose:
             self.notes.append(Note.of(NoteKind.WORK_LEFT, group.name, f"{left} when the application ended"))
         elif is_late:
-            self._stall(standing, f"made no progress {self._waited(since_us)}")
-        elif (rounds := crash_rounds(self.reader, standing, since_us, self.healed_us)) >= CRASH_ROUNDS:
-            self._stall(standing, f"exited {rounds} times at one record ({flags.RECOVER_WITHIN} allows more attempts)")
+            self._stall(group_lag, f"made no progress {self._waited(since_us)}")
+        elif (rounds := crash_rounds(self.reader, group_lag, since_us, self.healed_us)) >= CRASH_ROUNDS:
+            self._stall(group_lag, f"exited {rounds} times at one record ({flags.RECOVER_WITHIN} allows more attempts)")
         elif facts.must_catch_up and has_exited_cleanly and not may_be_done:
-            self._stall(standing, "had not caught up when the application exited")
-        elif facts.was_stopped and not facts.must_catch_up and self._is_working(standing):
+            self._stall(group_lag, "had not caught up when the application exited")
+        elif facts.was_stopped and not facts.must_catch_up and self._is_working(group_lag):
             note = f"{left}, and was still working when the application was stopped"
             self.notes.append(Note.of(NoteKind.WORK_LEFT, group.name, note))
         else:
@@ -290,28 +290,28 @@ class ApplicationProgress:
             wait = f"; use {flags.UNTIL_CAUGHT_UP}, which waits for progress for {limit} ({flags.RECOVER_WITHIN})"
             self.gaps.append(f"{left} when the run ended{idle}{'' if facts.has_failed else wait}")
 
-    def _has_closed_on_purpose(self, standing: Standing) -> bool:
+    def _has_closed_on_purpose(self, group_lag: GroupLag) -> bool:
         """Whether a test closed its consumers while they worked. With `assign` or a static id they send no leave."""
         facts = self.reader.facts
-        closed_us = (facts.closed_us or {}).get(standing.group.name)
-        if closed_us is None or facts.must_catch_up or facts.is_service or standing.is_looping:
+        closed_us = (facts.closed_us or {}).get(group_lag.group.name)
+        if closed_us is None or facts.must_catch_up or facts.is_service or group_lag.is_looping:
             return False
         # The faults that began after the close say nothing about it.
         faults = [fault for fault in self.reader.faults.values() if fault.event.time_us <= closed_us]
         began_us = max((fault.event.time_us for fault in faults), default=0)
-        has_gone_on = not faults or any(step.time_us > began_us for step in standing.advances)
-        return has_gone_on and closed_us - self._stalled_since_us(standing) < self.limit_us
+        has_gone_on = not faults or any(step.time_us > began_us for step in group_lag.advances)
+        return has_gone_on and closed_us - self._stalled_since_us(group_lag) < self.limit_us
 
-    def _may_be_done_without_commits(self, standing: Standing) -> bool:
+    def _may_be_done_without_commits(self, group_lag: GroupLag) -> bool:
         """Whether a group that never commits has fetched all records, and nothing shows unfinished work."""
-        if standing.group.has_tried_to_commit or not standing.is_delivered:
+        if group_lag.group.has_tried_to_commit or not group_lag.is_delivered:
             return False
         # No output comes for a record that was jumped over, however long the wait.
-        return not standing.is_looping and (standing.has_jumped or not self.lacks_output(standing))
+        return not group_lag.is_looping and (group_lag.has_jumped or not self.lacks_output(group_lag))
 
-    def lacks_output(self, standing: Standing) -> bool:
+    def lacks_output(self, group_lag: GroupLag) -> bool:
         """Whether a pipeline has fewer outputs than inputs. That shows unfinished work where no commit does."""
-        reader, topics = self.reader, {each.topic for each in standing.partitions}
+        reader, topics = self.reader, {each.topic for each in group_lag.partitions}
         batches = (send.sent for send in reader.refused_for_good())
         refused = max((batch.count_ for batch in batches if isinstance(batch, AppProduce)), default=0)
         return reader.facts.expect == "each" and any(
@@ -321,54 +321,54 @@ class ApplicationProgress:
             for one in reader.facts.described
         )
 
-    def _has_gone_on(self, standing: Standing) -> bool:
+    def _has_gone_on(self, group_lag: GroupLag) -> bool:
         """Whether it has made progress since the last fault began."""
         return not self.began_us or any(
             time_us > self.began_us
-            for time_us in (*(one.time_us for one in standing.advances), *self._writes_us(standing))
+            for time_us in (*(one.time_us for one in group_lag.advances), *self._writes_us(group_lag))
         )
 
-    def _writes_us(self, standing: Standing) -> list[int]:
+    def _writes_us(self, group_lag: GroupLag) -> list[int]:
         """Return when the writes of a group that never commits were acknowledged. They show that it goes on."""
-        if standing.group.has_tried_to_commit or standing.is_looping:
+        if group_lag.group.has_tried_to_commit or group_lag.is_looping:
             return []
         return [
             send.answer.time_us
-            for instance in standing.group.instances
+            for instance in group_lag.group.instances
             for send in self._sends_of(instance)
             if send.answer is not None and send.is_acknowledged
         ]
 
-    def _stalled_since_us(self, standing: Standing) -> int:
+    def _stalled_since_us(self, group_lag: GroupLag) -> int:
         """A step counts only if it passes old records, so that new ones cannot hide a partition that is stuck."""
-        joined_us = standing.group.membership[0].time_us if standing.group.membership else 0
-        due_us = max(self.healed_us, standing.arrival_us, joined_us)
-        steps_us = [one.time_us for one in standing.advances if one.arrival_us <= due_us]
-        if standing.left_us is None:
-            steps_us += self._writes_us(standing)
+        joined_us = group_lag.group.membership[0].time_us if group_lag.group.membership else 0
+        due_us = max(self.healed_us, group_lag.arrival_us, joined_us)
+        steps_us = [one.time_us for one in group_lag.advances if one.arrival_us <= due_us]
+        if group_lag.left_us is None:
+            steps_us += self._writes_us(group_lag)
         return max([due_us, *steps_us])
 
-    def _is_working(self, standing: Standing) -> bool:
-        times_us = sorted({one.time_us for one in standing.advances if self.healed_us < one.time_us <= self.now_us})
-        if len(times_us) < 2 or standing.left_us is not None:
+    def _is_working(self, group_lag: GroupLag) -> bool:
+        times_us = sorted({one.time_us for one in group_lag.advances if self.healed_us < one.time_us <= self.now_us})
+        if len(times_us) < 2 or group_lag.left_us is not None:
             return False
         usual_us = median(after - before for before, after in pairwise(times_us))
         return self.now_us - times_us[-1] <= max(_WORKING_US, 2 * usual_us)
 
-    def _stall(self, standing: Standing, what: str) -> None:
-        assert standing.oldest is not None
-        (partition, record), membership = standing.oldest, standing.group.membership
+    def _stall(self, group_lag: GroupLag, what: str) -> None:
+        assert group_lag.oldest is not None
+        (partition, record), membership = group_lag.oldest, group_lag.group.membership
         assert partition.log is not None
-        service = self.reader.facts.of_services(standing.group.instances)
+        service = self.reader.facts.of_services(group_lag.group.instances)
         damage = Damage(
-            f"Group {standing.group.name}{service} {what}. It has {count(standing.left, 'record')} left, "
+            f"Group {group_lag.group.name}{service} {what}. It has {count(group_lag.left, 'record')} left, "
             f"the first at offset {record.offset} of {partition.key}",
-            why_stalled(self.reader, standing, self._stalled_since_us(standing), self.healed_us, self.has_ended),
+            why_stalled(self.reader, group_lag, self._stalled_since_us(group_lag), self.healed_us, self.has_ended),
             partition.log.event,
             [*record.send.events, *(event.index for event in membership[-3:])],
-            standing.group.name,
+            group_lag.group.name,
             records=[reference(record.send, record.place)],
-            stalled=standing.behind,
+            stalled=group_lag.behind,
         )
         self.stalls.append((CONSUMER_PROGRESS, damage))
 
@@ -404,7 +404,7 @@ class ApplicationProgress:
                     f"the cluster had recovered, but the last attempt got {error}",
                 )
                 return
-        groups = [one for one in self.standings if instance in one.group.instances]
+        groups = [one for one in self.group_lags if instance in one.group.instances]
         unfinished = next(iter(_unacknowledged_tail(sends)), self.reader.open_transactions.get(instance))
         if unfinished is not None and (not groups or any(one.left for one in groups)):
             self._check_unfinished(unfinished, sends)
@@ -412,7 +412,7 @@ class ApplicationProgress:
     def _check_locked_out(self, instance: int) -> None:
         """A producer that cannot log in sends nothing. Unless it has a known input, only its logins show that."""
         facts = self.reader.facts
-        is_consumer = any(instance in standing.group.instances for standing in self.standings)
+        is_consumer = any(instance in group_lag.group.instances for group_lag in self.group_lags)
         if is_consumer or facts.requests or not (sends := self._sends_of(instance)):
             return
         written_us = max((send.sent.time_us for send in sends if send.is_acknowledged), default=0)

@@ -2,14 +2,16 @@
 
 from collections.abc import Iterator, Sequence
 
-from fencepost.checkers.kafka.application.groups import Standing
+from fencepost.checkers.kafka.application.groups import GroupLag
 from fencepost.checkers.kafka.application.requests import ApplicationReader
 from fencepost.checkers.kafka.guarantees.traffic import Stored
 
 
-def unread_outside_groups(reader: ApplicationReader, standings: Sequence[Standing]) -> Iterator[Stored]:
+def unread_outside_groups(reader: ApplicationReader, group_lags: Sequence[GroupLag]) -> Iterator[Stored]:
     """Yield the first record beyond all fetches, for each input partition that is read without faults."""
-    of_groups = {partition.topic for standing in standings for partition in (*standing.partitions, *standing.exempt)}
+    of_groups = {
+        partition.topic for group_lag in group_lags for partition in (*group_lag.partitions, *group_lag.exempt)
+    }
     inputs = reader.checked_inputs.union(reader.facts.fed) - of_groups
     for key in reader.facts.reading:
         partition = reader.partitions.get(key)

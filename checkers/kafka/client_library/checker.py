@@ -28,7 +28,7 @@ from fencepost.checkers.kafka.client_library.facts import OUTPUT, PRODUCED, TOPI
 from fencepost.checkers.kafka.client_library.giving_up import abort_of, compare_endurance, error_kind
 from fencepost.checkers.kafka.client_library.known_bugs import bug_of_stall, bug_of_write
 from fencepost.checkers.kafka.client_library.producer import compare_producer
-from fencepost.checkers.kafka.client_library.progress import Period, Standing, Wait, periods
+from fencepost.checkers.kafka.client_library.progress import Period, RemainingWork, Wait, periods
 from fencepost.checkers.kafka.client_library.reports import Comparison, Reports
 from fencepost.checkers.kafka.client_library.rules import (
     DUPLICATE_SEND,
@@ -219,29 +219,31 @@ class ClientLibrary(BaseChecker):
     def _check_progress(self, role: Role) -> None:
         """Check that the role went on in the last period without faults, and in the last with one broker down.
 
-        In a period, every partition has a leader and enough replicas. A `Standing` has what the role had not done by
+        In a period, every partition has a leader and enough replicas. A `RemainingWork` has what the role had not done by
         its end (`waits`). Its `stall` is a wait that has reached the time limit.
         """
         found = periods(self._reports, self._facts.serving, self._facts.checked_us)
         last = {(RECOVERS if one.outage is None else FAILS_OVER)[role]: one for one in found}
         first_fault_us = min((one.event.time_us for one in self._reports.wire.faults.values()), default=NEVER)
         for rule, period in last.items():
-            standing = Standing(self._reports, role, period)
-            if standing.stall is not None:
-                self._on_stall(rule, standing, standing.stall)
-            elif standing.is_done and self._applies(rule) and first_fault_us <= period.start_us:
+            remaining = RemainingWork(self._reports, role, period)
+            if remaining.stall is not None:
+                self._on_stall(rule, remaining, remaining.stall)
+            elif remaining.is_done and self._applies(rule) and first_fault_us <= period.start_us:
                 self.compared(rule)
-            elif period.end_us - period.start_us >= standing.limit_us and not standing.is_done and not standing.waits:
+            elif (
+                period.end_us - period.start_us >= remaining.limit_us and not remaining.is_done and not remaining.waits
+            ):
                 self.gap(
                     f"the {role} was not tested {_when(period)}: the driver did not start, or got or sent no records"
                 )
 
-    def _on_stall(self, rule: Rule, standing: Standing, stall: Wait) -> None:
+    def _on_stall(self, rule: Rule, remaining: RemainingWork, stall: Wait) -> None:
         """Report a stall as a violation, or as a gap if the machine, the driver or another role may be its cause."""
-        period = standing.period
+        period = remaining.period
         wire = self._reports.wire
         what = (
-            f"The {standing.role} did not go on {_when(period)}: {stall.what} in "
+            f"The {remaining.role} did not go on {_when(period)}: {stall.what} in "
             f"{rough_duration(period.end_us - stall.since_us)}"
         )
         if wire.facts.environment_gap:
@@ -249,8 +251,8 @@ class ClientLibrary(BaseChecker):
         elif not self._applies(rule) or not wire.faults:
             gap = "no fault was injected, so check the driver first"
         else:
-            gap = standing.why_not_the_library(stall)
-        errors = [one.errors[-1] for one in standing.instances if stall.instance in (None, one) and one.errors]
+            gap = remaining.why_not_the_library(stall)
+        errors = [one.errors[-1] for one in remaining.instances if stall.instance in (None, one) and one.errors]
         error = max(errors, default=None)
         said = "" if error is None else f". Its last error, at {seconds(error.time_us)}: {error.message}"
         if gap is not None:
@@ -260,7 +262,7 @@ class ClientLibrary(BaseChecker):
         served = f". Every partition had a leader and enough replicas from {seconds(period.start_us)} on"
         others = [one.index for one in (period.outage, error) if one is not None]
         # A call that hangs is often the cause, but has begun a little after the wait for its result.
-        call = None if stall.instance else next((one for one in standing.waits if one.instance), None)
+        call = None if stall.instance else next((one for one in remaining.waits if one.instance), None)
         symptom = [stall.action]
         if call is not None:
             what += f"; {call.what}"
@@ -272,10 +274,10 @@ class ClientLibrary(BaseChecker):
             Party.LIBRARY.blamed(),
             stall.event,
             others,
-            stall.key or standing.role,
+            stall.key or remaining.role,
             details=Details(symptom=tuple(symptom)),
         )
-        self._report(rule, damage, bug_of_stall(self._reports, standing, damage))
+        self._report(rule, damage, bug_of_stall(self._reports, remaining, damage))
 
     def _report(self, rule: Rule, damage: Damage, bug: Suspect | None) -> None:
         """Report a violation, unless it comes from a known bug that the user has accepted."""

@@ -10,7 +10,7 @@ from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.application import rules as application
 from fencepost.checkers.kafka.application.known_bugs import Suspect, bug_behind
 from fencepost.checkers.kafka.client_library.facts import GROUPS, PRODUCED
-from fencepost.checkers.kafka.client_library.progress import Standing
+from fencepost.checkers.kafka.client_library.progress import RemainingWork
 from fencepost.checkers.kafka.client_library.reports import Reports
 from fencepost.checkers.kafka.client_library.rules import DUPLICATE_SEND, LOST_SEND, Role
 from fencepost.checkers.kafka.guarantees.damage import Damage
@@ -27,17 +27,17 @@ def bug_of_write(reports: Reports, rule: Rule, mistake: Damage) -> Suspect | Non
     return bug_behind(reports.wire.facts, _OF_WRITES[rule], mistake, [topic_of(str(mistake.key))])
 
 
-def bug_of_stall(reports: Reports, standing: Standing, damage: Damage) -> Suspect | None:
+def bug_of_stall(reports: Reports, remaining: RemainingWork, damage: Damage) -> Suspect | None:
     """Return the bug that explains all that a role has left to do, or None.
 
     The role is the test's producer, consumer or transactional pipeline. Each of its `waits` is either a call that has
     not returned (it has an `instance`), or work that is left in a partition (`key`).
     """
-    has_open_call = any(one.instance for one in standing.waits)
-    if standing.role is Role.CONSUMER and has_open_call:
+    has_open_call = any(one.instance for one in remaining.waits)
+    if remaining.role is Role.CONSUMER and has_open_call:
         return None  # the known bugs of consumers let their calls return
-    is_writing = standing.role is Role.PRODUCER or has_open_call
+    is_writing = remaining.role is Role.PRODUCER or has_open_call
     rule = application.PRODUCER_PROGRESS if is_writing else application.CONSUMER_PROGRESS
-    stalled = damage._replace(stalled=[one.key for one in standing.waits if one.key])
+    stalled = damage._replace(stalled=[one.key for one in remaining.waits if one.key])
     # The subject is the role's consumer group. The producer has none, so its subject is its topic.
-    return bug_behind(reports.wire.facts, rule, stalled, [GROUPS.get(standing.role, PRODUCED)])
+    return bug_behind(reports.wire.facts, rule, stalled, [GROUPS.get(remaining.role, PRODUCED)])

@@ -96,7 +96,7 @@ def is_outage(window: Window, reports: Reports) -> bool:
     )
 
 
-class Standing:
+class RemainingWork:
     """What one role has left to do at the end of a period.
 
     lacks_input: Fencepost has not yet written the records that would show progress.

@@ -16,7 +16,7 @@ from enum import Enum, auto
 
 from fencepost.checkers.kafka.application.progress import end_of, limit_us
 from fencepost.checkers.kafka.client_library.facts import ClientFacts
-from fencepost.checkers.kafka.client_library.progress import Period, Standing, is_outage, periods
+from fencepost.checkers.kafka.client_library.progress import Period, RemainingWork, is_outage, periods
 from fencepost.checkers.kafka.client_library.reports import Reports
 from fencepost.checkers.kafka.client_library.rules import Role
 from fencepost.checkers.policy.policy import Policy
@@ -157,7 +157,7 @@ class Conductor:
     def _look_at(self, period: Period, has_worked: bool) -> bool:
         """Go on to the next phase if every role has made progress in this period. Return whether the run is over."""
         reports = self._reports
-        standings = [Standing(reports, role, period) for role in Role if reports.of_role(role)]
+        standings = [RemainingWork(reports, role, period) for role in Role if reports.of_role(role)]
         behind = [one for one in standings if not one.is_done]
         when = "after the faults" if period.outage is None else f"while broker {period.outage.node} is down"
         self.words = f"waiting for the {behind[0].role} to go on {when}" if behind else "the driver works"

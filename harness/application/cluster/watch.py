@@ -15,7 +15,7 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from fencepost.checkers.core.gaps import Gap, GapKind
-from fencepost.checkers.kafka.application.groups import Standing
+from fencepost.checkers.kafka.application.groups import GroupLag
 from fencepost.checkers.kafka.application.progress import ApplicationProgress, end_of
 from fencepost.harness.application.cluster.live_history import LiveHistory
 from fencepost.harness.application.cluster.waiting import State, Wait, awaited
@@ -197,10 +197,10 @@ class ProgressWatch:
     def _assess(self, progress: ApplicationProgress, group: str | None, next_fault_us: int | None) -> Status:
         now_us = progress.now_us
         reader = self._history.reader
-        for standing in progress.standings:
-            standing.restarting -= self._retired
-        standings = [standing for standing in progress.standings if group in (None, standing.group.name)]
-        behind = _behind(progress, standings)
+        for group_lag in progress.group_lags:
+            group_lag.restarting -= self._retired
+        group_lags = [group_lag for group_lag in progress.group_lags if group in (None, group_lag.group.name)]
+        behind = _behind(progress, group_lags)
 
         ends_us = (end_of(fault, reader) for fault in reader.faults.values())
         self.healed_us = max((end_us for end_us in ends_us if end_us < now_us + _ENDLESS_US), default=0)
@@ -209,16 +209,16 @@ class ProgressWatch:
         if is_calm and _is_back(progress, behind, calm_from_us):
             self._back_from_us = calm_from_us
 
-        known = list(self._known_work(progress, group, standings, is_calm))
+        known = list(self._known_work(progress, group, group_lags, is_calm))
         self._idle_from_us = None if known else self._idle_from_us or now_us
-        reasons = known or list(self._possible_work(progress, standings))
+        reasons = known or list(self._possible_work(progress, group_lags))
         if next_fault_us is not None:
             # Its trigger may be a periodic request, such as a heartbeat. But it may also never come.
             reasons = [*reasons, _until_quiet(State.FAULT_DUE, _PATIENCE_US)]
-        wait = awaited(reasons, self._quiet_us(progress, standings, calm_from_us))
+        wait = awaited(reasons, self._quiet_us(progress, group_lags, calm_from_us))
         # Without a pipeline no output is owed, so any progress after the faults is a recovery.
         is_working = is_calm and not progress.gaps and not reader.facts.pipelines
-        instances = [instance for standing in behind for instance in standing.group.instances]
+        instances = [instance for group_lag in behind for instance in group_lag.group.instances]
         return Status(
             state=wait.state,
             words=wait.words,
@@ -237,45 +237,45 @@ class ProgressWatch:
         """When the last request of a finished feed succeeded, which starts the recovery timeout; 0 without one."""
         return max((request.answered_us for request in self._course.fed.requests if request.is_accepted), default=0)
 
-    def _quiet_us(self, progress: ApplicationProgress, standings: Sequence[Standing], calm_from_us: int) -> int:
+    def _quiet_us(self, progress: ApplicationProgress, group_lags: Sequence[GroupLag], calm_from_us: int) -> int:
         """Return for how long it has been quiet. Time under a fault does not count, because it could not work then."""
         quiet_us = progress.now_us - max(self._history.active_us, self._accepted_us, calm_from_us)
         idle_us = progress.now_us - (self._idle_from_us or progress.now_us)
         # One that writes heartbeats is never quiet, so only its offsets can show that it is done.
-        if _has_offsets(progress, standings) and idle_us >= _PATIENCE_US:
+        if _has_offsets(progress, group_lags) and idle_us >= _PATIENCE_US:
             return max(quiet_us, idle_us)
         return quiet_us
 
     def _known_work(
-        self, progress: ApplicationProgress, group: str | None, standings: Sequence[Standing], is_calm: bool
+        self, progress: ApplicationProgress, group: str | None, group_lags: Sequence[GroupLag], is_calm: bool
     ) -> Iterator[Wait]:
-        """Yield what has yet to happen. `standings` are those of `group`, or of all groups."""
+        """Yield what has yet to happen. `group_lags` are those of `group`, or of all groups."""
         limit = rough_duration(progress.limit_us)
         if not is_calm:
             yield Wait(State.UNDER_FAULT, words="waiting for the faults to end")
         if progress.loops:
             yield Wait(State.WRITING, words=f"waiting for the copies in {progress.loops[0].topic} to end")
-        for standing in _behind(progress, standings):
-            left = count(standing.left, "record")
-            yield Wait(State.BEHIND, words=f"group {standing.group.name} has {left} left; it may pause for {limit}")
+        for group_lag in _behind(progress, group_lags):
+            left = count(group_lag.left, "record")
+            yield Wait(State.BEHIND, words=f"group {group_lag.group.name} has {left} left; it may pause for {limit}")
         if group is None and progress.unfetched_inputs:
             yield Wait(State.BEHIND, words=f"{progress.unfetched_inputs[0]} is not being read; that may take {limit}")
-        if group is not None and not standings:
+        if group is not None and not group_lags:
             yield Wait(State.JOINING, words=f"waiting for group {group} to join or to commit")
         if progress.is_writing:
             yield Wait(State.WRITING, words=f"a producer has not succeeded since the faults; it may take {limit}")
-        if not all(standing.is_assigned for standing in standings):
+        if not all(group_lag.is_assigned for group_lag in group_lags):
             yield Wait(State.JOINING, words="waiting for a group to get its partitions")
         if not (self._history.active_us or self._accepted_us):
             yield Wait(State.STARTING, words="waiting for the application to read or write")
         if not self._history.has_all_logs:
             yield Wait(State.NO_LEADER, words="waiting for a partition to get a leader")
 
-    def _possible_work(self, progress: ApplicationProgress, standings: Sequence[Standing]) -> Iterator[Wait]:
+    def _possible_work(self, progress: ApplicationProgress, group_lags: Sequence[GroupLag]) -> Iterator[Wait]:
         """Yield what may still happen although no work is known."""
         # An output may follow the commit of its input.
         yield _until_quiet(State.SETTLING, _SETTLED_US)
-        if not _has_offsets(progress, standings):
+        if not _has_offsets(progress, group_lags):
             yield _until_quiet(State.SETTLING, _AUTO_COMMIT_US)
             # It may have fetched everything at once, and be working through it in silence.
             if self._has_hidden_work(progress):
@@ -285,10 +285,10 @@ class ProgressWatch:
             if written < len(self._course.input_ids or ()):
                 yield _until_quiet(State.OWES_OUTPUT, progress.limit_us)
         # A topic that a group has not committed may be one for retries, whose first record is still to be processed.
-        for standing in standings:
-            if standing.exempt and progress.lacks_output(standing):
+        for group_lag in group_lags:
+            if group_lag.exempt and progress.lacks_output(group_lag):
                 yield _until_quiet(State.OWES_OUTPUT, progress.limit_us)
-            elif standing.exempt:
+            elif group_lag.exempt:
                 yield _until_quiet(State.SETTLING, _AUTO_COMMIT_US)
         # No offset shows what has become of an HTTP request.
         if self._has_request_without_output():
@@ -312,7 +312,7 @@ class ProgressWatch:
         outside = [topic for sources, sinks in pipelines if not sinks for topic in sources]
         if outside and self._is_sink_done(progress, outside):
             visible.update(outside)
-        uncommitted = {partition.topic for standing in progress.unseen for partition in standing.partitions}
+        uncommitted = {partition.topic for group_lag in progress.unseen for partition in group_lag.partitions}
         return bool(progress.unread or uncommitted - visible)
 
     def _is_sink_done(self, progress: ApplicationProgress, inputs: list[str]) -> bool:
@@ -320,7 +320,7 @@ class ProgressWatch:
         ask = self._course.output_ids_now
         if ask is None or not self._server.is_real_time:  # in virtual time the whole wait is cheap
             return False
-        if any(standing.restarting for standing in progress.standings):  # that instance may still repeat its work
+        if any(group_lag.restarting for group_lag in progress.group_lags):  # that instance may still repeat its work
             return False
         since_us = max(self._history.active_us, self.healed_us, self._idle_from_us or progress.now_us)
         # The command may be slow, so it is asked only when the silence has doubled.
@@ -336,21 +336,23 @@ def _until_quiet(state: State, quiet_us: int) -> Wait:
     return Wait(state, quiet_us, f"it counts as done after {rough_duration(quiet_us)} without a read or a write")
 
 
-def _behind(progress: ApplicationProgress, standings: Sequence[Standing]) -> list[Standing]:
+def _behind(progress: ApplicationProgress, group_lags: Sequence[GroupLag]) -> list[GroupLag]:
     """Return the groups with records left. An `unseen` group never commits, so it would always seem to have some."""
-    return [standing for standing in standings if standing.left and standing not in progress.unseen]
+    return [group_lag for group_lag in group_lags if group_lag.left and group_lag not in progress.unseen]
 
 
-def _has_offsets(progress: ApplicationProgress, standings: Sequence[Standing]) -> bool:
+def _has_offsets(progress: ApplicationProgress, group_lags: Sequence[GroupLag]) -> bool:
     """Whether committed offsets show the progress of each of these groups."""
-    return bool(standings) and all(standing.partitions and standing not in progress.unseen for standing in standings)
+    return bool(group_lags) and all(
+        group_lag.partitions and group_lag not in progress.unseen for group_lag in group_lags
+    )
 
 
-def _is_back(progress: ApplicationProgress, behind: Sequence[Standing], healed_us: int) -> bool:
+def _is_back(progress: ApplicationProgress, behind: Sequence[GroupLag], healed_us: int) -> bool:
     if progress.now_us >= healed_us + progress.limit_us:  # more input would show nothing new
         return True
-    if any(standing.restarting for standing in progress.standings):  # its return will cause another rebalance
+    if any(group_lag.restarting for group_lag in progress.group_lags):  # its return will cause another rebalance
         return False
     return all(
-        standing.is_assigned and any(step.time_us > healed_us for step in standing.advances) for standing in behind
+        group_lag.is_assigned and any(step.time_us > healed_us for step in group_lag.advances) for group_lag in behind
     )

@@ -95,7 +95,7 @@ class Account:
         def is_late(output: Stored | None) -> bool:
             return output is not None and output.send.sent.time_us > progress.now_us
 
-        work_us = [step.time_us for standing in progress.standings for step in standing.advances]
+        work_us = [step.time_us for group_lag in progress.group_lags for step in group_lag.advances]
         work_us += [output.send.sent.time_us for entry in self.entries for output in entry.outputs if output]
         idle_us = progress.now_us - max((time_us for time_us in work_us if time_us <= progress.now_us), default=0)
         if min(progress.calm_us, idle_us) < progress.limit_us:

@@ -15,7 +15,7 @@ from typing import TypeVar
 
 from fencepost.checkers.core.observations import NEVER
 from fencepost.checkers.core.outcomes import Outcome
-from fencepost.checkers.kafka.application.groups import Standing
+from fencepost.checkers.kafka.application.groups import GroupLag
 from fencepost.checkers.kafka.application.pipelines.account import Account
 from fencepost.checkers.kafka.application.pipelines.blame import crash_after_commit
 from fencepost.checkers.kafka.application.pipelines.findings import PipelineDamage
@@ -59,7 +59,7 @@ class Comparison:
         if not sinks:
             self._outputs[IDS] = [(name, None) for name in facts.output_ids or ()]
         self.compared = sum(map(len, self._outputs.values()))
-        groups = [one for one in progress.standings if any(each.topic in sources for each in one.partitions)]
+        groups = [one for one in progress.group_lags if any(each.topic in sources for each in one.partitions)]
         is_output_known = bool(sinks) or facts.output_ids is not None
         self._is_done = is_output_known and facts.halted_by is None and self._has_read_all(groups)
         has_committed_all = bool(groups) and not any(group.left for group in groups)
@@ -77,10 +77,10 @@ class Comparison:
             self.gaps.append(why)
             self._is_done = False
 
-    def _has_read_all(self, groups: Sequence[Standing]) -> bool:
+    def _has_read_all(self, groups: Sequence[GroupLag]) -> bool:
         """Whether the groups that read the sources are done. `left` counts their records beyond the last commit."""
         facts = self._reader.facts
-        behind = [standing.group for standing in groups if standing.left]
+        behind = [group_lag.group for group_lag in groups if group_lag.left]
         if groups and not behind:
             return True
         has_ended_as_planned = not facts.has_failed and (not facts.was_stopped or facts.must_catch_up)
