@@ -26,7 +26,7 @@ from fencepost.harness.simulation.spec import (
 )
 from fencepost.harness.simulation.spec_checks import reports_rebalances
 from fencepost.harness.simulation.spec_validation import in_stored_form
-from fencepost.harness.simulation.timing import FINAL_ROUNDS, phases, physics, recovery_us, tiering_us
+from fencepost.harness.simulation.timing import FINAL_ROUNDS, latencies, phases, recovery_us, tiering_us
 from fencepost.harness.simulation.workload import (
     brought_forward,
     services_us,
@@ -67,7 +67,7 @@ def make_cluster(
     acts: if set, it counts how often each patch of a bug acts.
     """
     composer = composer_with(spec.bugs, spec.mode, spec.flaws or ()).counting(refusals, acts)
-    world = physics(spec.profile, spec.steady)
+    world = latencies(spec.profile, spec.steady)
     setup = ClusterSetup(spec.seed, spec.shape, config.kafka, config.client, world, composer, recorder)
     if spec.mode == "zk":
         return ZkCluster(setup, config.zookeeper, config.consumer)

@@ -9,19 +9,19 @@ from fencepost.histories.header import RecoveryPart
 from fencepost.histories.tiered_storage import CATCH_UP_ROUNDS
 from fencepost.model.configuration.effective import SHORTENED, EffectiveConfig
 from fencepost.model.configuration.shape import Shape
-from fencepost.model.kernel.simulation import Physics
+from fencepost.model.kernel.simulation import Latencies
 
 #: The operating system's timeouts are shortened with Kafka's. The speed of the hardware stays the same.
-_SHORTENED = Physics(retransmission_us=20_000, dirty_expire_us=3_000_000)
+_SHORTENED = Latencies(retransmission_us=20_000, dirty_expire_us=3_000_000)
 #: A client may first have to end a transaction, of which each step can wait for a whole timeout.
 FINAL_ROUNDS = 5
 _SHAPE = Shape()
-_PHYSICS = {"campaign": _SHORTENED, SHORTENED: _SHORTENED}
+_LATENCIES = {"campaign": _SHORTENED, SHORTENED: _SHORTENED}
 
 
-def physics(profile: str, steady: bool = False) -> Physics:
+def latencies(profile: str, steady: bool = False) -> Latencies:
     """Return the constants of the simulated network and disks. With `steady`, every latency is its minimum."""
-    return replace(_PHYSICS.get(profile, Physics()), jitter=not steady)
+    return replace(_LATENCIES.get(profile, Latencies()), jitter=not steady)
 
 
 def quiet_us(mode: str, effective: EffectiveConfig) -> int:

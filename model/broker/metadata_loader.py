@@ -71,8 +71,8 @@ class MetadataLoader:
             self._wake()
 
     def _wake(self) -> None:
-        physics = self._node.simulation.physics
-        self._node.schedule(physics.sample_us(physics.queue_latency_us, self._stream), self._run)
+        latencies = self._node.simulation.latencies
+        self._node.schedule(latencies.sample_us(latencies.queue_latency_us, self._stream), self._run)
 
     # --- on the loader's thread -----------------------------------------------------------------------------------
 

@@ -24,7 +24,7 @@ from fencepost.model.kernel.node import Node
 from fencepost.model.kernel.probes import ProbeHook, Probes, Socket
 from fencepost.model.kernel.process import Stalls
 from fencepost.model.kernel.scheduler import Timer
-from fencepost.model.kernel.simulation import Physics, Simulation
+from fencepost.model.kernel.simulation import Latencies, Simulation
 from fencepost.model.metadata.placement import Placement
 
 #: The first process id of the operator client, which runs the admin operations of the nemesis.
@@ -38,7 +38,7 @@ class ClusterSetup(NamedTuple):
     shape: Shape
     config: KafkaConfig
     client_config: ClientConfig
-    physics: Physics
+    latencies: Latencies
     composer: Composer
     recorder: Recorder
 
@@ -59,11 +59,11 @@ class SimulatedCluster(DiskFaults):
     ABSENT_OBSERVATIONS: tuple[str, ...] = ()
 
     def __init__(self, setup: ClusterSetup) -> None:
-        seed, shape, config, client_config, physics, composer, recorder = setup
+        seed, shape, config, client_config, latencies, composer, recorder = setup
         self.shape = shape
         self.config = config
         self._composer = composer
-        self.simulation = Simulation(seed, physics, recorder, config.takes_shortcuts)
+        self.simulation = Simulation(seed, latencies, recorder, config.takes_shortcuts)
         self.racks = self.simulation.shared(Placement).racks = shape.node_racks()
         self.network = Network(self.simulation)
         self.witness = EpochWitness(self.simulation)

@@ -27,8 +27,8 @@ class EventQueue:
         """Queue the call `event(*args)`."""
         self._events.append((event, args))
         if len(self._events) == 1:
-            physics = self._node.simulation.physics
-            latency_us = physics.sample_us(physics.queue_latency_us, self._stream)
+            latencies = self._node.simulation.latencies
+            latency_us = latencies.sample_us(latencies.queue_latency_us, self._stream)
             self._node.schedule(latency_us + self.delay_us, self._run)
 
     def work(self, work_us: int, step: Callable[..., None], *args: Any) -> None:

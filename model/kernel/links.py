@@ -54,9 +54,9 @@ class Links:
         "extra_latency_us",
         "idle_polls",
         "jitter_bits",
+        "latencies",
         "latency_us",
         "loss",
-        "physics",
         "scheduler",
         "witnesses",
     )
@@ -64,15 +64,15 @@ class Links:
     def __init__(self, simulation: Simulation) -> None:
         self._simulation = simulation
         self.scheduler = simulation.scheduler
-        self.physics = simulation.physics
-        self.latency_us = simulation.physics.link_latency_us
+        self.latencies = simulation.latencies
+        self.latency_us = simulation.latencies.link_latency_us
         #: The times of a packet's retransmissions, counted from its first transmission.
         self._retransmissions_us = list(
             accumulate(
-                self.physics.retransmission_us * min(1 << retry, _MAX_TIMEOUT_FACTOR) for retry in range(RETRIES + 1)
+                self.latencies.retransmission_us * min(1 << retry, _MAX_TIMEOUT_FACTOR) for retry in range(RETRIES + 1)
             )
         )
-        self.jitter_bits = max(1, self.latency_us.bit_length() - 1) if simulation.physics.jitter else 0
+        self.jitter_bits = max(1, self.latency_us.bit_length() - 1) if simulation.latencies.jitter else 0
         self.witnesses: dict[type, Witness] = {}
         self.cuts: dict[Link, int] = {}
         self.loss: dict[Link, int] = {}

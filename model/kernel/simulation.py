@@ -13,7 +13,7 @@ T = TypeVar("T")
 
 
 @dataclass(frozen=True, slots=True)
-class Physics:
+class Latencies:
     """The latencies of the simulated world, in microseconds.
 
     link_latency_us: the minimum one-way latency of a message.
@@ -46,16 +46,16 @@ class Simulation:
         "_disks",
         "_shared",
         "failpoint_hook",
-        "physics",
+        "latencies",
         "recorder",
         "scheduler",
         "streams",
         "takes_shortcuts",
     )
 
-    def __init__(self, seed: int, physics: Physics, recorder: Recorder, takes_shortcuts: bool = True) -> None:
+    def __init__(self, seed: int, latencies: Latencies, recorder: Recorder, takes_shortcuts: bool = True) -> None:
         self.takes_shortcuts = takes_shortcuts
-        self.physics = physics
+        self.latencies = latencies
         self.recorder = recorder
         self.scheduler = Scheduler()
         self.streams = Streams(seed)
@@ -78,9 +78,9 @@ class Simulation:
         disk = self._disks.get(node_id)
         if disk is None:
             stream = self.streams(f"disk {node_id}")
-            physics = self.physics
+            latencies = self.latencies
             disk = Disk(
-                self.scheduler, stream, physics.fsync_latency_us, physics.dirty_expire_us, physics.jitter, node_id
+                self.scheduler, stream, latencies.fsync_latency_us, latencies.dirty_expire_us, latencies.jitter, node_id
             )
             self._disks[node_id] = disk
         return disk

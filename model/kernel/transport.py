@@ -104,7 +104,7 @@ class Transport:
             if retries > _SYN_RETRIES:
                 self.abort()
             else:
-                timeout_us = _SYN_TIMEOUT * links.physics.retransmission_us << retries
+                timeout_us = _SYN_TIMEOUT * links.latencies.retransmission_us << retries
                 links.scheduler.schedule(timeout_us, self.connect, retries + 1)
             return
         now_us = links.scheduler.now_us

@@ -88,8 +88,8 @@ class ControllerEventManager:
     def _schedule(self) -> None:
         if self._event is None and not self._scheduled:
             self._scheduled = True
-            physics = self._node.simulation.physics
-            latency_us = physics.sample_us(physics.queue_latency_us, self._stream)
+            latencies = self._node.simulation.latencies
+            latency_us = latencies.sample_us(latencies.queue_latency_us, self._stream)
             self._node.schedule(latency_us + self.delay_us, self._begin_event)
 
     def _begin_event(self) -> None:

@@ -10,7 +10,7 @@ from fencepost.model.kernel.composition import Composer
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.network import Network
 from fencepost.model.kernel.node import Node
-from fencepost.model.kernel.simulation import Physics, Simulation
+from fencepost.model.kernel.simulation import Latencies, Simulation
 from fencepost.model.metadata.image import PartitionRegistration
 from fencepost.model.protocol.controller import (
     AdminRequest,
@@ -145,7 +145,7 @@ class ControllerWorld:
 
     def __init__(self, config: KafkaConfig = CONFIG, patches: tuple[type, ...] = (), active: bool = True) -> None:
         self.recorder = Recorder()
-        self.simulation = Simulation(1, Physics(), self.recorder)
+        self.simulation = Simulation(1, Latencies(), self.recorder)
         self.node = ControllerNode(101, "controller", self.simulation, Network(self.simulation))
         self.node.config = config
         self.node.composer = Composer(patches)

@@ -13,7 +13,7 @@ from fencepost.model.kernel.composition import Composer
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.network import Network
 from fencepost.model.kernel.node import Node
-from fencepost.model.kernel.simulation import Physics, Simulation
+from fencepost.model.kernel.simulation import Latencies, Simulation
 from fencepost.model.metadata.image import MetadataImage
 from fencepost.model.metadata.records import TopicRecord
 from fencepost.model.protocol import errors
@@ -274,7 +274,7 @@ class GroupBroker(Node):
 
 def group_broker(config: KafkaConfig = CONFIG, patches: tuple[type, ...] = (), seed: int = 1) -> GroupBroker:
     """A started broker whose log is empty and that leads nothing."""
-    simulation = Simulation(seed, Physics(), Recorder())
+    simulation = Simulation(seed, Latencies(), Recorder())
     broker = GroupBroker(1, "broker 1", simulation, Network(simulation))
     broker.composer, broker.config = Composer(patches), config
     broker.start()

@@ -7,7 +7,7 @@ from fencepost.histories.recorder import Recorder
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.network import Network
 from fencepost.model.kernel.node import Node
-from fencepost.model.kernel.simulation import Physics, Simulation
+from fencepost.model.kernel.simulation import Latencies, Simulation
 
 
 @dataclass(slots=True)
@@ -36,9 +36,9 @@ class EchoNode(Node):
         self.seen.append(("timer", number, self.now_us))
 
 
-def two_nodes(seed: int = 1, **physics: int) -> tuple[Simulation, Network, EchoNode, EchoNode]:
+def two_nodes(seed: int = 1, **latencies: int) -> tuple[Simulation, Network, EchoNode, EchoNode]:
     """A started pair of echo nodes, 1 and 2."""
-    simulation = Simulation(seed, Physics(**physics), Recorder())
+    simulation = Simulation(seed, Latencies(**latencies), Recorder())
     network = Network(simulation)
     one, two = EchoNode(1, "one", simulation, network), EchoNode(2, "two", simulation, network)
     one.start()

@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from fencepost.harness.simulation.timing import physics
+from fencepost.harness.simulation.timing import latencies
 from fencepost.histories.event import Event
 from fencepost.histories.recorder import Recorder
 from fencepost.model.bugs.catalogue import composer_with
@@ -42,7 +42,7 @@ class LiveCluster:
                 Shape(clients=1),
                 config.kafka,
                 config.client,
-                physics("campaign"),
+                latencies("campaign"),
                 composer_with(bugs, "kraft"),
                 self.recorder,
             )

@@ -10,7 +10,7 @@ from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.kernel.composition import Composer
 from fencepost.model.kernel.network import Network
 from fencepost.model.kernel.node import Node
-from fencepost.model.kernel.simulation import Physics, Simulation
+from fencepost.model.kernel.simulation import Latencies, Simulation
 from fencepost.model.protocol.raft import CONTROL_RECORDS, RaftBatch, SnapshotId, Voter
 from fencepost.model.raft.replica import NotLeaderError, RaftReplica
 from fencepost.model.raft.voters import Membership, format_directory, formatted
@@ -124,7 +124,7 @@ class RaftCluster:
     ) -> None:
         self.can_change = can_change
         self.recorder = Recorder()
-        self.simulation = Simulation(seed, Physics(retransmission_us=MS), self.recorder)
+        self.simulation = Simulation(seed, Latencies(retransmission_us=MS), self.recorder)
         self.network = Network(self.simulation)
         self.composer = Composer(patches)
         self.config = campaign_config(**changes)

@@ -18,7 +18,7 @@ from fencepost.model.configuration.modelled import ClientConfig
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.network import Network
 from fencepost.model.kernel.node import Node
-from fencepost.model.kernel.simulation import Physics, Simulation
+from fencepost.model.kernel.simulation import Latencies, Simulation
 from fencepost.model.protocol import controller, data, group
 from fencepost.model.protocol.records import Record
 
@@ -156,7 +156,7 @@ class ScriptedClient:
 
     def __init__(self, operations: list[dict[str, Any]], brokers: int = 1, config: ClientConfig | None = None) -> None:
         self.recorder = Recorder()
-        self._simulation = Simulation(1, Physics(), self.recorder)
+        self._simulation = Simulation(1, Latencies(), self.recorder)
         network = Network(self._simulation)
         self.brokers = [
             ScriptedBroker(number, f"broker {number}", self._simulation, network) for number in range(1, 1 + brokers)

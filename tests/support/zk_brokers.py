@@ -11,7 +11,7 @@ from fencepost.model.kernel.composition import Composer
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.network import Network
 from fencepost.model.kernel.node import Node
-from fencepost.model.kernel.simulation import Physics, Simulation
+from fencepost.model.kernel.simulation import Latencies, Simulation
 from fencepost.model.protocol import errors
 from fencepost.model.protocol import zookeeper as zk
 from fencepost.model.protocol.controller import AdminResponse, AlterPartitionRequest, AlterPartitionResponse
@@ -153,7 +153,7 @@ class ZkWorld:
         start: bool = True,
     ) -> None:
         self.recorder = Recorder()
-        self.simulation = Simulation(1, Physics(), self.recorder)
+        self.simulation = Simulation(1, Latencies(), self.recorder)
         self.network = Network(self.simulation)
         self.tree = FakeZooKeeper(self.simulation)
         self.tree.operate(zk.CreateOp("/admin", None))

@@ -15,7 +15,7 @@ from fencepost.model.configuration.modelled import ZooKeeperConfig
 from fencepost.model.kernel.composition import Composer
 from fencepost.model.kernel.network import Network
 from fencepost.model.kernel.node import Node
-from fencepost.model.kernel.simulation import Physics, Simulation
+from fencepost.model.kernel.simulation import Latencies, Simulation
 from fencepost.model.protocol.zookeeper import Identity, WatchEvent, ZkResult
 from fencepost.model.zookeeper.client import ClientTimeouts, ZooKeeperClient
 from fencepost.model.zookeeper.data_tree import Snapshot
@@ -76,13 +76,13 @@ class Ensemble:
         seed: int = 1,
         patches: Sequence[type] = (),
         session_timeout_us: int = 1000 * MS,
-        physics: Physics | None = None,
+        latencies: Latencies | None = None,
         snapshot: Snapshot | None = None,
         **changes: Any,
     ) -> None:
         self.recorder = Recorder()
-        physics = physics or Physics(retransmission_us=20_000, dirty_expire_us=3 * SECOND)
-        self.simulation = Simulation(seed, physics, self.recorder)
+        latencies = latencies or Latencies(retransmission_us=20_000, dirty_expire_us=3 * SECOND)
+        self.simulation = Simulation(seed, latencies, self.recorder)
         self.network = Network(self.simulation)
         self.config = campaign_config(**changes)
         self.session_timeout_us = session_timeout_us

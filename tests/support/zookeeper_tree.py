@@ -8,7 +8,7 @@ from fencepost.histories.recorder import Recorder
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.network import Network
 from fencepost.model.kernel.node import Node
-from fencepost.model.kernel.simulation import Physics, Simulation
+from fencepost.model.kernel.simulation import Latencies, Simulation
 from fencepost.model.protocol.zookeeper import (
     CLIENT_CHANNEL,
     ClientPing,
@@ -136,7 +136,7 @@ class ClientHost(Node):
 
 def scripted(servers: int = 1) -> tuple[Simulation, list[ScriptedServer], ClientHost]:
     """Scripted servers 1..n and a host of a client, all started."""
-    simulation = Simulation(1, Physics(), Recorder())
+    simulation = Simulation(1, Latencies(), Recorder())
     network = Network(simulation)
     nodes = [ScriptedServer(node_id, f"server {node_id}", simulation, network) for node_id in range(1, servers + 1)]
     host = ClientHost(100, "host", simulation, network)

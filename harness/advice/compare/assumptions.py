@@ -1,6 +1,6 @@
 """The assumptions of a comparison: the cluster's size, latencies and processing times.
 
-Timeouts are the defaults of Kafka and ZooKeeper. Latencies are the same as in every run (`Physics`). Processing times
+Timeouts are the defaults of Kafka and ZooKeeper. Latencies are the same as in every run (`Latencies`). Processing times
 are set only here. ZooKeeper's come from published measurements. Kafka's are order-of-magnitude guesses, and are equal
 in both modes where both do the same work.
 """
@@ -10,7 +10,7 @@ from dataclasses import dataclass, replace
 from fencepost.model.configuration.effective import AS_CONFIGURED, effective_config
 from fencepost.model.configuration.modelled import KafkaConfig, ZooKeeperConfig
 from fencepost.model.configuration.releases import Release
-from fencepost.model.kernel.simulation import Physics
+from fencepost.model.kernel.simulation import Latencies
 
 PARTITIONS_PER_TOPIC = 10
 BROKERS, VOTERS, REPLICATION_FACTOR = 5, 3, 2
@@ -42,14 +42,14 @@ def zookeeper_config() -> ZooKeeperConfig:
     return ZooKeeperConfig(read_work_us=20, child_work_us=1, write_work_us=48)
 
 
-def world() -> Physics:
+def world() -> Latencies:
     """The latencies of networks and disks."""
-    return Physics()
+    return Latencies()
 
 
 def listed() -> list[Assumption]:
     """Return all assumptions, in the order in which they are printed."""
-    kafka, zookeeper, physics = kafka_config(), zookeeper_config(), world()
+    kafka, zookeeper, latencies = kafka_config(), zookeeper_config(), world()
     guess = "a guess; the same in both modes"
     return [
         Assumption(
@@ -66,8 +66,10 @@ def listed() -> list[Assumption]:
             f"{_ms(kafka.broker_session_timeout_us)} ms",
             "defaults of Kafka 3.9 and 4.0 and ZooKeeper 3.8",
         ),
-        Assumption("network", f"{_latency_range(physics.link_latency_us)} one way", "one data centre; as in every run"),
-        Assumption("fsync", _latency_range(physics.fsync_latency_us), "a solid-state disk; as in every run"),
+        Assumption(
+            "network", f"{_latency_range(latencies.link_latency_us)} one way", "one data centre; as in every run"
+        ),
+        Assumption("fsync", _latency_range(latencies.fsync_latency_us), "a solid-state disk; as in every run"),
         Assumption(
             "ZooKeeper read",
             f"{zookeeper.read_work_us} us on the server that answers",

@@ -74,7 +74,7 @@ class Copies:
     def only_in_page_cache(self, broker: int) -> set[str]:
         """Return which of the last acknowledged record and the last commit the broker has not synced yet."""
         # The simulated kernel has written back everything that is older than this, even without an fsync.
-        since_us = self._cluster.now_us - self._cluster.simulation.physics.dirty_expire_us
+        since_us = self._cluster.now_us - self._cluster.simulation.latencies.dirty_expire_us
         recent = {
             record
             for record in (*self.acknowledged[-1:], self.commit_record)

@@ -11,7 +11,7 @@ from fencepost.harness.advice.failures.scenarios import OFFSETS_PARTITION, PARTI
 from fencepost.harness.advice.results.outcome import UNTIL_REPAIRED_US
 from fencepost.harness.results.analysis.outages.measurement import CONTROLLER, COORDINATOR, LEADER, WRITES, Outage
 from fencepost.harness.simulation.spec import RunSpec
-from fencepost.harness.simulation.timing import physics
+from fencepost.harness.simulation.timing import latencies
 from fencepost.model.configuration.effective import EffectiveConfig
 
 
@@ -45,7 +45,7 @@ def waits_of(spec: RunSpec, config: EffectiveConfig) -> Waits:
     # A leader checks its ISR every half of replica.lag.time.max.ms, so removing a follower takes up to 1.5 of it.
     brokers_us = max(kafka.replica_lag_time_max_us * 3 // 2, kafka.controller_socket_timeout_us)
     clients_us = max(config.client.request_timeout_us, config.producer.request_timeout_us) * 4 // 3
-    step_us = max(detect_us // 10, 20 * physics(spec.profile).fsync_latency_us)
+    step_us = max(detect_us // 10, 20 * latencies(spec.profile).fsync_latency_us)
     answer_us = step_us + kafka.replica_fetch_wait_max_us + config.client.fetch_max_wait_us
     return Waits(step_us, answer_us, detect_us, election_us, election_us + detect_us + brokers_us + clients_us)
 

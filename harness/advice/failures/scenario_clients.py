@@ -35,7 +35,7 @@ class ScenarioClients:
 
     def __init__(self, driver: Driver, copies: Copies, producer: ClientConfig, waits: Waits) -> None:
         self._driver, self._copies, self._producer, self._waits = driver, copies, producer, waits
-        self.hop_us = driver.cluster.simulation.physics.link_latency_us
+        self.hop_us = driver.cluster.simulation.latencies.link_latency_us
 
     def write(self, confirmed: bool = False) -> Op:
         """A write as the user's producers send it.

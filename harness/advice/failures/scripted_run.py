@@ -215,7 +215,7 @@ class ScriptedRun:
         logs = [partitions[PARTITION].log for partitions in hosted]
         if not self._driver.wait(lambda: all(log.local_start_offset for log in logs), self._waits.resume_us):
             raise NoEvidenceError("no record moved to tiered storage before the failure")
-        self._driver.sleep(self._cluster.simulation.physics.dirty_expire_us)
+        self._driver.sleep(self._cluster.simulation.latencies.dirty_expire_us)
 
     def _node_ids(self, active: int) -> list[int]:
         """Return the node at each position. The elected nodes get their positions, and the others fill the rest."""
@@ -273,7 +273,7 @@ class ScriptedRun:
 
     def _settle(self) -> None:
         """Simulate a long maintenance. If writes or commits are refused, wait until the last ones are on disk."""
-        end_us = self._driver.now_us + self._cluster.simulation.physics.dirty_expire_us
+        end_us = self._driver.now_us + self._cluster.simulation.latencies.dirty_expire_us
         self._probe()
         if not (self._writes_resume and self._groups_resume):
             self._driver.sleep(end_us - self._driver.now_us)

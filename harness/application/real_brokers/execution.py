@@ -17,7 +17,7 @@ from fencepost.harness.application.real_brokers.servers import RealServers
 from fencepost.harness.application.real_brokers.stand_ins import IN_SYNC, StandInCluster, why_needs_model
 from fencepost.harness.application.real_brokers.survey import Survey
 from fencepost.harness.simulation.spec import RunSpec
-from fencepost.harness.simulation.timing import physics
+from fencepost.harness.simulation.timing import latencies
 from fencepost.harness.wire.broker.api import MalformedFrame, request_frames
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.harness.wire.recording import Kind
@@ -65,7 +65,7 @@ class RealExecution(WireExecution):
         self.cluster.schedule(1_000_000, self._tick)
 
     def _new_cluster(self, spec: RunSpec, config: EffectiveConfig, refusals: object) -> StandInCluster:
-        world = physics(spec.profile, spec.steady)
+        world = latencies(spec.profile, spec.steady)
         setup = ClusterSetup(spec.seed, spec.shape, config.kafka, config.client, world, Composer(), self.recorder)
         cluster = StandInCluster(setup, self._servers, spec.mode == "zk")
         self.relay = Relay(cluster, self.context)

@@ -78,8 +78,8 @@ class GroupLoader:
                 self._settle(shard, high_watermark)
 
     def _on_background_thread(self, work: Callable[..., None], *args: Any) -> None:
-        physics = self._node.simulation.physics
-        delay_us = physics.sample_us(physics.queue_latency_us, self._stream)
+        latencies = self._node.simulation.latencies
+        delay_us = latencies.sample_us(latencies.queue_latency_us, self._stream)
         if self._stream.chance(1, BUSY_ONE_IN):
             delay_us += self._stream.below(BUSY_US)
         self._node.schedule(delay_us, work, *args)
@@ -144,8 +144,8 @@ class GroupLoader:
 
     def _load_later(self, shard: GroupPartition) -> None:
         """Schedule the next load step after the time of a disk read."""
-        physics = self._node.simulation.physics
-        self._node.schedule(physics.sample_us(physics.fsync_latency_us, self._stream), self._load, shard)
+        latencies = self._node.simulation.latencies
+        self._node.schedule(latencies.sample_us(latencies.fsync_latency_us, self._stream), self._load, shard)
 
     def _load(self, shard: GroupPartition) -> None:
         if self._shards.get(shard.index) is not shard:

@@ -86,9 +86,9 @@ class ShareStateLog:
     # --- loading ------------------------------------------------------------------------------------------------------
 
     def _load_later(self, shard: StateShard) -> None:
-        physics = self._node.simulation.physics
+        latencies = self._node.simulation.latencies
         stream = self._node.simulation.streams(f"share coordinator {self._node.node_id}")
-        self._later(physics.sample_us(physics.fsync_latency_us, stream), self._load, shard)
+        self._later(latencies.sample_us(latencies.fsync_latency_us, stream), self._load, shard)
 
     def _load(self, shard: StateShard) -> None:
         size = self._config.share_load_buffer_size

@@ -103,8 +103,8 @@ class TransactionStateManager:
         """Schedule the next step of the load after the time of a disk read."""
         simulation = self._node.simulation
         stream = simulation.streams(f"transaction loads {self._node.node_id}")
-        physics = simulation.physics
-        self._node.schedule(physics.sample_us(physics.fsync_latency_us, stream), self._load, shard)
+        latencies = simulation.latencies
+        self._node.schedule(latencies.sample_us(latencies.fsync_latency_us, stream), self._load, shard)
 
     def _load(self, shard: TransactionShard) -> None:
         if shard.is_dropped:

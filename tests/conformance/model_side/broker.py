@@ -13,7 +13,7 @@ from fencepost.model.configuration.modelled import ClientConfig, KafkaConfig
 from fencepost.model.configuration.shape import Shape
 from fencepost.model.kernel.composition import Composer
 from fencepost.model.kernel.node import Node
-from fencepost.model.kernel.simulation import Physics
+from fencepost.model.kernel.simulation import Latencies
 from fencepost.model.protocol import data, errors
 from fencepost.model.protocol.raft import RaftBatch
 from model_side.controller import ModelController
@@ -46,7 +46,7 @@ class SmallCluster:
                 Shape(controllers=1, brokers=1, clients=0, combined=True),
                 config,
                 ClientConfig(),
-                Physics(),
+                Latencies(),
                 Composer(patches),
                 Recorder(),
             )

@@ -24,7 +24,7 @@ from fencepost.model.kernel.composition import Composer
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.network import Network
 from fencepost.model.kernel.node import Node
-from fencepost.model.kernel.simulation import Physics, Simulation
+from fencepost.model.kernel.simulation import Latencies, Simulation
 from fencepost.model.protocol import raft
 from fencepost.model.raft.replica import RaftReplica
 from model_side.broker import CLIENT, HOUR, REST_US
@@ -78,7 +78,7 @@ class ModelQuorum:
     """Runs the steps of `steps.quorum`."""
 
     def __init__(self, config: KafkaConfig = PATIENT, patches: tuple[type, ...] = ()) -> None:
-        self._simulation = Simulation(1, Physics(), Recorder())
+        self._simulation = Simulation(1, Latencies(), Recorder())
         network = Network(self._simulation)
         self._voter = Voter(NODE, "voter", self._simulation, network)
         self._voter.config, self._voter.composer = config, Composer(patches)

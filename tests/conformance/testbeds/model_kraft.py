@@ -4,7 +4,7 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Any
 
-from fencepost.harness.simulation.timing import physics
+from fencepost.harness.simulation.timing import latencies
 from fencepost.histories.recorder import Recorder
 from fencepost.model.cluster.kraft_cluster import KRaftCluster
 from fencepost.model.cluster.simulated_cluster import ClusterSetup, SimulatedCluster
@@ -202,7 +202,7 @@ class ModelKRaftTestbed(ModelTestbed, KRaftTestbed):
         config = effective_config("kafka-defaults", {**MODELLED, **properties}, shape.brokers)
         cluster = KRaftCluster(
             ClusterSetup(
-                1, shape, config.kafka, config.client, physics("kafka-defaults"), Composer(patches), Recorder()
+                1, shape, config.kafka, config.client, latencies("kafka-defaults"), Composer(patches), Recorder()
             )
         )
         self._nodes = cluster.nodes

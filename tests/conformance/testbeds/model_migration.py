@@ -5,7 +5,7 @@ from typing import Any
 from model_side.controller import ModelController
 from steps.controller import Step
 
-from fencepost.harness.simulation.timing import physics
+from fencepost.harness.simulation.timing import latencies
 from fencepost.histories.recorder import Recorder
 from fencepost.model.cluster.simulated_cluster import ClusterSetup
 from fencepost.model.configuration.effective import effective_config
@@ -36,7 +36,7 @@ class ModelMigrationTestbed(ModelTestbed, MigrationTestbed):
         self._recorder = Recorder()
         cluster = MigrationCluster(
             ClusterSetup(
-                1, SHAPE, config.kafka, config.client, physics("kafka-defaults"), Composer(patches), self._recorder
+                1, SHAPE, config.kafka, config.client, latencies("kafka-defaults"), Composer(patches), self._recorder
             ),
             config.zookeeper,
             config.consumer,

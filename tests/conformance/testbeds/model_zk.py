@@ -3,7 +3,7 @@
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from fencepost.harness.simulation.timing import physics
+from fencepost.harness.simulation.timing import latencies
 from fencepost.histories.recorder import Recorder
 from fencepost.model.cluster.simulated_cluster import ClusterSetup
 from fencepost.model.cluster.zk_cluster import ZkCluster
@@ -35,7 +35,7 @@ class ModelZkTestbed(ModelTestbed, ZkTestbed):
         config = effective_config("kafka-defaults", MODELLED, SHAPE.brokers, zookeeper=ENSEMBLE)
         cluster = ZkCluster(
             ClusterSetup(
-                1, SHAPE, config.kafka, config.client, physics("kafka-defaults"), Composer(patches), Recorder()
+                1, SHAPE, config.kafka, config.client, latencies("kafka-defaults"), Composer(patches), Recorder()
             ),
             config.zookeeper,
             config.consumer,

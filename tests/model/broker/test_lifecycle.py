@@ -5,7 +5,7 @@ from itertools import pairwise
 import pytest
 from live_cluster import MS, SECOND, LiveCluster
 
-from fencepost.harness.simulation.timing import physics
+from fencepost.harness.simulation.timing import latencies
 from fencepost.histories.event import Event
 from fencepost.histories.recorder import Recorder
 from fencepost.model.broker.lifecycle import STARTING
@@ -50,7 +50,7 @@ def test_the_active_controller_resigns_when_it_is_shut_down(combined: bool) -> N
             Shape(clients=0, combined=combined),
             config.kafka,
             config.client,
-            physics("campaign"),
+            latencies("campaign"),
             Composer(),
             recorder,
         )

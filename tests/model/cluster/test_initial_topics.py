@@ -5,7 +5,7 @@ from collections import Counter
 import pytest
 from live_cluster import SECOND, Hand
 
-from fencepost.harness.simulation.timing import physics
+from fencepost.harness.simulation.timing import latencies
 from fencepost.histories.recorder import Recorder
 from fencepost.model.cluster.initial_topics.ensemble import write_zookeeper_topics
 from fencepost.model.cluster.initial_topics.quorum import write_kraft_topics
@@ -26,14 +26,14 @@ def started(mode, recorder):
     config = effective_config("campaign", {}, 3)
     if mode == "zk":
         cluster = ZkCluster(
-            ClusterSetup(1, Shape(clients=0), config.kafka, config.client, physics("campaign"), Composer(), recorder),
+            ClusterSetup(1, Shape(clients=0), config.kafka, config.client, latencies("campaign"), Composer(), recorder),
             config.zookeeper,
             config.consumer,
         )
         write_zookeeper_topics(cluster, TOPICS)
     else:
         cluster = KRaftCluster(
-            ClusterSetup(1, Shape(clients=0), config.kafka, config.client, physics("campaign"), Composer(), recorder)
+            ClusterSetup(1, Shape(clients=0), config.kafka, config.client, latencies("campaign"), Composer(), recorder)
         )
         write_kraft_topics(cluster, TOPICS)
     cluster.start()

@@ -12,7 +12,7 @@ from fencepost.model.controller.quorum_controller import QuorumController
 from fencepost.model.kernel.composition import Composer
 from fencepost.model.kernel.network import Network
 from fencepost.model.kernel.node import Node
-from fencepost.model.kernel.simulation import Physics, Simulation
+from fencepost.model.kernel.simulation import Latencies, Simulation
 from fencepost.model.protocol.controller import (
     AdminRequest,
     BrokerHeartbeatRequest,
@@ -94,7 +94,7 @@ class Broker(Node):
 
 def run(seed: int, seconds: int) -> tuple[Recorder, list[QuorumNode]]:
     recorder = Recorder()
-    simulation = Simulation(seed, Physics(), recorder)
+    simulation = Simulation(seed, Latencies(), recorder)
     network = Network(simulation)
     controllers = [QuorumNode(voter, simulation, network, CONFIG) for voter in VOTERS]
     nodes: list[Node] = [*controllers, *(Broker(broker_id, simulation, network) for broker_id in (1, 2, 3))]

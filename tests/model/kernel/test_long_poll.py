@@ -10,7 +10,7 @@ from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.long_poll import IdlePoll
 from fencepost.model.kernel.network import Network
 from fencepost.model.kernel.node import Node
-from fencepost.model.kernel.simulation import Physics, Simulation
+from fencepost.model.kernel.simulation import Latencies, Simulation
 
 WAIT_US, TIMEOUT_US, LATENCY_US = 50_000, 300_000, 100
 ROUND_US = WAIT_US + 2 * LATENCY_US
@@ -68,7 +68,7 @@ class Polled(Node):
 
 
 def pair() -> tuple[Simulation, Network, Poller, Polled]:
-    simulation = Simulation(1, Physics(link_latency_us=LATENCY_US, jitter=False), Recorder())
+    simulation = Simulation(1, Latencies(link_latency_us=LATENCY_US, jitter=False), Recorder())
     network = Network(simulation)
     polled, poller = Polled(2, "polled", simulation, network), Poller(1, "poller", simulation, network)
     polled.start()

@@ -5,7 +5,7 @@ import pytest
 from fencepost.histories.recorder import Recorder
 from fencepost.model.kernel.network import Network
 from fencepost.model.kernel.node import Node
-from fencepost.model.kernel.simulation import Physics, Simulation
+from fencepost.model.kernel.simulation import Latencies, Simulation
 
 
 class _Silent(Node):
@@ -18,7 +18,7 @@ class _Silent(Node):
 @pytest.mark.parametrize("step_us", [1_000, 70_000, 10_000_000])
 @pytest.mark.parametrize("timeout_us", [5_000, 100_000, 100_001, 3_000_000])
 def test_a_timeout_runs_between_the_timers_of_its_time(timeout_us: int, step_us: int) -> None:
-    simulation = Simulation(1, Physics(), Recorder())
+    simulation = Simulation(1, Latencies(), Recorder())
     network, scheduler = Network(simulation), simulation.scheduler
     client, server = _Silent(1, "client", simulation, network), _Silent(2, "server", simulation, network)
     client.start()

@@ -8,7 +8,7 @@ from kernel_nodes import kinds, stall_disk, two_nodes
 from fencepost.histories.recorder import Recorder
 from fencepost.model.kernel.randomness import Stream, Streams
 from fencepost.model.kernel.scheduler import Scheduler, cancel
-from fencepost.model.kernel.simulation import Physics, Simulation
+from fencepost.model.kernel.simulation import Latencies, Simulation
 
 
 def test_callbacks_run_in_the_order_of_time_and_then_of_scheduling() -> None:
@@ -192,7 +192,7 @@ def test_a_truncation_voids_an_fsync_under_way() -> None:
 
 
 def test_old_pages_are_written_back_without_an_fsync() -> None:
-    simulation = Simulation(1, Physics(dirty_expire_us=1_000), Recorder())
+    simulation = Simulation(1, Latencies(dirty_expire_us=1_000), Recorder())
     log = simulation.disk(1).log("x")
     for number in range(10):
         simulation.scheduler.run_until(number * 500)
@@ -205,7 +205,7 @@ def test_old_pages_are_written_back_without_an_fsync() -> None:
 def test_the_last_write_to_a_log_is_written_back_too_though_nothing_follows_it(idle_us: int, least: int) -> None:
     left = []
     for seed in range(20):
-        simulation = Simulation(seed, Physics(dirty_expire_us=1_000), Recorder())
+        simulation = Simulation(seed, Latencies(dirty_expire_us=1_000), Recorder())
         log = simulation.disk(1).log("x")
         for number in range(3):
             log.append(0, number)

@@ -3,7 +3,7 @@
 from fencepost.histories.recorder import Recorder
 from fencepost.model.kernel.network import Network
 from fencepost.model.kernel.node import Node
-from fencepost.model.kernel.simulation import Physics, Simulation
+from fencepost.model.kernel.simulation import Latencies, Simulation
 from fencepost.model.metadata import records as kraft
 from fencepost.model.zk_controller import znodes
 from fencepost.model.zk_controller.cluster_metadata import ClusterMetadata
@@ -131,7 +131,7 @@ def test_a_resync_reports_the_differences():
 
 def reporting_server() -> tuple[ClusterMetadata, Recorder]:
     recorder = Recorder()
-    simulation = Simulation(1, Physics(), recorder)
+    simulation = Simulation(1, Latencies(), recorder)
     return ClusterMetadata(Node(1, "server", simulation, Network(simulation))), recorder
 
 
