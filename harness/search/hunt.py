@@ -30,7 +30,7 @@ _MAX_SEEDS = 1_000_000
 
 
 @dataclass(frozen=True, slots=True)
-class Hunted:
+class BugSearchResult:
     """The result of the search for one bug.
 
     rule, shrunk: None if no rule that must catch the bug was broken in time.
@@ -87,7 +87,7 @@ def hunt(
     workload_kind: str = "",
     kafka_version: str | None = None,
     make_pool: MakePool = Pool,
-) -> Iterator[Hunted]:
+) -> Iterator[BugSearchResult]:
     """Search for each bug in turn, and yield its result. Ctrl-C ends all searches.
 
     budget_seconds: the wall-clock limit of each search.
@@ -135,13 +135,13 @@ def _runs_to_find(campaign: Campaign) -> int | None:
 
 def _hunted(
     bug: KnownBug, campaign: Campaign, left_seconds: float, shrinking: Callable[[Shrinker], None] | None
-) -> Hunted:
+) -> BugSearchResult:
     """Return the result of one search. Its failure is shrunk first, unless the callback `shrinking` is None."""
     mode = campaign.config.spec.mode
     runs = _runs_to_find(campaign)
     cpu_seconds = campaign.cpu_seconds
     if runs is None:
-        return Hunted(
+        return BugSearchResult(
             bug=bug,
             mode=mode,
             runs=campaign.done,
@@ -159,7 +159,7 @@ def _hunted(
     unstored = [*campaign.unstored, *([shrunk.unstored] if shrunk is not None and shrunk.unstored else [])]
     stored = (shrunk and shrunk.result.run_directory) or campaign.found()[0].run_directory
     directory = None if stored is None else str(stored)
-    return Hunted(
+    return BugSearchResult(
         bug=bug,
         mode=mode,
         runs=runs,
@@ -172,7 +172,7 @@ def _hunted(
     )
 
 
-def medians(hunted: Sequence[Hunted]) -> dict[str, float | None] | None:
+def medians(hunted: Sequence[BugSearchResult]) -> dict[str, float | None] | None:
     """Return the medians of runs, CPU time and shrunk size over the bugs that were found; None if none was found."""
     found = [one for one in hunted if one.rule is not None]
     sizes = [one.shrunk.after for one in found if one.shrunk is not None]

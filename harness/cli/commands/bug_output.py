@@ -1,7 +1,7 @@
 """The output of `fencepost bugs`, and of its commands `show` and `hunt`.
 
 A known bug of Kafka can be switched on in the model; its `guards` are the methods that it overrides. `hunt` does that,
-runs campaigns until a rule catches the bug, and may shrink the failure. `Hunted` is the result for one bug.
+runs campaigns until a rule catches the bug, and may shrink the failure. `BugSearchResult` is the result for one bug.
 """
 
 import shlex
@@ -16,7 +16,7 @@ from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.runtime.text.printer import Printer
 from fencepost.harness.runtime.text.words import joined, workers_words
 from fencepost.harness.search.campaign import Progress
-from fencepost.harness.search.hunt import Hunted, medians
+from fencepost.harness.search.hunt import BugSearchResult, medians
 from fencepost.harness.simulation.schedules.bug_reproductions import BugReproduction
 from fencepost.histories.plurals import count
 from fencepost.model.bugs.registry import KnownBug, guards_of
@@ -100,7 +100,7 @@ def progress_callback(
     return searching
 
 
-def print_hunted(hunted: Sequence[Hunted], requested: int, interrupted: bool, as_json: bool) -> None:
+def print_hunted(hunted: Sequence[BugSearchResult], requested: int, interrupted: bool, as_json: bool) -> None:
     """Print the table, or one JSON object.
 
     requested: the number of bugs that were requested.
@@ -127,7 +127,7 @@ def print_hunted(hunted: Sequence[Hunted], requested: int, interrupted: bool, as
         page.line(f"ended early: interrupted at {len(hunted)} of {count(requested, 'bug')}", style="yellow")
 
 
-def _print_table(page: Printer, hunted: Sequence[Hunted], has_shrunk: bool) -> None:
+def _print_table(page: Printer, hunted: Sequence[BugSearchResult], has_shrunk: bool) -> None:
     has_several_searches = any(len(one.searches) > 1 for one in hunted)
     columns = list(_COLUMNS)
     if has_several_searches:

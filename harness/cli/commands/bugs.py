@@ -179,7 +179,7 @@ def hunt(options: HuntOptions) -> int:
         hunted = _of_release(hunted, options.kafka_version, options.mode or "kraft")
     branches = shared.branches_asked(options.branches, options.guide)
     check_store(options.store)
-    done: list[hunts.Hunted] = []
+    done: list[hunts.BugSearchResult] = []
     with (
         contextlib.suppress(KeyboardInterrupt),
         pools(options.dask, options.jobs) as make_pool,

@@ -61,7 +61,7 @@ def test_options_of_the_list_are_refused_before_hunt(fencepost):
 
 def test_there_is_no_median_if_no_bug_is_found():
     bug = all_bugs()["KAFKA-15489"]
-    assert hunts.medians([hunts.Hunted(bug, "kraft", 7, 1.0, None, None)]) is None
+    assert hunts.medians([hunts.BugSearchResult(bug, "kraft", 7, 1.0, None, None)]) is None
 
 
 # --- interrupts -------------------------------------------------------------------------------------------------------
@@ -133,7 +133,7 @@ def test_ctrl_c_while_shrinking_ends_the_hunt(hunt):
 
 def test_an_interrupted_search_is_not_reported_as_not_found(capsys):
     bug = all_bugs()["KAFKA-15489"]
-    hunted = hunts.Hunted(bug, "kraft", 7, 1.0, None, None, interrupted=True)
+    hunted = hunts.BugSearchResult(bug, "kraft", 7, 1.0, None, None, interrupted=True)
     bug_output.print_hunted([hunted], 3, True, as_json=False)
     out = capsys.readouterr().out
     assert "not found" not in out
@@ -142,7 +142,7 @@ def test_an_interrupted_search_is_not_reported_as_not_found(capsys):
 
 def test_the_table_says_what_was_added_to_the_default_campaign(capsys):
     bugs = [all_bugs()[bug_id] for bug_id in ("KAFKA-15489", "KAFKA-13959", "KAFKA-13104")]
-    bug_output.print_hunted([hunts.Hunted(bug, "kraft", 7, 1.0, None, None) for bug in bugs], 3, False, False)
+    bug_output.print_hunted([hunts.BugSearchResult(bug, "kraft", 7, 1.0, None, None) for bug in bugs], 3, False, False)
     assert [line for line in capsys.readouterr().out.splitlines() if "added" in line] == [
         "KAFKA-13959: added to the default campaign: metadata.max.idle.interval.ms=50",
         "KAFKA-13104: added to the default campaign: controller-exception",
@@ -154,7 +154,9 @@ RULE = "AVeryLongNameOfARuleThatWouldNotFitIntoTheRestOfTheLine"
 
 def print_one(rule):
     shrunk = Shrunk(rule, None, Size(31, 1_580, 6, 30), Size(1, 23, 4, 5), 50, 1.0, True)
-    bug_output.print_hunted([hunts.Hunted(all_bugs()["KAFKA-15489"], "kraft", 7, 1.0, rule, shrunk)], 1, False, False)
+    bug_output.print_hunted(
+        [hunts.BugSearchResult(all_bugs()["KAFKA-15489"], "kraft", 7, 1.0, rule, shrunk)], 1, False, False
+    )
 
 
 def test_the_table_is_not_wrapped_in_a_pipe(capsys, monkeypatch):
