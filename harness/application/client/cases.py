@@ -21,7 +21,7 @@ from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.application.sweep.cases import RETRIABLE_LONG, Area, Likelihood, SweepCase
 from fencepost.harness.application.sweep.request_cases import WORK, Failures, likeliest_of_each_class
 from fencepost.harness.application.sweep.requests import Request
-from fencepost.harness.application.sweep.target import Blow
+from fencepost.harness.application.sweep.target import StepFault
 from fencepost.harness.wire.error_cases import ErrorCase, ErrorClass, cases_by_title, possible_cases
 from fencepost.nemesis.core.events import ANSWERED, SENDING
 from fencepost.nemesis.core.faults import Fault, Trigger, triggered
@@ -123,10 +123,10 @@ def _steps(target: RoleTarget, requests: dict[str, Request]) -> Iterator[_Step]:
             yield _Step(request, f"{COOPERATIVE}:{CLOSING}", columns=(RETRIABLE_LONG, "late"))
         earlier, error = _REPEATED[target.role].get(title, ("", ""))
         if earlier in requests:
-            blow = _failures(target, requests[earlier]).once(
+            step_fault = _failures(target, requests[earlier]).once(
                 next(one for one in cases_by_title(earlier) if one.error == error), error
             )
-            yield _Step(request, "again", blow.aimed(target.hosts, _occurrence(earlier)))
+            yield _Step(request, "again", step_fault.aimed(target.hosts, _occurrence(earlier)))
 
 
 def _failures(target: RoleTarget, request: Request) -> Failures:
@@ -142,22 +142,22 @@ def _cases_of_step(target: RoleTarget, step: _Step) -> Iterator[SweepCase]:
     request, suffix, cause, columns, is_loaded = step
     occurrence = LOADED_STEP if is_loaded else _occurrence(request.title)
     title = f"{request.title}:{suffix}" if suffix else request.title
-    for blow in _blows(target, request):
-        if suffix and blow.column not in columns:
+    for step_fault in _step_faults(target, request):
+        if suffix and step_fault.column not in columns:
             continue
         faults = [replace(cause, name="cause")] if cause else []
-        faults.append(blow.aimed(target.hosts, occurrence, after="cause" if cause else None))
-        if blow.column in (_MOVED, _ELECTED, _STALE):
+        faults.append(step_fault.aimed(target.hosts, occurrence, after="cause" if cause else None))
+        if step_fault.column in (_MOVED, _ELECTED, _STALE):
             faults[-1] = replace(faults[-1], name="error")
             trigger = Trigger(f"{ANSWERED}:{request.name}", after="error")
             move = replace(MOVE, target=_server_of(target, request), at_point=trigger)
-            faults += [move] if blow.column == _MOVED else target.elections(trigger)
-            if blow.column == _STALE:
+            faults += [move] if step_fault.column == _MOVED else target.elections(trigger)
+            if step_fault.column == _STALE:
                 faults.append(triggered(STALE, trigger))
-        case = replace(target.case(title, blow, faults), is_required=title in WORK)
+        case = replace(target.case(title, step_fault, faults), is_required=title in WORK)
         yield (
             replace(case, likelihood=max(case.likelihood, Likelihood.MEDIUM))
-            if suffix and not (is_loaded and blow.column == _SHORT)
+            if suffix and not (is_loaded and step_fault.column == _SHORT)
             else case
         )
 
@@ -168,7 +168,7 @@ def _server_of(target: RoleTarget, request: Request) -> str:
     return {"Metadata": servers[0], "FindCoordinator": servers[-1]}.get(request.title, "here")
 
 
-def _blows(target: RoleTarget, request: Request) -> Iterator[Blow]:
+def _step_faults(target: RoleTarget, request: Request) -> Iterator[StepFault]:
     """Yield each way to fail a request. Among those that are equally likely to find a bug, the best comes first."""
     failures, title = _failures(target, request), request.title
     typical = likeliest_of_each_class(request.errors)
@@ -191,7 +191,7 @@ def _blows(target: RoleTarget, request: Request) -> Iterator[Blow]:
     yield from failures.of_response(target.work_point if title == "Fetch" else None)
     if target.facts.can_fail_over:
         what = f"the broker dies before {title} arrives, and stays down"
-        yield Blow("down", what, Area.BROKERS, STAY_DOWN, f"{SENDING}:{request.name}")
+        yield StepFault("down", what, Area.BROKERS, STAY_DOWN, f"{SENDING}:{request.name}")
     for error in request.errors:
         once = failures.once(error, f"{error.error}:applied" if error.is_applied else error.error)
         is_likely = error in typical.values() or error.error_class is ErrorClass.ABORTABLE
@@ -201,7 +201,7 @@ def _blows(target: RoleTarget, request: Request) -> Iterator[Blow]:
         yield lasting if lasting.column == RETRIABLE_LONG else lasting._replace(likelihood=Likelihood.LOW)
 
 
-def _slow_errors(failures: Failures) -> Iterator[Blow]:
+def _slow_errors(failures: Failures) -> Iterator[StepFault]:
     """Yield errors behind which later batches are in flight. These meet a gap in the sequence numbers.
 
     After an indeterminate error, that happens if the leader has truncated the batch meanwhile.
@@ -210,6 +210,8 @@ def _slow_errors(failures: Failures) -> Iterator[Blow]:
     definite = [one for one in retriable if not one.is_applied]
     indeterminate = [one for one in retriable if one._replace(is_applied=False) not in definite]
     for error in (*definite[:1], *indeterminate):
-        blow = failures.once(error._replace(is_applied=False), f"{error.error}:slow")
-        fault = replace(blow.fault, delay_us=_SLOW_US, realistic=not error.is_applied)
-        yield blow._replace(fault=fault, what=f"{blow.what}, with later batches in flight", likelihood=Likelihood.HIGH)
+        step_fault = failures.once(error._replace(is_applied=False), f"{error.error}:slow")
+        fault = replace(step_fault.fault, delay_us=_SLOW_US, realistic=not error.is_applied)
+        yield step_fault._replace(
+            fault=fault, what=f"{step_fault.what}, with later batches in flight", likelihood=Likelihood.HIGH
+        )

@@ -23,7 +23,7 @@ from fencepost.harness.application.client.variants import (
     SILENT_LONG,
 )
 from fencepost.harness.application.sweep.cases import Area, Likelihood, SweepCase
-from fencepost.harness.application.sweep.target import KILL, Blow
+from fencepost.harness.application.sweep.target import KILL, StepFault
 from fencepost.harness.wire.broker.census import has_fetch_sessions
 from fencepost.harness.wire.error_cases import cases_by_title
 from fencepost.nemesis.core.events import ANSWERED, APPLICATION, FAULT_BEGAN
@@ -48,8 +48,8 @@ def at_work(target: RoleTarget, cell: str, what: str, *faults: Fault, is_likely:
     title, column = cell.split("/")
     likelihood = Likelihood.HIGH if is_likely else Likelihood.MEDIUM
     trigger = Trigger(target.work_point, WARM, delay_us=100_000)
-    blow = Blow(column, what, Area.BROKERS, faults[0], target.work_point, likelihood)
-    return target.case(title, blow, [triggered(fault, fault.at_point or trigger) for fault in faults])
+    step_fault = StepFault(column, what, Area.BROKERS, faults[0], target.work_point, likelihood)
+    return target.case(title, step_fault, [triggered(fault, fault.at_point or trigger) for fault in faults])
 
 
 def _of_brokers(target: RoleTarget) -> Iterator[SweepCase]:

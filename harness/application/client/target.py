@@ -18,7 +18,7 @@ from fencepost.harness.application.client.variants import PREFIX
 from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.application.running.plan import Run
 from fencepost.harness.application.sweep.cases import Row, SweepCase
-from fencepost.harness.application.sweep.target import Blow
+from fencepost.harness.application.sweep.target import StepFault
 from fencepost.harness.wire.broker.census import Tallies
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, group_partition
 from fencepost.histories.vocabulary import LeaderStart
@@ -104,15 +104,15 @@ class RoleTarget:
             faults.append(Fault("elect-leader", at_point=later, partition=key, election="preferred"))
         return faults
 
-    def case(self, title: str, blow: Blow, faults: Sequence[Fault]) -> SweepCase:
+    def case(self, title: str, step_fault: StepFault, faults: Sequence[Fault]) -> SweepCase:
         """Return the case of a row and a column, in which the role runs alone."""
-        name = f"{PREFIX}{self.role}/{title}/{blow.column}"
+        name = f"{PREFIX}{self.role}/{title}/{step_fault.column}"
         return SweepCase(
             row=Row(self.role.value, title),
-            column=blow.column,
-            what=blow.what,
-            area=blow.area,
+            column=step_fault.column,
+            what=step_fault.what,
+            area=step_fault.area,
             run=Run(name, self.watched.run.spec.seed, faults, is_quiet=True, only=[self.instance]),
-            likelihood=blow.likelihood,
-            is_slow=blow.is_slow,
+            likelihood=step_fault.likelihood,
+            is_slow=step_fault.is_slow,
         )

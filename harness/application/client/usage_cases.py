@@ -23,7 +23,7 @@ from fencepost.harness.application.client.variants import (
     UNUSED,
 )
 from fencepost.harness.application.sweep.cases import Area, SweepCase
-from fencepost.harness.application.sweep.target import Blow
+from fencepost.harness.application.sweep.target import StepFault
 from fencepost.nemesis.core.events import ANSWERED, SENDING
 from fencepost.nemesis.core.faults import Fault, Trigger, triggered
 from fencepost.nemesis.kinds.protocol import Throttle
@@ -63,9 +63,11 @@ def _of_reading(target: RoleTarget) -> Iterator[SweepCase]:
 def _of_slow_caller(target: RoleTarget) -> Iterator[SweepCase]:
     """The reset comes after the slow step has begun, and the role must go on after both."""
     reset = Fault("reset", at_us=_AFTER_SLOW_STEP_US, target=target.servers["leader"], others="clients")
-    blow = Blow("reset", "its caller exceeds max.poll.interval.ms, and a connection breaks", Area.REBALANCE, reset, "")
+    step_fault = StepFault(
+        "reset", "its caller exceeds max.poll.interval.ms, and a connection breaks", Area.REBALANCE, reset, ""
+    )
     for suffix in ("", f":{EAGER}", f":{COOPERATIVE}") if target.role is Role.CONSUMER else ("",):
-        yield target.case(f"calls:{Load.SLOW_CALLER}{suffix}", blow, [reset])
+        yield target.case(f"calls:{Load.SLOW_CALLER}{suffix}", step_fault, [reset])
 
 
 def _of_rebalances(target: RoleTarget, title: str, is_likely: bool) -> Iterator[SweepCase]:

@@ -1,7 +1,7 @@
 """The cases of the calls to a dependency. They go by their place in a piece of work.
 
 The `target` is one service, with its run without faults (`watched`). That run shows how many calls to a dependency,
-such as a database, one record takes. Each of these calls gets a row of cases. A `Blow` is one way to fail it: the call
+such as a database, one record takes. Each of these calls gets a row of cases. A `StepFault` is one way to fail it: the call
 is refused, its answer is lost or late, or the service is killed, stopped or paused around it.
 """
 
@@ -20,7 +20,7 @@ from fencepost.harness.application.sweep.cases import (
 )
 from fencepost.harness.application.sweep.reach import work_in
 from fencepost.harness.application.sweep.refusal_cases import ends_during
-from fencepost.harness.application.sweep.target import Blow, SweptService
+from fencepost.harness.application.sweep.target import StepFault, SweptService
 from fencepost.harness.wire.error_cases import ErrorClass
 from fencepost.histories.durations import rough_duration
 from fencepost.histories.event import INVOKE, OK
@@ -51,20 +51,22 @@ def of_calls(target: SweptService) -> Iterator[SweepCase]:
     for name in target.profile.dependencies:
         yield from _rejections(target, name)
         for position, (place, occurrence) in enumerate(_occurrences(target, name).items()):
-            for blow in _blows(target, name, f"call {place} to {name}"):
+            for step_fault in _step_faults(target, name, f"call {place} to {name}"):
                 yield SweepCase(
                     row=Row(target.name, f"{name}:call-{place}", has_columns=True, is_call=True),
-                    column=blow.column,
-                    what=blow.what,
-                    area=blow.area,
-                    run=target.run_at_work([blow.aimed(target.hosts(blow.instances), occurrence)], blow.instances),
-                    likelihood=blow.likelihood,
-                    is_slow=blow.is_slow,
+                    column=step_fault.column,
+                    what=step_fault.what,
+                    area=step_fault.area,
+                    run=target.run_at_work(
+                        [step_fault.aimed(target.hosts(step_fault.instances), occurrence)], step_fault.instances
+                    ),
+                    likelihood=step_fault.likelihood,
+                    is_slow=step_fault.is_slow,
                     is_required=position == 0,
                 )
-                if position == 0 and blow.refuses is not None:
+                if position == 0 and step_fault.refuses is not None:
                     # Also kill or stop the service while its calls are being refused.
-                    yield from ends_during(target, name, blow, occurrence)
+                    yield from ends_during(target, name, step_fault, occurrence)
 
 
 def _rejections(target: SweptService, dependency: str) -> Iterator[SweepCase]:
@@ -82,18 +84,19 @@ def _rejections(target: SweptService, dependency: str) -> Iterator[SweepCase]:
         else:  # a deadlock at the second write of a transaction undoes the first too
             deadlock = f"write from {call} on gets a deadlock ({rejection_of(protocol, None)})"
             faults = {f"the first {deadlock}": once, f"the second {deadlock}": replace(once, call=2)}
-        blows = (
-            Blow(REJECTED_ONCE, what, Area.CALL, fault, f"{CALLING}:{dependency}") for what, fault in faults.items()
+        step_faults = (
+            StepFault(REJECTED_ONCE, what, Area.CALL, fault, f"{CALLING}:{dependency}")
+            for what, fault in faults.items()
         )
         first, *others = (
             SweepCase(
                 row=Row(target.name, f"{dependency}:call-{place}", has_columns=True, is_call=True),
-                column=blow.column,
-                what=blow.what,
-                area=blow.area,
-                run=target.run_at_work([blow.aimed(target.hosts(), occurrence)]),
+                column=step_fault.column,
+                what=step_fault.what,
+                area=step_fault.area,
+                run=target.run_at_work([step_fault.aimed(target.hosts(), occurrence)]),
             )
-            for blow in blows
+            for step_fault in step_faults
         )
         # Over HTTP, the earlier calls for a record often only look something up.
         is_chosen = position == (len(occurrences) if protocol == CallProtocol.HTTP else 1)
@@ -182,7 +185,7 @@ def _occurrences(target: SweptService, dependency: str) -> dict[str, int]:
     return found | {"last": early + last} if last > len(found) else found
 
 
-def _blows(target: SweptService, dependency: str, call: str) -> Iterator[Blow]:
+def _step_faults(target: SweptService, dependency: str, call: str) -> Iterator[StepFault]:
     before, after, time = f"{CALLING}:{dependency}", f"{CALLED}:{dependency}", rough_duration(target.long_us)
     lasting = Fault(RefuseCalls.name, target.long_us, target="peer", dependency=dependency)
     once = replace(lasting, times=1)
@@ -194,5 +197,5 @@ def _blows(target: SweptService, dependency: str, call: str) -> Iterator[Blow]:
     }
     for column, (what, fault) in faults.items():
         refuses = ErrorClass.RETRIABLE if fault is lasting else None
-        yield Blow(column, what, Area.CALL, fault, before, Likelihood.HIGH, refuses=refuses)
+        yield StepFault(column, what, Area.CALL, fault, before, Likelihood.HIGH, refuses=refuses)
     yield from target.interruptions(call, (before, after), target.hosts())

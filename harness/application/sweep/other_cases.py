@@ -13,7 +13,7 @@ from fencepost.harness.application.deployment.scenarios import SCENARIOS, Schedu
 from fencepost.harness.application.running.campaign import applicable
 from fencepost.harness.application.sweep import scripts
 from fencepost.harness.application.sweep.cases import Area, Likelihood, Proof, Row, SweepCase, in_manual
-from fencepost.harness.application.sweep.target import KILL, Blow, SweptService
+from fencepost.harness.application.sweep.target import KILL, StepFault, SweptService
 from fencepost.harness.wire.broker.census import has_fetch_sessions
 from fencepost.nemesis.core.events import APPLICATION, CALLING
 from fencepost.nemesis.core.faults import Fault, Trigger
@@ -43,18 +43,20 @@ def at_last_input(target: SweptService) -> Iterator[SweepCase]:
         return
     own = target.deployment.numbers_of(target.name)
     kill = replace(KILL, target="peer")
-    blows = [Blow("killed", "it is killed after a commit", Area.RESTART, kill, f"{APPLICATION}committed")]
+    step_faults = [StepFault("killed", "it is killed after a commit", Area.RESTART, kill, f"{APPLICATION}committed")]
     for name in target.profile.dependencies:
         refusal = Fault(RefuseCalls.name, target.long_us, target="peer", dependency=name, times=1)
-        blows.append(Blow(f"refused-{name}", f"a call to {name} is refused", Area.CALL, refusal, f"{CALLING}:{name}"))
-    for blow in blows:
-        if target.profile.times_of(blow.point, own):
+        step_faults.append(
+            StepFault(f"refused-{name}", f"a call to {name} is refused", Area.CALL, refusal, f"{CALLING}:{name}")
+        )
+    for step_fault in step_faults:
+        if target.profile.times_of(step_fault.point, own):
             yield SweepCase(
                 row=Row(target.name, "last-input"),
-                column=blow.column,
-                what=f"{blow.what}, at the last input of a key",
-                area=blow.area,
-                run=target.run(scripts.at_few_records([blow.aimed(target.hosts())])),
+                column=step_fault.column,
+                what=f"{step_fault.what}, at the last input of a key",
+                area=step_fault.area,
+                run=target.run(scripts.at_few_records([step_fault.aimed(target.hosts())])),
                 can_provoke=False,
                 is_always_quick=True,
             )

@@ -6,7 +6,7 @@ from dataclasses import replace
 from fencepost.harness.application.sweep import scripts
 from fencepost.harness.application.sweep.cases import Area, Likelihood, Row, SweepCase, in_manual
 from fencepost.harness.application.sweep.requests import Request
-from fencepost.harness.application.sweep.target import BEYOND_US, KILL, Blow, SweptService
+from fencepost.harness.application.sweep.target import BEYOND_US, KILL, StepFault, SweptService
 from fencepost.histories.durations import rough_duration
 from fencepost.nemesis.core.events import FAULT_BEGAN, SENDING
 from fencepost.nemesis.core.faults import Fault, Trigger, triggered
@@ -19,7 +19,7 @@ from fencepost.nemesis.kinds.protocol import Fail
     "all instances get SIGKILL (`kill`) or SIGTERM (`stop`). In `last-input` the feed ends instead, so that no "
     "later record makes up for an unfinished retry.",
 )
-def ends_during(target: SweptService, output: str, refusal: Blow, occurrence: int = 1) -> Iterator[SweepCase]:
+def ends_during(target: SweptService, output: str, refusal: StepFault, occurrence: int = 1) -> Iterator[SweepCase]:
     """Yield a kill and a stop while a topic or dependency refuses its work, which loses what waits in memory.
 
     A client that retries without a limit hides an early commit from each of these faults alone. A third case ends
@@ -46,7 +46,7 @@ def ends_during(target: SweptService, output: str, refusal: Blow, occurrence: in
         )
 
 
-def _fails_last(target: SweptService, output: str, refusal: Blow, occurrence: int) -> Iterator[SweepCase]:
+def _fails_last(target: SweptService, output: str, refusal: StepFault, occurrence: int) -> Iterator[SweepCase]:
     """Yield the case in which a topic or dependency refuses its work for long, and no input follows."""
     if target.deployment.fed and not target.deployment.endpoints:
         yield SweepCase(
@@ -60,7 +60,7 @@ def _fails_last(target: SweptService, output: str, refusal: Blow, occurrence: in
         )
 
 
-def blocked_output(target: SweptService, request: Request, write: Blow) -> Iterator[SweepCase]:
+def blocked_output(target: SweptService, request: Request, write: StepFault) -> Iterator[SweepCase]:
     """Like `ends_during`, for the topic of a request."""
     return ends_during(target, request.subject, write)
 
@@ -72,7 +72,7 @@ def blocked_output(target: SweptService, request: Request, write: Blow) -> Itera
     "the service rejoins, at most for its rebalance timeout. That includes the one in the handler for revoked "
     "partitions, unless the assignor is cooperative. The case is not reached if no commit comes in that time.",
 )
-def commit_at_revoke(target: SweptService, request: Request, commit: Blow) -> Iterator[SweepCase]:
+def commit_at_revoke(target: SweptService, request: Request, commit: StepFault) -> Iterator[SweepCase]:
     """Yield the case in which commits fail from the start of a classic group's rebalance until the service rejoins.
 
     The handler for revoked partitions runs in that time. A single error could hit a usual commit before it, or one
@@ -109,7 +109,7 @@ def commit_at_revoke(target: SweptService, request: Request, commit: Blow) -> It
     "a batch any output is right, or none. An exit with an error ends the run, which passes with a note. "
     "Retrying for ever fails.",
 )
-def refused_record(target: SweptService, request: Request, write: Blow) -> Iterator[SweepCase]:
+def refused_record(target: SweptService, request: Request, write: StepFault) -> Iterator[SweepCase]:
     """Yield the case in which a final error stays with one record. Its loss leaves no baseline to compare with."""
     error = Fault(Fail.name, duration="24h", request=request.title, error="MESSAGE_TOO_LARGE", sticky=True)
     fault = replace(error, peers=target.hosts(), subject=request.subject)

@@ -1,6 +1,6 @@
 """The cases of one request: each class of error that is declared for it, its response, and its sender.
 
-The `target` is one service, with what its run without faults has shown. A `Blow` is one way to fail a request: an error
+The `target` is one service, with what its run without faults has shown. A `StepFault` is one way to fail a request: an error
 once or for long, a lost or a late response, or a kill, stop or pause just before or after it.
 
 The public functions differ in when the service sends the request, and so in the run that can reach it: during its work,
@@ -16,7 +16,7 @@ from fencepost.harness.application.running.plan import Run
 from fencepost.harness.application.sweep import refusal_cases, scripts
 from fencepost.harness.application.sweep.cases import Area, Likelihood, Phase, Row, SweepCase
 from fencepost.harness.application.sweep.requests import Request
-from fencepost.harness.application.sweep.target import BEYOND_US, Blow, SweptService
+from fencepost.harness.application.sweep.target import BEYOND_US, StepFault, SweptService
 from fencepost.harness.wire.error_cases import ErrorCase, ErrorClass
 from fencepost.histories.durations import rough_duration
 from fencepost.histories.partition_names import topic_of
@@ -41,7 +41,7 @@ class Work(NamedTuple):
 
     area: Area
     retries_us: int = 0
-    further: Sequence[tuple[ErrorClass, Callable[[SweptService, Request, Blow], Iterator[SweepCase]]]] = ()
+    further: Sequence[tuple[ErrorClass, Callable[[SweptService, Request, StepFault], Iterator[SweepCase]]]] = ()
 
 
 #: By the name of the API. The other requests find brokers, groups and positions.
@@ -74,36 +74,36 @@ class Failures:
     hosts: Sequence[int]
     long_us: int
 
-    def once(self, error: ErrorCase, column: str) -> Blow:
+    def once(self, error: ErrorCase, column: str) -> StepFault:
         """Return a single error. A retriable one seldom finds a mistake, because the client library hides it."""
-        blow = self._error(error, column, "once", replace(error.fault(self.long_us), times=1))
-        return blow._replace(
+        step_fault = self._error(error, column, "once", replace(error.fault(self.long_us), times=1))
+        return step_fault._replace(
             likelihood=Likelihood.LOW if error.error_class is ErrorClass.RETRIABLE else Likelihood.HIGH
         )
 
-    def lasting(self, error: ErrorCase, column: str, time_us: int) -> Blow:
+    def lasting(self, error: ErrorCase, column: str, time_us: int) -> StepFault:
         """Return an error that each such request gets for this time."""
         fault = replace(error.fault(time_us), delay_us=time_us // _MOST_RETRIES)
-        blow = self._error(error, column, f"for {rough_duration(time_us)}", fault)
-        return blow._replace(refuses=None if error.is_applied else error.error_class)
+        step_fault = self._error(error, column, f"for {rough_duration(time_us)}", fault)
+        return step_fault._replace(refuses=None if error.is_applied else error.error_class)
 
-    def of_response(self, lost_at: str | None = None) -> Iterator[Blow]:
+    def of_response(self, lost_at: str | None = None) -> Iterator[StepFault]:
         """Yield a lost and a late response. `lost_at` is the point of the first, if not any response will do."""
         what, answered = f"the response to {self.request.name} is", f"{ANSWERED}:{self.request.name}"
         reset = Fault("reset", target="here", others="clients")
-        yield Blow("lost", f"{what} lost", self._area, reset, lost_at or answered, Likelihood.HIGH)
+        yield StepFault("lost", f"{what} lost", self._area, reset, lost_at or answered, Likelihood.HIGH)
         held = Fault("hold-message", self.long_us, target="here")
-        yield Blow("late", f"{what} {rough_duration(self.long_us)} late", self._area, held, answered)
+        yield StepFault("late", f"{what} {rough_duration(self.long_us)} late", self._area, held, answered)
 
     @property
     def _area(self) -> Area:
         return WORK.get(self.request.title, _LOOKUP).area
 
-    def _error(self, error: ErrorCase, column: str, how_long: str, fault: Fault) -> Blow:
+    def _error(self, error: ErrorCase, column: str, how_long: str, fault: Fault) -> StepFault:
         request = self.request
         fault = replace(fault, peers=list(self.hosts), subject=request.subject or None)
         what = f"{request.name} {'takes effect and ' if error.is_applied else ''}gets {error.error} {how_long}"
-        return Blow(column, what, self._area, fault, f"{SENDING}:{request.name}")
+        return StepFault(column, what, self._area, fault, f"{SENDING}:{request.name}")
 
 
 def at_work(target: SweptService, request: Request) -> Iterator[SweepCase]:
@@ -116,23 +116,26 @@ def at_work(target: SweptService, request: Request) -> Iterator[SweepCase]:
     is_commit = work.area is Area.COMMIT and bool(target.deployment.feeds)
     period_us = target.commit_period_us(request.subject) if is_commit else None
 
-    def case_of(blow: Blow) -> SweepCase:
+    def case_of(step_fault: StepFault) -> SweepCase:
         # The fallback hits the first occurrence, and is run if the chosen one never comes.
-        instances = blow.instances if is_work else 1
+        instances = step_fault.instances if is_work else 1
         run, fallback = (
-            target.run_at_work([blow.aimed(target.hosts(instances), number)], instances) for number in (occurrence, 1)
+            target.run_at_work([step_fault.aimed(target.hosts(instances), number)], instances)
+            for number in (occurrence, 1)
         )
-        if is_commit and blow.area is Area.RESTART:
+        if is_commit and step_fault.area is Area.RESTART:
             # A kill or a stop at a commit loses records only if some are unprocessed, so give the service a backlog.
-            run = target.run(scripts.busy([blow.aimed(target.hosts(), 1 if period_us else occurrence)], period_us))
-        case = replace(_case(request, blow, run), fallback=fallback)
-        return replace(case, likelihood=blow.likelihood, is_required=True) if is_work else case
+            run = target.run(
+                scripts.busy([step_fault.aimed(target.hosts(), 1 if period_us else occurrence)], period_us)
+            )
+        case = replace(_case(request, step_fault, run), fallback=fallback)
+        return replace(case, likelihood=step_fault.likelihood, is_required=True) if is_work else case
 
-    for blow in _blows(target, request, target.hosts()):
-        yield _with_other_errors(case_of, blow)
+    for step_fault in _step_faults(target, request, target.hosts()):
+        yield _with_other_errors(case_of, step_fault)
         for error_class, further_cases in work.further:
-            if blow.refuses is error_class:
-                yield from further_cases(target, request, blow)
+            if step_fault.refuses is error_class:
+                yield from further_cases(target, request, step_fault)
 
 
 def _brings_records(target: SweptService, request: Request) -> bool:
@@ -143,12 +146,12 @@ def _brings_records(target: SweptService, request: Request) -> bool:
 def at_start(target: SweptService, request: Request, is_also_at_work: bool = False) -> Iterator[SweepCase]:
     """Yield the cases of a request that the service sends when it first starts."""
 
-    def case_of(blow: Blow) -> SweepCase:
-        case = _case(request, blow, target.run(scripts.around(), [blow.aimed(target.hosts())]))
-        what = f"it starts, and {blow.what}" if is_also_at_work else blow.what
+    def case_of(step_fault: StepFault) -> SweepCase:
+        case = _case(request, step_fault, target.run(scripts.around(), [step_fault.aimed(target.hosts())]))
+        what = f"it starts, and {step_fault.what}" if is_also_at_work else step_fault.what
         return replace(case, what=what, phase=Phase.START, is_also_at_work=is_also_at_work)
 
-    return (_with_other_errors(case_of, blow) for blow in _blows(target, request, target.hosts()))
+    return (_with_other_errors(case_of, step_fault) for step_fault in _step_faults(target, request, target.hosts()))
 
 
 def of_loading(target: SweptService, request: Request) -> Iterator[SweepCase]:
@@ -179,24 +182,26 @@ def under(
     if is_owed:
         run = run._replace(script=run.script._replace(dead_letters=request.subject, keepers=keepers))
 
-    def case_of(blow: Blow) -> SweepCase:
-        fault = blow.aimed(hosts)
-        case = _case(request, blow, run._replace(faults=[*run.faults, fault]) if is_early else _with_fault(run, fault))
+    def case_of(step_fault: StepFault) -> SweepCase:
+        fault = step_fault.aimed(hosts)
+        case = _case(
+            request, step_fault, run._replace(faults=[*run.faults, fault]) if is_early else _with_fault(run, fault)
+        )
         return replace(
             case,
-            what=f"{cause.what}, and then {blow.what}",
+            what=f"{cause.what}, and then {step_fault.what}",
             under=cause,
             phase=Phase.RECOVERY,
-            likelihood=blow.likelihood if is_dead_letter else Likelihood.LOW,
+            likelihood=step_fault.likelihood if is_dead_letter else Likelihood.LOW,
             is_required=is_owed,
         )
 
-    return (_with_other_errors(case_of, blow) for blow in _blows(target, request, hosts))
+    return (_with_other_errors(case_of, step_fault) for step_fault in _step_faults(target, request, hosts))
 
 
-def _with_other_errors(case_of: Callable[[Blow], SweepCase], blow: Blow) -> SweepCase:
-    others = tuple(map(case_of, blow.other_errors))
-    return replace(case_of(blow), other_errors=others, needs_each_error=blow.needs_each_error)
+def _with_other_errors(case_of: Callable[[StepFault], SweepCase], step_fault: StepFault) -> SweepCase:
+    others = tuple(map(case_of, step_fault.other_errors))
+    return replace(case_of(step_fault), other_errors=others, needs_each_error=step_fault.needs_each_error)
 
 
 def _with_fault(run: Run, fault: Fault) -> Run:
@@ -210,23 +215,23 @@ def _with_fault(run: Run, fault: Fault) -> Run:
     return run._replace(faults=[*run.faults, fault])
 
 
-def _case(request: Request, blow: Blow, run: Run) -> SweepCase:
+def _case(request: Request, step_fault: StepFault, run: Run) -> SweepCase:
     row = Row(request.service, request.name, has_columns=True)
     return SweepCase(
         row=row,
-        column=blow.column,
-        what=blow.what,
-        area=blow.area,
+        column=step_fault.column,
+        what=step_fault.what,
+        area=step_fault.area,
         run=run,
         likelihood=Likelihood.LOW,
-        is_slow=blow.is_slow,
+        is_slow=step_fault.is_slow,
     )
 
 
-def _blows(target: SweptService, request: Request, hosts: Sequence[int]) -> Iterator[Blow]:
+def _step_faults(target: SweptService, request: Request, hosts: Sequence[int]) -> Iterator[StepFault]:
     """Yield each way to fail a request that one of these hosts sends.
 
-    A `Blow` has its name, a description, the area of the service's code that it tests, the fault, and the event that
+    A `StepFault` has its name, a description, the area of the service's code that it tests, the fault, and the event that
     triggers the fault. `target.long_us` outlasts the clients' timeouts.
     """
     before, answered = f"{SENDING}:{request.name}", f"{ANSWERED}:{request.name}"
@@ -246,8 +251,8 @@ def _blows(target: SweptService, request: Request, hosts: Sequence[int]) -> Iter
         yield lasting._replace(other_errors=tuple(others))
     if request.is_answered:
         yield from failures.of_response(after)
-    blows = target.interruptions(request.name, (before, after), hosts)
-    yield from (blow for blow in blows if request.is_answered or blow.point == before)
+    step_faults = target.interruptions(request.name, (before, after), hosts)
+    yield from (step_fault for step_fault in step_faults if request.is_answered or step_fault.point == before)
 
 
 def likeliest_of_each_class(errors: Sequence[ErrorCase]) -> dict[str, ErrorCase]:

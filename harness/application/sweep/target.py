@@ -1,7 +1,7 @@
 """One service as a sweep sees it after the run without faults, and the runs and faults that are aimed at it.
 
 To build its runs, a sweep must know how often the service reaches each point, and how long a fault must last to outlast
-its timeouts. `SweptService` answers that from the run without faults. A `Blow` is one way to fail a step, and one column of
+its timeouts. `SweptService` answers that from the run without faults. A `StepFault` is one way to fail a step, and one column of
 the sweep's grid.
 """
 
@@ -41,7 +41,7 @@ BEYOND_US = 5_000_000
 KILL = Fault("kill", duration="200ms")
 
 
-class Blow(NamedTuple):
+class StepFault(NamedTuple):
     """What one column does to a step of a service.
 
     fault: without its trigger.
@@ -59,7 +59,7 @@ class Blow(NamedTuple):
     likelihood: Likelihood = Likelihood.MEDIUM
     instances: int = 1
     refuses: ErrorClass | None = None
-    other_errors: "tuple[Blow, ...]" = ()
+    other_errors: "tuple[StepFault, ...]" = ()
     needs_each_error: bool = False
 
     @property
@@ -178,15 +178,17 @@ class SweptService:
         host = self.hosts()[0]
         return self.stop([host], f"node {host}")
 
-    def interruptions(self, step: str, points: tuple[str, str], hosts: Sequence[int]) -> Iterator[Blow]:
+    def interruptions(self, step: str, points: tuple[str, str], hosts: Sequence[int]) -> Iterator[StepFault]:
         """Yield a kill, a stop and a pause, before and after a step. In a group, another instance takes over."""
         pause_us, instances = self.expiry_us, 2 if self.times_of("assigned") else 1
         for side, point in zip(("before", "after"), points, strict=True):
             if self.keeps_position:
                 kill = replace(KILL, target="peer")
-                yield Blow(f"kill-{side}", f"it is killed {side} {step}", Area.RESTART, kill, point, Likelihood.HIGH)
+                yield StepFault(
+                    f"kill-{side}", f"it is killed {side} {step}", Area.RESTART, kill, point, Likelihood.HIGH
+                )
                 stop = self.stop(hosts, "peer")
-                yield Blow(f"stop-{side}", f"it gets SIGTERM {side} {step}", Area.RESTART, stop, point)
+                yield StepFault(f"stop-{side}", f"it gets SIGTERM {side} {step}", Area.RESTART, stop, point)
             pause = Fault("pause", pause_us, target="peer")
             what = f"it is paused for {rough_duration(pause_us)} {side} {step}"
-            yield Blow(f"pause-{side}", what, Area.REBALANCE, pause, point, instances=instances)
+            yield StepFault(f"pause-{side}", what, Area.REBALANCE, pause, point, instances=instances)
