@@ -23,8 +23,8 @@ from multiprocessing.connection import Connection, wait
 from multiprocessing.process import BaseProcess
 from typing import Any, NamedTuple, Protocol
 
+from fencepost.harness.runtime.concurrency_limit import INTERVAL_S, ConcurrencyLimit
 from fencepost.harness.runtime.gc_tuning import freeze_once, infrequent_gc
-from fencepost.harness.runtime.room import INTERVAL_S, Room
 from fencepost.histories.errors import FencepostError
 
 #: The pool gives up after this many worker deaths without a result between them.
@@ -137,7 +137,7 @@ class Pool:
 
     is_remote = False
 
-    def __init__(self, jobs: int, task: Callable[[Any], Any], room: Room | None = None) -> None:
+    def __init__(self, jobs: int, task: Callable[[Any], Any], room: ConcurrencyLimit | None = None) -> None:
         self._room = room
         self.workers = self.capacity = jobs
         self._task = task

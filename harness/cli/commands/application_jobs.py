@@ -7,17 +7,17 @@ from fencepost.harness.application.processes.footprint import Footprint
 from fencepost.harness.application.running.plan import Plan
 from fencepost.harness.application.running.sharing import why_shared
 from fencepost.harness.cli.options import remark
-from fencepost.harness.runtime.room import Room, available_bytes, cpu_quota
+from fencepost.harness.runtime.concurrency_limit import ConcurrencyLimit, available_bytes, cpu_quota
 from fencepost.harness.search.campaign import available_cpus
 
 #: A case may have a second instance, and the machine has other work.
 _MEMORY_SHARE = 0.4
-#: A case sleeps more than the run without faults, which also loads Fencepost. `Room` sees what it really uses.
+#: A case sleeps more than the run without faults, which also loads Fencepost. `ConcurrencyLimit` sees what it really uses.
 _CASE_CPU_SHARE = 0.5
 _LEAST_CPUS_FOR_CASE = 1 / 16
 
 
-def measured_jobs(plan: Plan, course: Course, footprint: Footprint | None) -> tuple[int, Room | None]:
+def measured_jobs(plan: Plan, course: Course, footprint: Footprint | None) -> tuple[int, ConcurrencyLimit | None]:
     """Return the most cases at once, and what admits each. If it is one, say why.
 
     course, footprint: those of the run without faults.
@@ -31,7 +31,7 @@ def measured_jobs(plan: Plan, course: Course, footprint: Footprint | None) -> tu
         return _one_job(f"a run takes {footprint.memory_bytes >> 20:,} MiB of memory")
     cpus = min(available_cpus(), cpu_quota())
     by_cpu = math.ceil(cpus / max(_LEAST_CPUS_FOR_CASE, _CASE_CPU_SHARE * min(1, footprint.cpus)))
-    return min(by_memory, by_cpu), Room(least=1 if plan.minds_load else math.ceil(cpus))
+    return min(by_memory, by_cpu), ConcurrencyLimit(least=1 if plan.minds_load else math.ceil(cpus))
 
 
 def _one_job(why: str) -> tuple[int, None]:

@@ -31,7 +31,7 @@ from fencepost.harness.cli.values import PATH
 from fencepost.histories.errors import EXIT_CODES, FencepostError, InputError
 
 if TYPE_CHECKING:
-    from fencepost.harness.runtime.room import Room
+    from fencepost.harness.runtime.concurrency_limit import ConcurrencyLimit
     from fencepost.harness.search.results import Campaign, CampaignConfig, SystemUnderTest
     from fencepost.harness.simulation.spec import RunSpec
 
@@ -145,7 +145,7 @@ def campaign_config(
 
 
 def run_with_progress(
-    config: "CampaignConfig", options: SearchOptions, is_here: bool = False, room: "Room | None" = None
+    config: "CampaignConfig", options: SearchOptions, is_here: bool = False, room: "ConcurrencyLimit | None" = None
 ) -> "Campaign":
     """Run a campaign as --dask and --resume say. Raises FencepostError if one of seeds ends before its first result.
 
@@ -184,7 +184,7 @@ def run_with_progress(
 
 
 def run_cases(
-    subject: "SystemUnderTest", options: SearchOptions, is_here: bool = False, room: "Room | None" = None
+    subject: "SystemUnderTest", options: SearchOptions, is_here: bool = False, room: "ConcurrencyLimit | None" = None
 ) -> "Campaign":
     """Run a campaign that has only named cases. Raises InputError, unless a case has failed before that."""
     options = replace(options, first=1, dask=None)

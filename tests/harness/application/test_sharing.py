@@ -13,7 +13,7 @@ from fencepost.harness.application.deployment.course import Course
 from fencepost.harness.application.processes.footprint import Footprint, watching_footprint
 from fencepost.harness.application.processes.stack_dumps import with_probe
 from fencepost.harness.application.running.sharing import why_shared
-from fencepost.harness.runtime import room
+from fencepost.harness.runtime import concurrency_limit
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="only Linux shows what a run uses")
 
@@ -66,9 +66,9 @@ def test_servers_and_ports_that_the_run_does_not_own() -> None:
 
 def test_one_more_run_starts_for_each_interval_with_an_idle_cpu(monkeypatch: pytest.MonkeyPatch) -> None:
     now_s = idle_s = 0.0
-    monkeypatch.setattr(room.time, "monotonic", lambda: now_s)
+    monkeypatch.setattr(concurrency_limit.time, "monotonic", lambda: now_s)
     monkeypatch.setattr(room, "_idle_s", lambda: idle_s)
-    gate = room.Room(least=2)
+    gate = concurrency_limit.ConcurrencyLimit(least=2)
     now_s, idle_s = 1, 0.1
     assert [gate.admits(1), gate.admits(2)] == [True, False]
     now_s, idle_s = 2, 1

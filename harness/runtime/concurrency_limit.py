@@ -50,7 +50,7 @@ def _idle_s() -> float:
     return sum(int(row[4]) + int(row[5]) for row in rows if row[0] in own) / os.sysconf("SC_CLK_TCK")
 
 
-class Room:
+class ConcurrencyLimit:
     """Lets `least` runs go on at once, and one more whenever the CPUs have been idle."""
 
     def __init__(self, least: int) -> None:
