@@ -95,7 +95,7 @@ class RunLayout(NamedTuple):
     has_other_hosts: bool = False
 
 
-class Habit(NamedTuple):
+class RequestUsage(NamedTuple):
     """Something that an application does if it sends one of these requests.
 
     not_applicable: the reason that is printed if a scenario is skipped because the application does not do it.
@@ -105,11 +105,11 @@ class Habit(NamedTuple):
     not_applicable: str
 
 
-PRODUCING = Habit(("produce",), "it does not produce")
-COMMITTING = Habit(("offset_commit", "txn_offset_commit", "share_fetch"), "it commits no offsets")
-WRITING = Habit((*PRODUCING.apis, *COMMITTING.apis), "it neither produces nor commits offsets")
-GROUPS = Habit(("join_group", "consumer_group_heartbeat", "share_group_heartbeat"), "it joins no consumer group")
-TRANSACTIONS = Habit(("add_partitions_to_txn", "txn_offset_commit", "end_txn"), "it uses no transactions")
+PRODUCING = RequestUsage(("produce",), "it does not produce")
+COMMITTING = RequestUsage(("offset_commit", "txn_offset_commit", "share_fetch"), "it commits no offsets")
+WRITING = RequestUsage((*PRODUCING.apis, *COMMITTING.apis), "it neither produces nor commits offsets")
+GROUPS = RequestUsage(("join_group", "consumer_group_heartbeat", "share_group_heartbeat"), "it joins no consumer group")
+TRANSACTIONS = RequestUsage(("add_partitions_to_txn", "txn_offset_commit", "end_txn"), "it uses no transactions")
 
 
 class Scenario(NamedTuple):
@@ -134,7 +134,7 @@ class Scenario(NamedTuple):
     instances: int = 1
     has_happened: Callable[[Sequence[Event]], bool] = lambda events: True
     aftermath_us: int = 0
-    requires: Habit | None = None
+    requires: RequestUsage | None = None
     kills: bool = False
     takes_time: bool = False
     outlasts_timeouts: bool = False
