@@ -54,7 +54,7 @@ class Violation:
 
 
 @dataclass(frozen=True, slots=True)
-class Excuse:
+class LossByDesign:
     """An expected loss: a finding that Kafka's guarantees allow. It is listed, but it is not a violation.
 
     reason: a short name, such as "last-replica-standing". The other fields are those of `Violation`.
@@ -83,7 +83,7 @@ class Result:
 
     checker: str
     violations: list[Violation] = field(default_factory=list)
-    excused: list[Excuse] = field(default_factory=list)
+    excused: list[LossByDesign] = field(default_factory=list)
     notes: list[str] = field(default_factory=list)
     claims: list[Claim] = field(default_factory=list)
     is_applicable: bool = True

@@ -2,7 +2,7 @@
 
 A checker gets the events of a history in order, and knows nothing else but the header and the shared state. It reports
 findings; the policy decides which of them are violations. It counts each comparison that it makes or skips, and so
-settles its part of a claim. An expected loss is stored as an `Excuse`.
+settles its part of a claim. An expected loss is stored as an `LossByDesign`.
 """
 
 from collections.abc import Hashable, Iterable, Mapping
@@ -12,7 +12,7 @@ from typing import ClassVar
 
 from fencepost.checkers.core.claims import Checks, Claim, ClaimId, ClaimKind, Claims
 from fencepost.checkers.core.details import NO_DETAILS, Details
-from fencepost.checkers.core.findings import KEPT_PER_RULE, Excuse, Result, Violation
+from fencepost.checkers.core.findings import KEPT_PER_RULE, LossByDesign, Result, Violation
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.routing import EventRouter
 from fencepost.checkers.core.rule import Rule
@@ -94,7 +94,7 @@ class BaseChecker(EventRouter):
         self.header = header
         self.state = state
         self.violations: list[Violation] = []
-        self.excused: list[Excuse] = []
+        self.excused: list[LossByDesign] = []
         self.notes: list[str] = []
         self.claims = Claims()
         self._current_claim = ClaimId(self.claim)
@@ -191,7 +191,7 @@ class BaseChecker(EventRouter):
                 Violation(rule.name, message, events, *place, tuple(records), flaw=flaw, details=details)
             )
         else:
-            self.excused.append(Excuse(rule.name, decision.reason.name, message, events, *place))
+            self.excused.append(LossByDesign(rule.name, decision.reason.name, message, events, *place))
         return decision.reason
 
     def is_new(self, *finding: Hashable) -> bool:

@@ -135,7 +135,7 @@ class Ledger(ReplicaState):
         created = self.view.created.get(partition.topic_id, 0)
         return log.deleted and self.requests.is_deletion_requested(partition.topic, partition.topic_id, created)
 
-    def is_excused(self, partition: PartitionLedger, entry: LogEntry, event: Event) -> bool:
+    def is_lost_by_design(self, partition: PartitionLedger, entry: LogEntry, event: Event) -> bool:
         """Whether the entry is lost and the loss is expected. The loss may be recorded by this call."""
         return not self.is_required(partition, entry, event) and bool(
             (loss := partition.loss_of(entry)) is None or loss.excused

@@ -88,7 +88,7 @@ class OpenedCluster:
     test: the id of the test during which it was made.
     fixture: the name of the fixture that made it, if several tests can get that.
     is_held: that fixture has not ended.
-    is_excused: its test has failed or was skipped.
+    may_fail: its test has failed or was skipped.
     """
 
     why_failed: Callable[[], str | None]
@@ -96,7 +96,7 @@ class OpenedCluster:
     test: str = ""
     fixture: str | None = None
     is_held: bool = False
-    is_excused: bool = False
+    may_fail: bool = False
 
     @property
     def is_live(self) -> bool:

@@ -248,7 +248,7 @@ class Campaign:
         self.kernel_events += outcome.kernel_events
         self.virtual_us += outcome.virtual_us
         rule, reason = outcome.first_rule, outcome.reason_kind
-        self.expected_losses.update(excuse["reason"] for excuse in outcome.excused)
+        self.expected_losses.update(loss["reason"] for loss in outcome.excused)
         if rule is not None:
             self.failing[rule] += 1
         for cause in outcome.causes:

@@ -100,7 +100,7 @@ class CommittedOffsets(BaseChecker):
     def _is_expected_loss(self, commit: Commit, event: Event) -> bool:
         if commit.log is None or commit.entry is None:
             return False
-        return self.state.ledger.is_excused(commit.log, commit.entry, event)
+        return self.state.ledger.is_lost_by_design(commit.log, commit.entry, event)
 
     def _report_lost(self, commit: Commit, later: list[Commit], fetch: Fetch) -> None:
         assert commit.ok is not None

@@ -143,7 +143,7 @@ class Scenario(NamedTuple):
     hits_dependency: bool = False
 
     @property
-    def excuse(self) -> str | None:
+    def why_not_applicable(self) -> str | None:
         """Why it may fail to happen to an application that has the habit, or None."""
         if self.deletes_input:
             return "its consumers have no backlog"

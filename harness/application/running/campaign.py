@@ -119,9 +119,10 @@ class ApplicationSubject(SystemUnderTest):
 
     def case_of(self, config: CampaignConfig, seed: int) -> Case:
         run = self.run_of(seed)
-        # A scenario of `--schedule all` may miss for a harmless reason (its `excuse`), such as a job that ends first.
+        # A scenario of `--schedule all` may miss for a harmless reason (its `why_not_applicable`), such as a job that ends first.
         may_miss = any(
-            one.is_optional and one.name == run.name and SCENARIOS[one.name].excuse for one in self.schedules
+            one.is_optional and one.name == run.name and SCENARIOS[one.name].why_not_applicable
+            for one in self.schedules
         )
         delay_s = self.delay_s(config, seed - config.first)
         return Case(None, partial(run_in_worker, self.plan, run, delay_s=delay_s, may_miss=may_miss))

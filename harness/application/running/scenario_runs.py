@@ -227,8 +227,8 @@ class ScenarioSubject(ApplicationSubject):
                     SCENARIOS[schedule.name],
                     why_not_applicable(schedule.name, self.plan, self._apis(results)),
                 )
-                is_excused = scenario.deletes_input or outcome.seen.has_finished
-                outcome.not_applicable = why or (scenario.excuse if is_excused else None)
+                may_not_apply = scenario.deletes_input or outcome.seen.has_finished
+                outcome.not_applicable = why or (scenario.why_not_applicable if may_not_apply else None)
                 outcome.is_missed = why is None
             outcomes.append(outcome)
         return outcomes

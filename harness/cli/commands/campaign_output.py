@@ -395,7 +395,7 @@ def campaign_data(campaign: Campaign) -> dict[str, Any]:
         "counts": {verdict: campaign.count(verdict) for verdict in ("valid", "invalid", "unknown")},
         "violations": StreamedArray(lambda: (one for outcome in failures() for one in violations(outcome))),
         "excused": StreamedArray(
-            lambda: ({"seed": outcome.seed, **excuse} for outcome in outcomes() for excuse in outcome.excused)
+            lambda: ({"seed": outcome.seed, **loss} for outcome in outcomes() for loss in outcome.excused)
         ),
         "unchecked": campaign.unchecked,
         "failures": [

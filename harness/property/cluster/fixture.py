@@ -205,7 +205,7 @@ class ClusterRun:
                 for skip in skipped
                 if not faults[skip["fault"]].is_generated
             ),
-            *expected_losses(excuse.reason for one in result.results for excuse in one.excused),
+            *expected_losses(loss.reason for one in result.results for loss in one.excused),
         ]
 
     @property

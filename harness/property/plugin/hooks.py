@@ -139,7 +139,7 @@ def pytest_runtest_makereport(
     if call.excinfo is not None:
         context.unread.take()
         for opened in context.clusters:
-            opened.is_excused |= opened.fixture is None and opened.test == item.nodeid
+            opened.may_fail |= opened.fixture is None and opened.test == item.nodeid
     if call.when == "teardown" and _SHARED_FAILURE in item.stash and hasattr(report, "wasxfail"):
         report.outcome = "failed"
         del report.wasxfail
@@ -172,10 +172,10 @@ def _judge_ended_clusters(item: pytest.Item, is_last: bool) -> None:
     failures = []
     for opened in list(context.clusters):
         if not is_last and (opened.is_held or (opened.is_running is not None and opened.is_running())):
-            opened.is_excused = False  # its own test may have failed, but a later one can still read the verdict
+            opened.may_fail = False  # its own test may have failed, but a later one can still read the verdict
             continue
         context.clusters.remove(opened)
-        if not opened.is_excused and (why := opened.why_failed()) is not None:
+        if not opened.may_fail and (why := opened.why_failed()) is not None:
             maker = f"the fixture {opened.fixture}" if opened.fixture else opened.test or "an import or a hook"
             failures.append(f"{why}\nNobody read the verdict of this cluster, which {maker} made.")
             if opened.fixture is not None or opened.test != item.nodeid:

@@ -431,14 +431,14 @@ def verdict_report(
             violation["faults"] = causes.faults(violation) if is_new else []
     excused = [
         {
-            "rule": excuse.rule,
+            "rule": loss.rule,
             "checker": result.checker,
-            "reason": excuse.reason,
-            "message": excuse.message,
-            "events": list(excuse.events),
+            "reason": loss.reason,
+            "message": loss.message,
+            "events": list(loss.events),
         }
         for result in results
-        for excuse in result.excused
+        for loss in result.excused
     ]
     checkers = [
         {"checker": one.checker, "verdict": one.verdict, "counts": dict(one.counts), "notes": list(one.notes)}

@@ -56,7 +56,7 @@ def case_of(name: str, results: Mapping[str, Any], replay: str, seconds: float =
     notes = [
         *results.get("notes", ()),
         *notes_of(results),
-        *expected_losses(excuse["reason"] for excuse in results.get("excused", ())),
+        *expected_losses(loss["reason"] for loss in results.get("excused", ())),
     ]
     return JunitCase(
         name,

@@ -276,12 +276,12 @@ def _add_evidence(screen: Screen, data: Mapping[str, Any]) -> None:
 def add_tolerated(screen: Screen, verdict: str, excused: Iterable[Mapping[str, Any]]) -> None:
     """Add the losses that are expected with this configuration: their number by reason, or each with --verbose."""
     if not screen.verbose:
-        reasons = Counter(excuse["reason"] for excuse in excused)
+        reasons = Counter(loss["reason"] for loss in excused)
         add_caveats(screen, verdict, "tolerated", by_reason_words(reasons, "expected loss"))
         return
     by_reason: dict[str, list[str]] = {}
-    for excuse in excused:
-        by_reason.setdefault(excuse["reason"], []).append(f"{excuse['reason']}: {excuse['message']}")
+    for loss in excused:
+        by_reason.setdefault(loss["reason"], []).append(f"{loss['reason']}: {loss['message']}")
     screen.listed("tolerated", [line for lines in by_reason.values() for line in lines])
 
 
