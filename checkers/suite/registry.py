@@ -88,7 +88,7 @@ from fencepost.checkers.kafka.replication.producer_expiry import ProducerExpiry
 from fencepost.checkers.kafka.replication.reassignments import Reassignments
 from fencepost.checkers.kafka.replication.retention import Retention
 from fencepost.checkers.kafka.replication.synced_records import SyncedRecords
-from fencepost.checkers.kafka.run.gaps import BeyondPromises, RunGaps
+from fencepost.checkers.kafka.run.gaps import CatastrophicFaults, RunGaps
 from fencepost.checkers.kafka.run.paired_operations import PairedOperations
 from fencepost.checkers.kafka.run.requested_faults import RequestedFaults
 from fencepost.checkers.kafka.run.served_clients import ServedClients
@@ -246,7 +246,7 @@ CHECKERS: tuple[type[BaseChecker], ...] = (
     ServedClients,
     PairedOperations,
     RequestedFaults,
-    BeyondPromises,
+    CatastrophicFaults,
     RunGaps,
 )
 

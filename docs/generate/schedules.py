@@ -7,7 +7,7 @@ from fencepost.nemesis.core.fields import FIELDS
 from fencepost.nemesis.core.targets import ROLE_NEEDS, ROLES
 from fencepost.nemesis.kinds import KINDS, Kind
 from fencepost.nemesis.kinds.kind import PLANES
-from fencepost.nemesis.sequences.beyond import BEYOND_SEQUENCES
+from fencepost.nemesis.sequences.catastrophic import CATASTROPHIC_SEQUENCES
 
 _FILE = """\
 A schedule is a JSON list of faults, or an object with that list as `faults`, such as a `spec.json`. The object's `mode`
@@ -104,7 +104,7 @@ def render() -> str:
     ]
     fields = [f"- `{name}` ({field.allowed}): {field.meaning}." for name, field in FIELDS.items()]
     roles = [f"`{role}`" + (f" (`{ROLE_NEEDS[role]}`)" if role in ROLE_NEEDS else "") for role in ROLES]
-    beyond = [f"- {_effect(sequence)}" for sequence in dict.fromkeys(BEYOND_SEQUENCES)]
+    beyond = [f"- {_effect(sequence)}" for sequence in dict.fromkeys(CATASTROPHIC_SEQUENCES)]
     return page(
         "Schedules",
         _FILE,

@@ -21,9 +21,9 @@ def fault_kinds(context: click.Context) -> Iterable[str]:
     """Return the values of --faults."""
     from fencepost.nemesis.generators.selection import MIXES
     from fencepost.nemesis.schedule.reading import kinds_of
-    from fencepost.nemesis.sequences.beyond import BEYOND
+    from fencepost.nemesis.sequences.catastrophic import CATASTROPHIC
 
-    return [*MIXES, BEYOND, *kinds_of(context.params.get("mode") or "kraft")]
+    return [*MIXES, CATASTROPHIC, *kinds_of(context.params.get("mode") or "kraft")]
 
 
 def schedules(context: click.Context) -> Iterable[str]:

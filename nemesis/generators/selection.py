@@ -28,7 +28,7 @@ from fencepost.nemesis.generators.swarm import Swarm, coordinator_groups, server
 from fencepost.nemesis.kinds import KINDS
 from fencepost.nemesis.kinds.kind import CLIENT_PLANES
 from fencepost.nemesis.schedule.reading import kinds_of, unknown_kind, without_dangling
-from fencepost.nemesis.sequences.beyond import BEYOND, BEYOND_KINDS, generate_beyond
+from fencepost.nemesis.sequences.catastrophic import CATASTROPHIC, CATASTROPHIC_KINDS, generate_catastrophic
 
 CORE, ALL, GENERAL = "core", "all", "general"
 #: The selections that are not a list of kinds.
@@ -60,12 +60,12 @@ def core_kinds(mode: str) -> tuple[str, ...]:
 
 def selected_kinds(selection: str, mode: str) -> tuple[str, ...]:
     """Return the kinds that a value of `--faults` allows. Raises FaultError for an unknown kind or the wrong mode."""
-    selection, is_beyond = _without_beyond(selection)
-    if is_beyond:
+    selection, is_catastrophic = _without_catastrophic(selection)
+    if is_catastrophic:
         if mode == "migration":
-            raise FaultError(f"{BEYOND} is for --mode kraft and zk only")
+            raise FaultError(f"{CATASTROPHIC} is for --mode kraft and zk only")
         others = selected_kinds(selection, mode) if selection else ()
-        return tuple(dict.fromkeys((*others, *BEYOND_KINDS)))
+        return tuple(dict.fromkeys((*others, *CATASTROPHIC_KINDS)))
     selection, named = _with_more(selection)
     if named:
         return tuple(dict.fromkeys((*selected_kinds(selection, mode), *selected_kinds(named, mode))))
@@ -82,7 +82,7 @@ def selected_kinds(selection: str, mode: str) -> tuple[str, ...]:
         if name not in known:
             if name in KINDS and KINDS[name].modes:
                 raise FaultError(f"{name} is a kind of fault of --mode {KINDS[name].modes[0]} only")
-            raise FaultError(unknown_kind(name, (*MIXES, BEYOND, *known)))
+            raise FaultError(unknown_kind(name, (*MIXES, CATASTROPHIC, *known)))
     return names
 
 
@@ -91,10 +91,10 @@ def named_kinds(selection: str) -> list[str]:
     return [name for name in dict.fromkeys(map(str.strip, selection.split(","))) if name in KINDS]
 
 
-def _without_beyond(selection: str) -> tuple[str, bool]:
+def _without_catastrophic(selection: str) -> tuple[str, bool]:
     """Return the selection without `beyond`, and whether it had `beyond`."""
     names = selection.split(",")
-    others = [name for name in names if name.strip() != BEYOND]
+    others = [name for name in names if name.strip() != CATASTROPHIC]
     return (",".join(others), True) if len(others) < len(names) else (selection, False)
 
 
@@ -113,7 +113,7 @@ class Plan(NamedTuple):
 
 def plan_of(streams: Callable[[str], RandomSource], timing: FaultTiming, selection: str, seed: int) -> Plan:
     """Return the plan of the schedule that `generate_schedule` returns for the same arguments."""
-    rng, mix = streams("plan"), _with_more(_without_beyond(selection)[0])[0]
+    rng, mix = streams("plan"), _with_more(_without_catastrophic(selection)[0])[0]
     use = registry.GENERAL_SEED if mix == GENERAL else use_of(seed)
     is_aimed = rng.chance(timing.coordinators_percent, 100) or use == registry.SINGLE_SEED
     if mix not in MIXES or use == registry.SEQUENCES_SEED:
@@ -135,7 +135,7 @@ def generate_schedule(
     streams: Callable[[str], RandomSource], timing: FaultTiming, selection: str = ALL, seed: int = 0
 ) -> list[Fault]:
     """Return the schedule of a run, with `draws` set on each fault. `streams` returns the random stream of a name."""
-    selection, is_beyond = _without_beyond(selection)
+    selection, is_catastrophic = _without_catastrophic(selection)
     mix, named = _with_more(selection)
     if mix not in MIXES:
         mix, named = "", mix
@@ -148,8 +148,8 @@ def generate_schedule(
         # they would repair what a quiet seed is meant to show.
         swarm = replace(_swarm_of(streams("timed faults"), timing, CORE), entries=[(registry.TIMED, 1)])
         faults += in_time(swarm.episode(end_us * 19 // 20 if plan.quiet_us is None else timing.begin_us)[0], end_us, 0)
-    if is_beyond:
-        faults += generate_beyond(streams("beyond"), timing.normalized())
+    if is_catastrophic:
+        faults += generate_catastrophic(streams("beyond"), timing.normalized())
     if named:
         rng = streams("named faults")
         faults += _swarm_of(rng, timing, named).scattered(rng.weighted(((1, 2), (2, 3), (4, 3), (7, 2))))
@@ -179,7 +179,7 @@ def episodes_of_missing(
 
 def further_kinds(timing: FaultTiming, selection: str) -> tuple[str, ...]:
     """Return the kinds that a search may add to a schedule that was generated from this selection."""
-    return _kinds(timing, _without_beyond(selection)[0] or ",".join(BEYOND_KINDS))
+    return _kinds(timing, _without_catastrophic(selection)[0] or ",".join(CATASTROPHIC_KINDS))
 
 
 def _kinds(timing: FaultTiming, selection: str) -> tuple[str, ...]:

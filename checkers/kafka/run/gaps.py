@@ -56,7 +56,7 @@ _CONSEQUENCES = {
 }
 
 
-class BeyondPromises(BaseChecker):
+class CatastrophicFaults(BaseChecker):
     """Adds one note for each destroyed assumption."""
 
     name = "beyond-promises"

@@ -29,7 +29,7 @@ from fencepost.nemesis.generators.swarm import Swarm, by_effect
 from fencepost.nemesis.kinds.dependencies import RejectCalls, SlowCalls
 from fencepost.nemesis.kinds.protocol import EvictFetchSessions, Fail, RefuseLogin, StaleMetadata
 from fencepost.nemesis.schedule.reading import without_dangling
-from fencepost.nemesis.sequences.beyond import BEYOND
+from fencepost.nemesis.sequences.catastrophic import CATASTROPHIC
 
 _CALL_KINDS = kinds_with(Trait.MEETS_CALLS)
 _CLIENT_KINDS = (*PROTOCOL_KINDS, *_CALL_KINDS)
@@ -84,7 +84,7 @@ def application_kinds(selection: str, mode: str) -> tuple[str, ...]:
     """Return the kinds that a value of `--faults` allows. Raises FaultError."""
     kinds: list[str] = []
     for name in map(str.strip, selection.split(",")):
-        if name in (BEYOND, *kinds_with(Trait.NEEDS_MESSAGE)):
+        if name in (CATASTROPHIC, *kinds_with(Trait.NEEDS_MESSAGE)):
             raise FaultError(f"{name} is for simulated clients only")
         if name == RefuseLogin.name:
             raise FaultError(f"{name} is not generated; put it into a schedule, or use --sweep")

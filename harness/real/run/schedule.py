@@ -17,7 +17,7 @@ from fencepost.nemesis.generators.registry import TIMED
 from fencepost.nemesis.generators.selection import GENERAL, episodes_of_missing, selected_kinds
 from fencepost.nemesis.generators.swarm import Swarm
 from fencepost.nemesis.schedule.reading import without_dangling
-from fencepost.nemesis.sequences.beyond import BEYOND
+from fencepost.nemesis.sequences.catastrophic import CATASTROPHIC
 
 #: Without rests, one episode of faults begins in each interval of this length.
 _EPISODE_US = 6_000_000
@@ -34,7 +34,7 @@ def kinds_for(cluster: RealCluster, selection: str, mode: str) -> tuple[str, ...
 
     Raises FaultError for an unknown kind, and for the sets `beyond` and `general`.
     """
-    for name in (BEYOND, GENERAL):
+    for name in (CATASTROPHIC, GENERAL):
         if name in selection.split(","):
             raise FaultError(f"{name} is for the simulation only")
     selected = selected_kinds(selection, mode)

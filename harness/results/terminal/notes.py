@@ -12,7 +12,7 @@ from typing import Any
 from fencepost.checkers.core.notes import Note, NoteKind
 from fencepost.checkers.kafka.black_box.exits import Exits
 from fencepost.checkers.kafka.black_box.stalls import Stalls
-from fencepost.checkers.kafka.run.gaps import BeyondPromises
+from fencepost.checkers.kafka.run.gaps import CatastrophicFaults
 from fencepost.checkers.kafka.run.requested_faults import RequestedFaults
 from fencepost.checkers.kafka.run.served_clients import ServedClients
 from fencepost.checkers.kafka.transactions.exactly_once import ExactlyOnce
@@ -28,7 +28,7 @@ def checker_notes(verdict: str, checkers: Iterable[tuple[str, Iterable[str]]]) -
     checkers: the name and the notes of each.
     """
     # With any verdict: the notes on faults beyond what Kafka promises to survive, and on exits and stalls.
-    shown = (BeyondPromises.name, Exits.name, Stalls.name, *(_OF_VALID_RUNS if verdict == "valid" else ()))
+    shown = (CatastrophicFaults.name, Exits.name, Stalls.name, *(_OF_VALID_RUNS if verdict == "valid" else ()))
     return [note for name, notes in checkers if name in shown for note in notes]
 
 

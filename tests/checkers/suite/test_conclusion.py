@@ -14,7 +14,7 @@ from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.replication.logs import MATCHING
-from fencepost.checkers.kafka.run.gaps import BeyondPromises
+from fencepost.checkers.kafka.run.gaps import CatastrophicFaults
 from fencepost.checkers.kafka.run.requested_faults import NO_FAULT_INJECTED
 from fencepost.checkers.suite.checker_set import CheckerSet
 from fencepost.checkers.suite.conclusion import conclude
@@ -88,7 +88,7 @@ def test_a_crash_stays_when_all_violations_of_the_checker_are_tolerated(crashes:
         Event(1, 1, OBSERVE, "disk-lost", node=1, key="orders-0/log", value={"wiped": True}),
         Event(2, 2, OBSERVE, "seen", node=1),
     ]
-    checkers = CheckerSet(header, [Replication, BeyondPromises])
+    checkers = CheckerSet(header, [Replication, CatastrophicFaults])
     for event in events:
         checkers.feed(event)
     results = checkers.finish()

@@ -14,7 +14,7 @@ from fencepost.nemesis.core.targets import RandomSource
 from fencepost.nemesis.sequences.kraft import FaultSequence, Target, follower_of, leader_of
 
 #: The name of these faults in `--faults`.
-BEYOND = "beyond"
+CATASTROPHIC = "beyond"
 #: More followers than the default topics have. The surplus faults find no running node and are skipped.
 _MOST_FOLLOWERS = 3
 _DAY_US = 86_400_000_000
@@ -56,8 +56,8 @@ def wrong_date(rng: RandomSource, timing: FaultTiming, partition: str, at_us: in
     return [Fault("clock-jump", 0, at_us, None, target, offset_us=days_us) for target in targets]
 
 
-BEYOND_KINDS = ("wiped-disk", "power-loss", "corrupted-record", "clock-jump")
-BEYOND_SEQUENCES: tuple[FaultSequence, ...] = (
+CATASTROPHIC_KINDS = ("wiped-disk", "power-loss", "corrupted-record", "clock-jump")
+CATASTROPHIC_SEQUENCES: tuple[FaultSequence, ...] = (
     lost_quorum,
     quorum_power_loss,
     lost_replicas,
@@ -67,10 +67,10 @@ BEYOND_SEQUENCES: tuple[FaultSequence, ...] = (
 )
 
 
-def generate_beyond(rng: RandomSource, timing: FaultTiming) -> list[Fault]:
+def generate_catastrophic(rng: RandomSource, timing: FaultTiming) -> list[Fault]:
     """Return the faults of one or two of these sequences."""
     faults: list[Fault] = []
     for _ in range(rng.between(1, 2)):
         at_us = rng.between(timing.begin_us, timing.end_us - 1)
-        faults += rng.choice(BEYOND_SEQUENCES)(rng, timing, rng.choice(timing.partitions), at_us)
+        faults += rng.choice(CATASTROPHIC_SEQUENCES)(rng, timing, rng.choice(timing.partitions), at_us)
     return [replace(fault, beyond=True) for fault in faults]
