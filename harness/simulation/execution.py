@@ -19,8 +19,8 @@ from fencepost.harness.simulation.recovered import has_recovered, have_converged
 from fencepost.harness.simulation.spec import (
     ON_ZOOKEEPER,
     RunSpec,
-    asked_in_header,
     config_of,
+    forced_in_header,
     uses_transactions,
     with_required_quorum,
 )
@@ -296,7 +296,7 @@ class Execution:
         for part in (
             self.cluster.header(),
             workload_in_header(spec.operations),
-            asked_in_header(spec.schedule),
+            forced_in_header(spec.schedule),
         ):
             header.update(part)
         if spec.user_rules:

@@ -350,7 +350,7 @@ def _loses_majority(spec: RunSpec) -> bool:
     return wiped >= 2 and 2 * wiped >= spec.shape.controllers
 
 
-def asked_in_header(faults: Sequence[Fault]) -> Header:
+def forced_in_header(faults: Sequence[Fault]) -> Header:
     """Return the header fields that tell the checkers which faults had to happen, and which may destroy data."""
     return Header(
         asked=sorted({fault.kind for fault in faults if fault.asked}),

@@ -9,7 +9,7 @@ requests that could not get its error.
 from enum import StrEnum
 from typing import NamedTuple
 
-from fencepost.harness.wire.broker.api import Api, Asked, RequestFrame
+from fencepost.harness.wire.broker.api import Api, RequestContext, RequestFrame
 from fencepost.harness.wire.requests import APIS
 from fencepost.nemesis.core.faults import Fault
 from fencepost.nemesis.kinds.protocol import Fail
@@ -67,7 +67,9 @@ def possible_cases(frame: RequestFrame, mode: str, has_member_epoch: bool = Fals
     unfit = ErrorClass.FINAL if request.get("transactional_id") else ErrorClass.ABORTABLE
 
     def is_possible(case: ErrorCase) -> bool:
-        sent = errors.as_sent(Asked(request, frame.header.version, mode, case.is_applied, has_member_epoch), case.error)
+        sent = errors.as_sent(
+            RequestContext(request, frame.header.version, mode, case.is_applied, has_member_epoch), case.error
+        )
         if sent is None or (
             case.error_class is ErrorClass.ABORTABLE and sent != case.error and sent in errors.abortable
         ):

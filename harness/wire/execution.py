@@ -19,7 +19,7 @@ from functools import partial
 from typing import Any, Self
 
 from fencepost.harness.simulation.execution import Execution
-from fencepost.harness.simulation.spec import asked_in_header, config_of, with_required_quorum
+from fencepost.harness.simulation.spec import config_of, forced_in_header, with_required_quorum
 from fencepost.harness.simulation.spec_validation import check_spec
 from fencepost.harness.simulation.timing import phases
 from fencepost.harness.wire.broker.api import MalformedFrame, request_frames
@@ -266,7 +266,7 @@ class WireExecution(Execution):
 
     def _add_faults(self, added: list[Fault]) -> None:
         self.spec = self.spec.with_schedule([*self.spec.schedule, *added])
-        self.header.update(asked_in_header(self.spec.schedule))
+        self.header.update(forced_in_header(self.spec.schedule))
         self.injector.add(added)
 
     # --- time ---------------------------------------------------------------------------------------------------------

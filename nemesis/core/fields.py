@@ -76,7 +76,7 @@ def _is_setting(value: Any) -> bool:
 DURATION = _microseconds("how long the fault lasts; 0 for an instant fault")
 AT = _microseconds("the time of the fault, from the start of the run")
 DRAWS = Field("a whole number", lambda value: _whole(value, 0), "the random stream for its choices")
-ASKED = Field("true or false", lambda value: isinstance(value, bool), "inject it even if it destroys data")
+FORCED = Field("true or false", lambda value: isinstance(value, bool), "inject it even if it destroys data")
 CATASTROPHIC = Field("true or false", lambda value: isinstance(value, bool), "it may destroy durable data")
 #: Example delays: short, a fraction of a timeout, and about one timeout.
 _DELAYS_US = (5_000, 50_000, 500_000)

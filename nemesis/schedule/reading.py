@@ -10,7 +10,7 @@ from fencepost.nemesis.core.aliases import KIND_ALIASES
 from fencepost.nemesis.core.cluster import supports_mode
 from fencepost.nemesis.core.events import FAULT_BEGAN, FAULT_ENDED
 from fencepost.nemesis.core.faults import NOT_GIVEN, Fault, Trigger, trigger_from_data
-from fencepost.nemesis.core.fields import ASKED, AT, CATASTROPHIC, DRAWS, DURATION, FIELDS, FaultError
+from fencepost.nemesis.core.fields import AT, CATASTROPHIC, DRAWS, DURATION, FIELDS, FORCED, FaultError
 from fencepost.nemesis.core.spellings import stored_form
 from fencepost.nemesis.core.targets import check_target
 from fencepost.nemesis.kinds import KINDS
@@ -78,7 +78,7 @@ def fault_from_data(data: Any, where: str) -> Fault:
         _target(data, where),
         name=name,
         draws=DRAWS.read(data["draws"], "draws", where) if "draws" in data else None,
-        asked=ASKED.read(data["asked"], "asked", where) if "asked" in data else NOT_GIVEN,
+        asked=FORCED.read(data["asked"], "asked", where) if "asked" in data else NOT_GIVEN,
         beyond=CATASTROPHIC.read(data.get("beyond", False), "beyond", where),
         until=trigger_from_data(data["until"], where, "until") if "until" in data else None,
         **_own_fields(data, where),

@@ -21,7 +21,7 @@ from fencepost.harness.real.run.spec import RealRunSpec
 from fencepost.harness.real.system.deadlines import still_running
 from fencepost.harness.results.runs.run import RunResult, finish
 from fencepost.harness.runtime.progress_listener import ProgressListener
-from fencepost.harness.simulation.spec import asked_in_header
+from fencepost.harness.simulation.spec import forced_in_header
 from fencepost.histories.durations import seconds
 from fencepost.histories.errors import StoreError
 from fencepost.histories.header import Header
@@ -278,7 +278,7 @@ def check_run(cluster: RealCluster, spec: RealRunSpec, header: Header, watch: Pr
         gaps=list(dict.fromkeys(cluster.gaps)),
         recovery_checked=cluster.recovery_checked,
     )
-    whole = with_claims(whole.updated(asked_in_header(spec.schedule)).updated(header))
+    whole = with_claims(whole.updated(forced_in_header(spec.schedule)).updated(header))
     return finish(partial(RealRunResult, spec, end_us=round(events[-1].time_us, -5)), whole, events, watch=watch)
 
 

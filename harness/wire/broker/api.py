@@ -77,7 +77,7 @@ class Change(NamedTuple):
 Recorded = Sent | Received | Change
 
 
-class Asked(NamedTuple):
+class RequestContext(NamedTuple):
     """A request that a fault is about to give an error.
 
     mode: that of the cluster.
@@ -92,7 +92,7 @@ class Asked(NamedTuple):
     has_member_epoch: bool = False
 
 
-def _always(asked: Asked, error: str) -> str:
+def _always(asked: RequestContext, error: str) -> str:
     return error
 
 
@@ -108,7 +108,7 @@ class Errors(NamedTuple):
 
     before: tuple[str, ...] = ()
     after: tuple[str, ...] = ()
-    as_sent: Callable[[Asked, str], str | None] = _always
+    as_sent: Callable[[RequestContext, str], str | None] = _always
     abortable: tuple[str, ...] = ()
     final: tuple[str, ...] = ()
 

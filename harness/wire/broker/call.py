@@ -11,7 +11,7 @@ from collections.abc import Callable, Container, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any, NamedTuple, TypeVar
 
-from fencepost.harness.wire.broker.api import RESPONSE_FRAMES, Asked, RequestFrame
+from fencepost.harness.wire.broker.api import RESPONSE_FRAMES, RequestContext, RequestFrame
 from fencepost.harness.wire.broker.failures import is_applied, with_error
 from fencepost.harness.wire.broker.faults import ProtocolFaults
 from fencepost.harness.wire.broker.operations import Operations
@@ -166,7 +166,7 @@ class Call:
     def _due_failures(self) -> Iterator[_InjectedError]:
         api = self.frame.api
         for one in self.hitting(Fail.name):
-            asked = Asked(
+            asked = RequestContext(
                 self.request, self.version, self.context.mode, is_applied(one.fault, api), self._has_member_epoch()
             )
             error = one.fault.error or ""

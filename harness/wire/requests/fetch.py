@@ -14,10 +14,10 @@ from typing import Any
 
 from fencepost.harness.wire.broker.api import (
     TOPIC_DENIED,
-    Asked,
     Described,
     Errors,
     Received,
+    RequestContext,
     api,
 )
 from fencepost.harness.wire.broker.call import Call, Refusal
@@ -84,7 +84,7 @@ def _waits(_: Message, response: Values) -> Iterator[Described]:
             yield key, {"offset": partition["_offset"]}
 
 
-def _as_sent(asked: Asked, error: str) -> str | None:
+def _as_sent(asked: RequestContext, error: str) -> str | None:
     request = asked.request
     epochs = [one.get("current_leader_epoch", -1) for one in request.wanted.values()]
     if error in SESSION_ERRORS:

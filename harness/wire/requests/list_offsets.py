@@ -9,7 +9,7 @@ from collections import Counter
 from dataclasses import replace
 from typing import Any
 
-from fencepost.harness.wire.broker.api import TOPIC_DENIED, Asked, Errors, api
+from fencepost.harness.wire.broker.api import TOPIC_DENIED, Errors, RequestContext, api
 from fencepost.harness.wire.broker.call import Call, Refusal
 from fencepost.harness.wire.broker.partitions import OF_LEADER, Named, by_topic, lookup_error, named
 from fencepost.harness.wire.codec import batches
@@ -36,7 +36,7 @@ _SINCE = {LATEST: 1, EARLIEST: 1, MAX_TIMESTAMP: 7, EARLIEST_LOCAL: 8, LATEST_TI
 _NOT_AVAILABLE_VERSION = 5
 
 
-def _as_sent(asked: Asked, error: str) -> str | None:
+def _as_sent(asked: RequestContext, error: str) -> str | None:
     """A new leader withholds only the latest offset (KIP-207)."""
     are_latest = all(one.timestamp == LATEST for topic in asked.request.topics for one in topic.partitions)
     return error if are_latest or error != errors.OFFSET_NOT_AVAILABLE else None

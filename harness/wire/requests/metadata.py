@@ -6,7 +6,7 @@ answer from an older image, or inject one of the `errors` that `@api` lists. `me
 
 from typing import Any
 
-from fencepost.harness.wire.broker.api import GROUP_DENIED, TOPIC_DENIED, Asked, Errors, api
+from fencepost.harness.wire.broker.api import GROUP_DENIED, TOPIC_DENIED, Errors, RequestContext, api
 from fencepost.harness.wire.broker.call import Call, Refusal
 from fencepost.harness.wire.broker.shared import CLUSTER_ID
 from fencepost.harness.wire.codec.reader import Message
@@ -191,7 +191,7 @@ def _with_elr(call: Call, topic: str, partition: Values) -> Values:
     return {**partition, **elr, "error_code": None}
 
 
-def _as_sent(asked: Asked, error: str) -> str:
+def _as_sent(asked: RequestContext, error: str) -> str:
     is_of_transaction = error in GROUP_DENIED and asked.request.get("key_type") == _TRANSACTION
     return errors.TRANSACTIONAL_ID_AUTHORIZATION_FAILED if is_of_transaction else error
 

@@ -12,12 +12,12 @@ from fencepost.harness.wire.broker.api import (
     GROUP_DENIED,
     MOVED,
     OF_COORDINATOR,
-    Asked,
     Change,
     Described,
     Errors,
     Outcome,
     Received,
+    RequestContext,
     Sent,
     api,
 )
@@ -84,7 +84,7 @@ def _commit_outcome(value: Values, response: Values) -> Outcome:
     return Outcome(FAIL if is_failed else INFO, next(iter(refused.values())))
 
 
-def _as_sent(asked: Asked, error: str) -> str | None:
+def _as_sent(asked: RequestContext, error: str) -> str | None:
     request = asked.request
     if error == errors.REQUEST_TIMED_OUT:  # the coordinator of Kafka 4 maps it
         return error if asked.mode == "zk" else errors.COORDINATOR_NOT_AVAILABLE
@@ -95,7 +95,7 @@ def _as_sent(asked: Asked, error: str) -> str | None:
     return error
 
 
-def _for_member(asked: Asked, error: str) -> str:
+def _for_member(asked: RequestContext, error: str) -> str:
     """Each protocol has its own error for a commit that a rebalance has overtaken. Transactions keep the old one."""
     if error == errors.UNKNOWN_MEMBER_ID:
         return error

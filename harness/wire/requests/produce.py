@@ -15,10 +15,10 @@ from typing import Any
 from fencepost.harness.wire.broker.api import (
     TOPIC_DENIED,
     TRANSACTION_DENIED,
-    Asked,
     Described,
     Errors,
     Outcome,
+    RequestContext,
     Sent,
     api,
 )
@@ -99,7 +99,7 @@ def _outcome(value: Values, response: Values) -> Outcome:
     return outcome
 
 
-def _as_sent(asked: Asked, error: str) -> str | None:
+def _as_sent(asked: RequestContext, error: str) -> str | None:
     """Return the error that Kafka would send this request in place of an injected one, or None if it cannot occur."""
     request, version = asked.request, asked.version
     if asked.is_applied or error == errors.NOT_ENOUGH_REPLICAS:  # only acks=all waits for the followers

@@ -16,10 +16,10 @@ from fencepost.harness.wire.broker.api import (
     OF_COORDINATOR,
     TOPIC_DENIED,
     TRANSACTION_DENIED,
-    Asked,
     Described,
     Errors,
     Outcome,
+    RequestContext,
     Sent,
     api,
 )
@@ -47,7 +47,7 @@ _FENCED_VERSIONS = {"init_producer_id": 4, "add_partitions_to_txn": 2, "add_offs
 _TRANSACTION_2_VERSION = 5
 
 
-def _as_sent(asked: Asked, error: str) -> str | None:
+def _as_sent(asked: RequestContext, error: str) -> str | None:
     """Return the error that Kafka would send this request in place of an injected one, or None if it cannot occur.
 
     A producer without a transactional id has no coordinator. A broker may have run out of producer ids.
