@@ -16,7 +16,7 @@ from fencepost.histories.errors import HistoryError
 from fencepost.histories.event import COMPLETIONS, FAULT, INVOKE, OBSERVE, Event
 from fencepost.histories.header import Header
 from fencepost.histories.recorder import digest
-from fencepost.histories.text import encoding_of
+from fencepost.histories.text.decoding import encoding_of
 
 #: The version of the format, in the header's `format`.
 FORMAT = 1

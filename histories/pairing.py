@@ -31,7 +31,7 @@ from fencepost.histories.errors import HistoryError
 from fencepost.histories.event import COMPLETIONS, FAIL, INFO, INVOKE, OK
 from fencepost.histories.foreign.logical_time import PLAIN_CLOCK, Clock, moments_of
 from fencepost.histories.foreign.operations import NEMESIS, HistoryOp, IntervalOp, SessionOp
-from fencepost.histories.notation import literal
+from fencepost.histories.text.notation import literal
 
 __all__ = ["FAIL", "INFO", "OK", "Call", "Clock", "pair"]
 

@@ -33,13 +33,13 @@ from pathlib import Path
 from types import TracebackType
 from typing import IO, Any
 
-from fencepost.histories import flags
 from fencepost.histories.errors import HistoryError, InputError, StoreError
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
 from fencepost.histories.history import write_history
 from fencepost.histories.streamed_json import json_rows
-from fencepost.histories.text import decoded
+from fencepost.histories.text import flags
+from fencepost.histories.text.decoding import decoded
 
 SPEC, HISTORY, RESULTS, REPLAY, REPORT = "spec.json", "history.jsonl", "results.json", "replay.txt", "report.html"
 RECORDING, OUTPUT, COMMAND, LOGS = "recording.gz", "output.json", "command.json", "logs"

@@ -14,9 +14,9 @@ from fencepost.checkers.core.decision import Evidence
 from fencepost.histories.errors import HistoryError, LineError
 from fencepost.histories.foreign.context import ReadContext
 from fencepost.histories.interpretation.negative_answers import NegativeAnswers
-from fencepost.histories.notation import literal
 from fencepost.histories.pairing import Call
-from fencepost.histories.suggestions import function_advice
+from fencepost.histories.text.notation import literal
+from fencepost.histories.text.suggestions import function_advice
 
 #: Other names of a read of the whole object.
 READS = ("get", "r", "final-read", "strong-read")

@@ -13,9 +13,9 @@ from fencepost.checkers.anomalies.function_names import Functions
 from fencepost.checkers.core.decision import VALID, Evidence, decide
 from fencepost.checkers.core.verdict_word import VerdictWord
 from fencepost.histories.errors import InputError
-from fencepost.histories.escaping import printable
 from fencepost.histories.pairing import Call
-from fencepost.histories.suggestions import did_you_mean
+from fencepost.histories.text.escaping import printable
+from fencepost.histories.text.suggestions import did_you_mean
 
 #: How many anomalies of one kind `words` shows. The JSON has all of them.
 SHOWN_PER_KIND = 5

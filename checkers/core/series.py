@@ -17,7 +17,7 @@ from fencepost.checkers.core.claims import Claim, ClaimId, ClaimKind, Claims
 from fencepost.checkers.core.conclusion import Conclusion
 from fencepost.checkers.core.decision import INVALID, UNKNOWN, VALID
 from fencepost.checkers.core.gaps import Gap, GapKind
-from fencepost.histories.plurals import count
+from fencepost.histories.text.plurals import count
 
 #: By default, at most this share of the runs may be set aside.
 MOST_SET_ASIDE = 0.75

@@ -23,10 +23,10 @@ from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.policy.causes import NO_CAUSE, POSTPONED, Cause, Reason
 from fencepost.checkers.state.fault_windows import FOREVER_US, Needs
 from fencepost.checkers.state.shared import SharedState
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
 from fencepost.histories.partition_names import key_of
+from fencepost.histories.text.durations import seconds
 from fencepost.histories.vocabulary import NodeStopped
 
 NO_NODE = -1

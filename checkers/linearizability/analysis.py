@@ -7,7 +7,7 @@ from typing import Any
 from fencepost.checkers.core.decision import VALID
 from fencepost.checkers.core.verdict_word import VerdictWord
 from fencepost.checkers.linearizability.counterexample import Counterexample, count_operations, part_prefix, plain_value
-from fencepost.histories.escaping import printable
+from fencepost.histories.text.escaping import printable
 
 
 @dataclass(frozen=True, slots=True)

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from fencepost.checkers.linearizability.operation import Operation
-from fencepost.histories.notation import literal
+from fencepost.histories.text.notation import literal
 
 #: The text lists at most this many operations of a linearization, and this many attempts. The data has all of them.
 MAX_PRINTED = 5

@@ -27,7 +27,7 @@ from dataclasses import dataclass
 from typing import Any, NamedTuple, Protocol, overload
 
 from fencepost.histories.foreign.outcomes import QUERIES
-from fencepost.histories.notation import literal
+from fencepost.histories.text.notation import literal
 
 #: The functions that are queries in every model.
 _QUERIES = QUERIES | {"sync-read", "get-and-write", "get-and-put", "get-and-append", "get-and-delete"}

@@ -3,7 +3,7 @@
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from fencepost.histories import flags
+from fencepost.histories.text import flags
 
 
 @dataclass(frozen=True, slots=True)

@@ -18,11 +18,11 @@ from typing import NamedTuple
 from fencepost.checkers.core.observations import METADATA_LOG
 from fencepost.checkers.core.rule import Assumption
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.header import Header
 from fencepost.histories.partition_names import key_of
+from fencepost.histories.text.durations import seconds
 from fencepost.histories.vocabulary import DiskLost, Injected, Recovered
 
 _METADATA_FILES = (METADATA_LOG, "zookeeper-log", "zookeeper-snapshot")

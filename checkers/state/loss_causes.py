@@ -45,9 +45,9 @@ from fencepost.checkers.state.late_effects import LateEffects
 from fencepost.checkers.state.metadata_view import NO_LEADER, Election, MetadataView
 from fencepost.checkers.state.partition_ledger import LeaderStart, PartitionLedger
 from fencepost.checkers.state.replica_logs import DiskFault, LogEntry
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
+from fencepost.histories.text.durations import seconds
 from fencepost.histories.vocabulary import ElectLeader
 
 

@@ -33,11 +33,11 @@ from fencepost.checkers.state.voters import VoterSets
 from fencepost.checkers.state.wall_clocks import WallClocks
 from fencepost.checkers.state.znode_writes import may_keep_mark
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAULT, INFO, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.header import Header
 from fencepost.histories.partition_names import split_partition, topic_id_of, topic_of
+from fencepost.histories.text.durations import seconds
 
 
 class SharedState:

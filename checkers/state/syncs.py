@@ -21,9 +21,9 @@ from fencepost.checkers.state.replica_logs import LogEntry, ReplicaLog
 from fencepost.checkers.state.settings import FLUSH_MESSAGES, FLUSH_TIME, BrokerSettings
 from fencepost.checkers.state.wall_clocks import WallClocks
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
+from fencepost.histories.text.durations import seconds
 
 
 class _Write(NamedTuple):

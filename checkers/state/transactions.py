@@ -13,9 +13,9 @@ from typing import Generic, NamedTuple, TypeVar
 from fencepost.checkers.core.observations import polls_of
 from fencepost.checkers.core.routing import EventRouter, handles
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.header import Header
+from fencepost.histories.text.durations import seconds
 
 _E = TypeVar("_E", bound=Event, covariant=True)
 _Operation = ev.TransactionalOperation | ev.Produce | ev.Poll | ev.FinalRead | ev.FinalOffsets

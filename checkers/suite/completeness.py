@@ -19,7 +19,7 @@ from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE
 from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.header import Header
-from fencepost.histories.plurals import count
+from fencepost.histories.text.plurals import count
 
 
 def check_completeness(header: Header, events: ByKind, claim: Claim) -> None:

@@ -27,7 +27,7 @@ from fencepost.harness.simulation.schedules.schedule_file import GivenSchedule, 
 from fencepost.harness.simulation.spec_checks import check_shape
 from fencepost.harness.simulation.step_reading import is_procedure
 from fencepost.histories.errors import InputError
-from fencepost.histories.suggestions import nearest
+from fencepost.histories.text.suggestions import nearest
 from fencepost.model.bugs.affected import numbers_of
 from fencepost.model.configuration.checked import (
     GivenProperties,

@@ -14,8 +14,8 @@ from fencepost.harness.cli import completion
 from fencepost.harness.cli.help import SpelledOnce
 from fencepost.harness.cli.values import FLAG, PATH, TIME, Choice, FileOrName, IntRange, Name, Text
 from fencepost.harness.runtime.text.plain import say
-from fencepost.histories.durations import duration
 from fencepost.histories.errors import InputError
+from fencepost.histories.text.durations import duration
 
 if TYPE_CHECKING:
     from fencepost.harness.application.deployment.security import Users

@@ -8,9 +8,9 @@ import click
 from click.shell_completion import CompletionItem
 
 from fencepost.harness.runtime.text.words import read_size
-from fencepost.histories.durations import read_duration
 from fencepost.histories.errors import InputError
-from fencepost.histories.suggestions import did_you_mean
+from fencepost.histories.text.durations import read_duration
+from fencepost.histories.text.suggestions import did_you_mean
 
 #: Returns the completion candidates, given the options typed so far.
 Names = Callable[[click.Context], Iterable[str]]

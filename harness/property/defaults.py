@@ -4,7 +4,7 @@ from dataclasses import dataclass, fields
 
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.harness.simulation.workload import PARTITIONS
-from fencepost.histories.durations import read_duration
+from fencepost.histories.text.durations import read_duration
 from fencepost.model.configuration.shape import Shape
 
 #: Long enough for two rounds of fencing a broker, moving a leader and recovering.

@@ -25,7 +25,7 @@ from fencepost.checkers.core.notes import shared_notes
 from fencepost.checkers.core.series import OF_GENERATED_EXAMPLES, Series
 from fencepost.harness.property.context import Desirable, Examples, FencepostWarning, context
 from fencepost.harness.property.session import SessionSummary
-from fencepost.histories.escaping import printable
+from fencepost.histories.text.escaping import printable
 
 #: If all examples that a test allows have tested nothing, Hypothesis is asked for up to this many more.
 _MORE_EXAMPLES = 10

@@ -14,7 +14,7 @@ from fencepost.checkers.core.decision import VALID
 from fencepost.harness.results.terminal import guarantees
 from fencepost.harness.results.terminal.screen import Screen
 from fencepost.harness.runtime.text.printer import Printer
-from fencepost.histories.plurals import count
+from fencepost.histories.text.plurals import count
 
 
 class SessionSummary:

@@ -19,11 +19,11 @@ from fencepost.harness.results.checking.own_models import own_model
 from fencepost.harness.results.checking.request import CheckRequest
 from fencepost.harness.runtime import budget
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
-from fencepost.histories.durations import as_seconds
 from fencepost.histories.errors import InputError
-from fencepost.histories.escaping import printable
 from fencepost.histories.foreign.names import NameMapping
 from fencepost.histories.foreign.recordings import RecordedHistory
+from fencepost.histories.text.durations import as_seconds
+from fencepost.histories.text.escaping import printable
 
 #: The default limits.
 TIMEOUT_S, MEMORY_BYTES = 60.0, 2 * 1024**3

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.harness.search.outcome import SeedOutcome
-from fencepost.histories.durations import rough_duration
+from fencepost.histories.text.durations import rough_duration
 
 
 def overdue_outcome(

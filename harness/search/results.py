@@ -27,7 +27,7 @@ from fencepost.harness.search.outcome import ReasonKind, SeedOutcome
 from fencepost.harness.search.subject import AnnouncedFailure, Case, Round, StorePolicy, SystemInfo
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.errors import FencepostError
-from fencepost.histories.plurals import count
+from fencepost.histories.text.plurals import count
 from fencepost.nemesis.generators.selection import named_kinds
 
 #: A campaign keeps this many outcomes of each kind in memory.

@@ -25,9 +25,9 @@ from fencepost.harness.search.results import Campaign, CampaignConfig
 from fencepost.harness.simulation.as_released import exact_release
 from fencepost.harness.simulation.json_fields import Check, FieldReader, is_a, one_of, whole, whole_numbers
 from fencepost.harness.simulation.spec import DEFAULT_DURATION_US, MODES, WORKLOADS
-from fencepost.histories.durations import duration
 from fencepost.histories.errors import InputError, StoreError
-from fencepost.histories.plurals import count
+from fencepost.histories.text.durations import duration
+from fencepost.histories.text.plurals import count
 
 #: The version of the log's format.
 FORMAT = 1

@@ -17,7 +17,7 @@ from fencepost.harness.search.results import Campaign
 from fencepost.harness.simulation.features import kinds_of_features
 from fencepost.harness.simulation.operations.kinds import KINDS, KRAFT_ONLY
 from fencepost.harness.simulation.procedures.faults import kinds_around_steps
-from fencepost.histories.plurals import count
+from fencepost.histories.text.plurals import count
 from fencepost.nemesis.generators.selection import ALL, selected_kinds
 
 #: These checkers need a user's program, so their rules never apply to simulated clients.

@@ -5,7 +5,7 @@ from dataclasses import dataclass, replace
 from fencepost.harness.simulation.generated_cluster import release_of
 from fencepost.harness.simulation.spec import SHARE, RunSpec
 from fencepost.histories.errors import InputError
-from fencepost.histories.plurals import count
+from fencepost.histories.text.plurals import count
 from fencepost.model.bugs.affected import Evidence
 from fencepost.model.bugs.released import flaws_of
 

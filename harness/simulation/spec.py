@@ -17,10 +17,10 @@ from fencepost.harness.simulation.operations.kinds import OF_SHARE_GROUPS, TRANS
 from fencepost.harness.simulation.operations.reading import read_operations
 from fencepost.harness.simulation.spec_checks import RACK_FIELDS, check_groups
 from fencepost.harness.simulation.stored_list import StoredList
-from fencepost.histories.durations import as_us
 from fencepost.histories.errors import InputError
 from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.header import Header
+from fencepost.histories.text.durations import as_us
 from fencepost.histories.tiered_storage import STORE_ID, TIERED_BROKERS, TIERED_TOPIC, is_on
 from fencepost.histories.user_rule import UserRule, with_code
 from fencepost.histories.workload import Op

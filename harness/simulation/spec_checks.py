@@ -8,8 +8,8 @@ from fencepost.harness.simulation.workload import EXTRA_TOPICS, TOPICS
 from fencepost.histories.errors import InputError
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.header import FIRST_CLIENT_ID
-from fencepost.histories.plurals import count
-from fencepost.histories.suggestions import did_you_mean
+from fencepost.histories.text.plurals import count
+from fencepost.histories.text.suggestions import did_you_mean
 from fencepost.histories.tiered_storage import OF_METADATA_TOPIC, REMOTE_METADATA_TOPIC
 from fencepost.histories.workload import Op
 from fencepost.model.configuration.effective import EffectiveConfig

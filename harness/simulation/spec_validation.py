@@ -21,9 +21,9 @@ from fencepost.harness.simulation.step_validation import all_settings, check_pro
 from fencepost.harness.simulation.stored_list import StoredList
 from fencepost.harness.simulation.timing import phases
 from fencepost.harness.simulation.workload import EXTRA_TOPICS, PARTITIONS, TOPICS
-from fencepost.histories.durations import seconds
 from fencepost.histories.errors import InputError
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, SHARE_TOPIC, TRANSACTIONS_TOPIC
+from fencepost.histories.text.durations import seconds
 from fencepost.histories.tiered_storage import REMOTE_METADATA_TOPIC
 from fencepost.histories.workload import Op
 from fencepost.model.configuration.checked import (

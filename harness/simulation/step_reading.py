@@ -8,7 +8,7 @@ from typing import Any, TypeVar
 
 from fencepost.harness.simulation.json_fields import FieldReader, is_a, whole, whole_numbers
 from fencepost.histories.errors import InputError
-from fencepost.histories.suggestions import did_you_mean
+from fencepost.histories.text.suggestions import did_you_mean
 from fencepost.model.configuration.checked import read_server_properties
 from fencepost.model.configuration.checked_zookeeper import read_zookeeper_properties
 from fencepost.model.configuration.known import (

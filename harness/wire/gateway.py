@@ -28,8 +28,8 @@ from fencepost.harness.wire.codec.writer import response_frame
 from fencepost.harness.wire.requests.offsets import COMMITS
 from fencepost.harness.wire.requests.share_fetch import ACKNOWLEDGES, has_acknowledgements
 from fencepost.harness.wire.security.vault import API_VERSIONS
-from fencepost.histories import flags
-from fencepost.histories.plurals import count
+from fencepost.histories.text import flags
+from fencepost.histories.text.plurals import count
 from fencepost.histories.vocabulary import OWN_CLIENT_ID
 from fencepost.model.client.client_node import ClientNode
 from fencepost.model.kernel.connection import Connection

@@ -29,7 +29,7 @@ from functools import lru_cache
 from typing import Any
 
 from fencepost.histories.errors import InputError
-from fencepost.histories.suggestions import did_you_mean
+from fencepost.histories.text.suggestions import did_you_mean
 
 IGNORE = "ignore"
 #: Fields that only some models read.

@@ -34,7 +34,7 @@ from fencepost.histories.formats.renamed import with_functions
 from fencepost.histories.formats.source import Lines, Source, open_lines, parts_of, watch_files
 from fencepost.histories.formats.times import with_whole_times
 from fencepost.histories.on_demand import OnDemand, imported
-from fencepost.histories.suggestions import did_you_mean
+from fencepost.histories.text.suggestions import did_you_mean
 
 if TYPE_CHECKING:
     from fencepost.histories.formats.edn_history import write_edn

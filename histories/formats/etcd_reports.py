@@ -20,7 +20,7 @@ from fencepost.histories.foreign.context import WATCH_FILES, ReadContext, WatchE
 from fencepost.histories.formats.json_values import read_values
 from fencepost.histories.formats.outputs import Output
 from fencepost.histories.formats.source import open_lines
-from fencepost.histories.plurals import count
+from fencepost.histories.text.plurals import count
 
 #: A response of each layout has one of these.
 _MARKS = ("Persisted", "persisted", "PartialResponse", "ResultUnknown")

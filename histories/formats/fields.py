@@ -19,8 +19,8 @@ from fencepost.histories.formats.renamed import renamed
 from fencepost.histories.formats.scanning import BETWEEN_FORMS, Notation, Scanner
 from fencepost.histories.formats.source import Lines
 from fencepost.histories.formats.times import FIRST_TIME, LAST_TIME, time_of, with_time_field
-from fencepost.histories.notation import literal
-from fencepost.histories.suggestions import ignoring
+from fencepost.histories.text.notation import literal
+from fencepost.histories.text.suggestions import ignoring
 
 TYPES = (INVOKE, *COMPLETIONS)
 _TYPES = {name: name for name in TYPES}

@@ -16,7 +16,7 @@ from fencepost.histories.foreign.time_names import CALL, DURATION, EVENT, RETURN
 from fencepost.histories.foreign.time_values import NUMBER, WITH_UNIT, parse_time, unix_unit
 from fencepost.histories.formats.source import Lines
 from fencepost.histories.formats.times import checked_fraction, time_of
-from fencepost.histories.notation import literal
+from fencepost.histories.text.notation import literal
 
 #: Values of `return` that mean "never returned".
 _NEVER = (2**63 - 1, 0, -1)

@@ -38,7 +38,7 @@ from fencepost.histories.formats.json_values import read_values
 from fencepost.histories.formats.markers import is_marker
 from fencepost.histories.formats.outputs import Output, output_of, resolve_ok_fields
 from fencepost.histories.formats.source import Lines
-from fencepost.histories.notation import literal
+from fencepost.histories.text.notation import literal
 
 #: Porcupine's EventKind is a bool in Go.
 _KINDS = {"call": CALL, "return": RETURN, False: CALL, True: RETURN}

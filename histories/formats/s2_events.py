@@ -15,7 +15,7 @@ from fencepost.histories.event import FAIL, INFO, INVOKE, OK
 from fencepost.histories.foreign.operations import HistoryOp
 from fencepost.histories.formats.json_values import read_values
 from fencepost.histories.formats.source import Lines
-from fencepost.histories.notation import literal
+from fencepost.histories.text.notation import literal
 
 _STARTS = {"Append": "append", "Read": "read", "CheckTail": "check-tail"}
 #: The variant of each completion, without the name of its function -> its type.

@@ -27,7 +27,7 @@ from typing import IO, Any
 from fencepost.histories.errors import HistoryError, InputError
 from fencepost.histories.foreign.context import ReadContext
 from fencepost.histories.store import HISTORY, history_file
-from fencepost.histories.text import encoding_of
+from fencepost.histories.text.decoding import encoding_of
 
 #: A path, "-" for standard input, or a binary stream.
 Source = Path | str | IO[bytes]

@@ -22,7 +22,7 @@ from fencepost.histories.foreign.operations import NEMESIS, HistoryOp
 from fencepost.histories.foreign.time_names import CALL, EVENT, RETURN, SECOND_NS, TimeName, time_name
 from fencepost.histories.foreign.time_values import DATE, LOCAL_DATE, NUMBER, TIME_OF_DAY, parse_time
 from fencepost.histories.formats.source import Lines
-from fencepost.histories.notation import literal
+from fencepost.histories.text.notation import literal
 
 #: Times have 64 bits. The largest value is reserved for "never returned".
 FIRST_TIME, LAST_TIME = -(2**63), 2**63 - 2

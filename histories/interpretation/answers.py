@@ -25,8 +25,8 @@ from fencepost.histories.foreign.names import ResultMeaning, normalize_name, spe
 from fencepost.histories.foreign.operations import ANSWER
 from fencepost.histories.foreign.outcomes import is_success, suggests_failure
 from fencepost.histories.interpretation.initial import InitialByKey
-from fencepost.histories.notation import literal
 from fencepost.histories.pairing import FAIL, OK, Call
+from fencepost.histories.text.notation import literal
 
 #: For each command of a model, the meanings that it can check, and the function that such a call then has.
 #: The model itself reads the result of a command that is listed without a meaning.

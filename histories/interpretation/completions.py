@@ -14,9 +14,9 @@ from fencepost.histories.foreign.context import ReadContext
 from fencepost.histories.foreign.error_names import COMPARISON_FAILED
 from fencepost.histories.foreign.names import normalize_name, synonyms
 from fencepost.histories.foreign.outcomes import ATTEMPTS, is_success, suggests_failure
-from fencepost.histories.notation import literal
 from fencepost.histories.pairing import FAIL, OK, Call
-from fencepost.histories.suggestions import ignoring
+from fencepost.histories.text.notation import literal
+from fencepost.histories.text.suggestions import ignoring
 
 #: Commands whose completion repeats the argument, in every model.
 REPEATING = frozenset({"write", "put", "cas", "add", "remove", "enqueue", "push", "broadcast"})

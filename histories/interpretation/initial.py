@@ -12,7 +12,7 @@ from collections.abc import Hashable, Iterable, Mapping
 from typing import Any
 
 from fencepost.histories.errors import InputError
-from fencepost.histories.notation import literal
+from fencepost.histories.text.notation import literal
 
 
 class InitialByKey(dict[Any, Any]):

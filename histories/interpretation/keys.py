@@ -5,8 +5,8 @@ from typing import Any
 
 from fencepost.histories.errors import LineError
 from fencepost.histories.foreign.context import ReadContext
-from fencepost.histories.notation import literal
 from fencepost.histories.pairing import OK, Call
+from fencepost.histories.text.notation import literal
 
 #: The functions that read one object and take no argument.
 _READS = ("read", "sync-read", "dequeue", "pop")

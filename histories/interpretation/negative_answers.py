@@ -28,8 +28,8 @@ from typing import Any
 from fencepost.histories.foreign.context import CHECK_ANSWERS, IGNORE_ANSWERS, ReadContext, ReadGapKind
 from fencepost.histories.foreign.error_names import Meaning, meaning_of
 from fencepost.histories.interpretation.initial import initial_of
-from fencepost.histories.notation import literal
 from fencepost.histories.pairing import FAIL, INFO, OK, Call
+from fencepost.histories.text.notation import literal
 
 #: The option's name.
 OPTION = "negative_answers"

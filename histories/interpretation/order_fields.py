@@ -27,9 +27,9 @@ from fencepost.histories.foreign.names import MODEL_FIELDS, words_of
 from fencepost.histories.foreign.operations import NEMESIS, HistoryOp, IntervalOp
 from fencepost.histories.foreign.time_names import DURATION, EVENT, OTHER, SECOND_NS, time_name
 from fencepost.histories.foreign.time_values import NUMBER, parse_time, unix_unit
-from fencepost.histories.notation import literal
-from fencepost.histories.suggestions import ignoring
 from fencepost.histories.tables import CallTable
+from fencepost.histories.text.notation import literal
+from fencepost.histories.text.suggestions import ignoring
 
 _MISSING_TIMES = (
     "some lines have no time, and the order of the lines may not be real time, so real-time order was not "

@@ -30,9 +30,9 @@ from fencepost.histories.foreign.context import ReadContext
 from fencepost.histories.foreign.names import MODEL_FIELDS, normalize_name, words_of
 from fencepost.histories.foreign.operations import ANSWER, StructField
 from fencepost.histories.foreign.outcomes import COMMANDS, is_error, is_not_found, is_success, suggests_failure
-from fencepost.histories.notation import literal
 from fencepost.histories.pairing import OK, Call
-from fencepost.histories.suggestions import ignoring
+from fencepost.histories.text.notation import literal
+from fencepost.histories.text.suggestions import ignoring
 
 #: Words that mark a field as metadata about the operation.
 _HARMLESS = frozenset(

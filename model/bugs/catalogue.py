@@ -5,7 +5,7 @@ from functools import cache
 from importlib import import_module
 
 from fencepost.histories.errors import InputError
-from fencepost.histories.suggestions import did_you_mean
+from fencepost.histories.text.suggestions import did_you_mean
 from fencepost.model.bugs.registry import KnownBug
 from fencepost.model.kernel.composition import Composer
 

@@ -10,7 +10,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 from difflib import get_close_matches
 
-from fencepost.histories.suggestions import nearest
+from fencepost.histories.text.suggestions import nearest
 from fencepost.model.configuration.known import known_zookeeper_names, shown, zookeeper_fields
 from fencepost.model.configuration.properties_file import Property, PropertyError
 from fencepost.model.configuration.values import check_flag, check_number, refused, whole_number

@@ -19,7 +19,7 @@ from importlib.resources import files
 from itertools import pairwise
 from typing import Any
 
-from fencepost.histories.suggestions import nearest
+from fencepost.histories.text.suggestions import nearest
 from fencepost.histories.tiered_storage import TIERED_BROKERS, TIERED_TOPIC
 from fencepost.model.configuration.modelled import ClientConfig, KafkaConfig, OldConsumerConfig, ZooKeeperConfig
 from fencepost.model.configuration.properties_file import Property

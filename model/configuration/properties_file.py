@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from fencepost.histories.errors import InputError
-from fencepost.histories.text import decoded
+from fencepost.histories.text.decoding import decoded
 
 MAX_FILE_BYTES = 64 * 2**20
 _BLANKS = " \t\f"

@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import Any
 
-from fencepost.histories.durations import duration
+from fencepost.histories.text.durations import duration
 
 #: Changes to a node's file, by Kafka's or ZooKeeper's names. None deletes a line.
 Changes = Mapping[str, str | None]

@@ -8,10 +8,10 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import InitVar, dataclass, field, fields, replace
 from typing import Any
 
-from fencepost.histories.durations import as_us
 from fencepost.histories.errors import InputError
 from fencepost.histories.fault_traits import TRAITS, Trait, has_trait
-from fencepost.histories.suggestions import did_you_mean
+from fencepost.histories.text.durations import as_us
+from fencepost.histories.text.suggestions import did_you_mean
 from fencepost.nemesis.core.events import FAULT_BEGAN, FAULT_ENDED
 from fencepost.nemesis.core.fields import AT, FIELDS, FaultError
 from fencepost.nemesis.core.spellings import TRIGGER_FIELDS, stored_form

@@ -7,9 +7,9 @@
 import re
 from typing import Any
 
-from fencepost.histories.durations import read_duration
 from fencepost.histories.errors import InputError
 from fencepost.histories.header import FIRST_CLIENT_ID
+from fencepost.histories.text.durations import read_duration
 from fencepost.nemesis.core.fields import FIELDS
 from fencepost.nemesis.core.targets import NODE_TYPES, ROLE_NEEDS, ROLES
 

@@ -14,7 +14,7 @@ from typing import Any, NamedTuple, Protocol
 
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC, group_partition
 from fencepost.histories.partition_names import split_partition, topic_of
-from fencepost.histories.suggestions import did_you_mean
+from fencepost.histories.text.suggestions import did_you_mean
 from fencepost.nemesis.core.aliases import ROLE_ALIASES
 from fencepost.nemesis.core.cluster import Cluster
 

@@ -7,11 +7,11 @@ failpoints are resolved during the run.
 
 from collections.abc import Mapping, Sequence
 
-from fencepost.histories import flags
-from fencepost.histories.durations import duration
 from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.partition_names import split_partition
-from fencepost.histories.suggestions import did_you_mean, nearest
+from fencepost.histories.text import flags
+from fencepost.histories.text.durations import duration
+from fencepost.histories.text.suggestions import did_you_mean, nearest
 from fencepost.nemesis.core.faults import Fault
 from fencepost.nemesis.core.fields import FaultError
 from fencepost.nemesis.kinds import KINDS

@@ -5,7 +5,7 @@ from dataclasses import replace
 from typing import Any
 
 from fencepost.histories.errors import InputError
-from fencepost.histories.suggestions import did_you_mean
+from fencepost.histories.text.suggestions import did_you_mean
 from fencepost.nemesis.core.aliases import KIND_ALIASES
 from fencepost.nemesis.core.cluster import supports_mode
 from fencepost.nemesis.core.events import FAULT_BEGAN, FAULT_ENDED

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from fencepost.histories.header import FIRST_CLIENT_ID
-from fencepost.histories.suggestions import did_you_mean
+from fencepost.histories.text.suggestions import did_you_mean
 from fencepost.nemesis.core.cluster import MODE_WORDS, supports_mode
 from fencepost.nemesis.core.events import (
     APPLICATION,

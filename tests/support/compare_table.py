@@ -9,7 +9,7 @@ from collections.abc import Iterator, Sequence
 from typing import Any
 
 from fencepost.harness.advice.compare.benchmark import MODES
-from fencepost.histories.durations import measured_duration
+from fencepost.histories.text.durations import measured_duration
 
 #: (measurement, figure, its words in the table)
 _LINES = (

@@ -31,8 +31,8 @@ from fencepost.checkers.anomalies.report import Anomaly, AnomalyModel, AnomalyRe
 from fencepost.checkers.anomalies.transactions.analysis import metered
 from fencepost.checkers.core.budget import Budget, Exhausted, Unlimited, paced
 from fencepost.checkers.core.decision import Evidence
-from fencepost.histories.notation import literal
 from fencepost.histories.pairing import INFO, OK, Call
+from fencepost.histories.text.notation import literal
 
 #: The detector of each anomaly that is not a cycle.
 DETECTORS: dict[str, Callable[[LogView], Iterator[Anomaly]]] = {

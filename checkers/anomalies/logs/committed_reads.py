@@ -13,7 +13,7 @@ from fencepost.checkers.anomalies.logs.view import LogView
 from fencepost.checkers.anomalies.report import Anomaly
 from fencepost.checkers.linearizability.counterexample import plain_value
 from fencepost.histories.event import FAIL, OK
-from fencepost.histories.notation import literal
+from fencepost.histories.text.notation import literal
 
 
 def aborted_reads(view: LogView) -> Iterator[Anomaly]:

@@ -20,7 +20,7 @@ from fencepost.checkers.anomalies.transactions.explanation import explain
 from fencepost.checkers.anomalies.transactions.graph import WR, WW, DependencyGraph, EdgeReason
 from fencepost.checkers.core.budget import Budget
 from fencepost.histories.event import FAIL
-from fencepost.histories.notation import literal
+from fencepost.histories.text.notation import literal
 
 INTERLEAVED = "Kafka does not isolate sends, so the records of concurrent producers interleave"
 

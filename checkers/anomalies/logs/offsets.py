@@ -12,7 +12,7 @@ from fencepost.checkers.anomalies.logs.view import LogView
 from fencepost.checkers.anomalies.report import Anomaly
 from fencepost.checkers.linearizability.counterexample import plain_value
 from fencepost.histories.event import FAIL
-from fencepost.histories.notation import literal
+from fencepost.histories.text.notation import literal
 
 
 def inconsistent_offsets(view: LogView) -> Iterator[Anomaly]:

@@ -21,8 +21,8 @@ from fencepost.checkers.core.decision import Evidence
 from fencepost.checkers.linearizability.models.reading import hashable
 from fencepost.histories.errors import LineError
 from fencepost.histories.event import FAIL, OK
-from fencepost.histories.notation import literal
 from fencepost.histories.pairing import Call
+from fencepost.histories.text.notation import literal
 
 SUBSCRIBE = "subscribe"
 _ASSIGNMENTS = ("assign", SUBSCRIBE)

@@ -17,7 +17,7 @@ from fencepost.checkers.anomalies.transactions.transaction import READ, Transact
 from fencepost.checkers.core.budget import Spend, paced
 from fencepost.checkers.core.decision import Evidence
 from fencepost.histories.event import OK
-from fencepost.histories.notation import key_name
+from fencepost.histories.text.notation import key_name
 
 
 def evidence_of(history: Observations, spend: Spend) -> Evidence:

@@ -12,7 +12,7 @@ from fencepost.checkers.anomalies.report import CONTRADICTION, Anomaly
 from fencepost.checkers.anomalies.transactions.cycles import Cycle
 from fencepost.checkers.anomalies.transactions.graph import EDGE_NAMES, PROCESS, REALTIME, DependencyGraph, EdgeReason
 from fencepost.checkers.linearizability.counterexample import plain_value
-from fencepost.histories.escaping import printable
+from fencepost.histories.text.escaping import printable
 
 #: (edge kind, evidence, name of the earlier transaction, name of the later one) -> the reason for the edge.
 Wording = Callable[[int, EdgeReason, str, str], str]

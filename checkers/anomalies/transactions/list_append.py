@@ -45,8 +45,8 @@ from fencepost.checkers.anomalies.transactions.weak_levels import check_weak_lev
 from fencepost.checkers.core.budget import Budget, Unlimited, paced
 from fencepost.checkers.linearizability.counterexample import plain_value
 from fencepost.histories.event import OK
-from fencepost.histories.notation import key_name, literal
 from fencepost.histories.pairing import Call
+from fencepost.histories.text.notation import key_name, literal
 
 
 def analyse(

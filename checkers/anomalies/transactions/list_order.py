@@ -15,7 +15,7 @@ from fencepost.checkers.anomalies.transactions.observations import Observations
 from fencepost.checkers.anomalies.transactions.transaction import READ, Transaction, shown
 from fencepost.checkers.linearizability.counterexample import plain_value
 from fencepost.histories.event import FAIL, OK
-from fencepost.histories.notation import key_name, literal
+from fencepost.histories.text.notation import key_name, literal
 
 Elements = tuple[Any, ...]
 

@@ -15,7 +15,7 @@ from fencepost.checkers.anomalies.transactions.transaction import READ, Transact
 from fencepost.checkers.linearizability.counterexample import plain_value
 from fencepost.histories.event import FAIL, OK
 from fencepost.histories.interpretation.initial import initial_advice
-from fencepost.histories.notation import key_name, literal
+from fencepost.histories.text.notation import key_name, literal
 
 #: Maps the value of a read to the written values that it shows. The last is the current version.
 Seen = Callable[[Any], tuple[Any, ...]]

@@ -22,7 +22,7 @@ from fencepost.checkers.anomalies.transactions.transaction import READ, Transact
 from fencepost.checkers.core.budget import Spend, no_limit, paced
 from fencepost.checkers.linearizability.counterexample import plain_value
 from fencepost.histories.event import OK
-from fencepost.histories.notation import key_name
+from fencepost.histories.text.notation import key_name
 
 #: (key, version, a later version)
 Ordered = tuple[Any, Any, Any]

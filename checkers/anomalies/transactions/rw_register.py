@@ -49,8 +49,8 @@ from fencepost.checkers.linearizability.check import Engine
 from fencepost.checkers.linearizability.counterexample import plain_value
 from fencepost.checkers.linearizability.models.reading import hashable
 from fencepost.histories.event import OK
-from fencepost.histories.notation import key_name
 from fencepost.histories.pairing import Call
+from fencepost.histories.text.notation import key_name
 
 #: Assumption about the order of versions -> the weakest model that implies it.
 _IMPLIED_BY = {

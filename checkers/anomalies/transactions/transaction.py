@@ -18,9 +18,9 @@ from fencepost.checkers.anomalies.report import completed_value
 from fencepost.checkers.linearizability.models.reading import hashable
 from fencepost.histories.errors import HistoryError, LineError
 from fencepost.histories.event import OK
-from fencepost.histories.notation import key_name, literal
 from fencepost.histories.pairing import Call
-from fencepost.histories.suggestions import ignoring
+from fencepost.histories.text.notation import key_name, literal
+from fencepost.histories.text.suggestions import ignoring
 
 READ = "r"
 #: The name of the write -> the micro-operations of that model.

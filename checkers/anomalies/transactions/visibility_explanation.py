@@ -26,8 +26,8 @@ from fencepost.checkers.anomalies.transactions.transaction import shown
 from fencepost.checkers.anomalies.transactions.visibility import Visible
 from fencepost.checkers.core.budget import Spend
 from fencepost.checkers.linearizability.counterexample import plain_value
-from fencepost.histories.escaping import printable
-from fencepost.histories.notation import key_name, literal
+from fencepost.histories.text.escaping import printable
+from fencepost.histories.text.notation import key_name, literal
 
 _HEADLINES = {
     NONMONOTONIC: "a fractured read: a transaction saw another, then missed one of its writes",

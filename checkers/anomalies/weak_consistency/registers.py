@@ -20,8 +20,8 @@ from fencepost.checkers.linearizability.models.reading import done, hashable, pa
 from fencepost.checkers.linearizability.models.register import ANSWERS
 from fencepost.histories.errors import LineError
 from fencepost.histories.interpretation.initial import initial_of
-from fencepost.histories.notation import literal
 from fencepost.histories.pairing import FAIL, INFO, OK, Call
+from fencepost.histories.text.notation import literal
 
 READ, WRITE = "read", "wrote"
 

@@ -32,8 +32,8 @@ from fencepost.checkers.anomalies.weak_consistency.registers import (
 from fencepost.checkers.core.budget import Budget, Exhausted, Spend, Unlimited, paced
 from fencepost.checkers.core.decision import Evidence
 from fencepost.checkers.linearizability.counterexample import plain_value
-from fencepost.histories.notation import literal
 from fencepost.histories.pairing import Call
+from fencepost.histories.text.notation import literal
 
 #: Yields pairs of accesses of one session. The first value must not come after the second.
 Constraints = Callable[[Sequence[Access]], Iterator[tuple[Access, Access]]]

@@ -19,8 +19,8 @@ from fencepost.checkers.linearizability.counterexample import plain_value
 from fencepost.checkers.linearizability.models import MODELS as OBJECTS
 from fencepost.checkers.linearizability.models import make_model
 from fencepost.histories.errors import InputError
-from fencepost.histories.notation import literal
 from fencepost.histories.pairing import INFO, OK, Call
+from fencepost.histories.text.notation import literal
 
 NAME = "bounded-staleness"
 

@@ -7,8 +7,8 @@ from fencepost.checkers.anomalies.report import Anomaly, AnomalyModel, AnomalyRe
 from fencepost.checkers.anomalies.workloads.findings import Check, named, run_rule
 from fencepost.checkers.core.budget import Budget
 from fencepost.checkers.linearizability.counterexample import plain_value
-from fencepost.histories.notation import literal
 from fencepost.histories.pairing import Call
+from fencepost.histories.text.notation import literal
 
 _FUNCTIONS = Functions("an echo workload", {"echo": ()})
 

@@ -24,8 +24,8 @@ from fencepost.checkers.anomalies.workloads.findings import (
 )
 from fencepost.checkers.core.budget import Budget, paced
 from fencepost.checkers.linearizability.models.reading import hashable
-from fencepost.histories.notation import literal
 from fencepost.histories.pairing import FAIL, INFO, OK, Call
+from fencepost.histories.text.notation import literal
 
 #: With more possible sums than this the verdict is unknown.
 _MOST_SUMS = 1_000_000

@@ -14,8 +14,8 @@ from fencepost.checkers.core.budget import Budget, Exhausted, Unlimited, paced
 from fencepost.checkers.core.decision import Evidence
 from fencepost.checkers.linearizability.models.reading import done, hashable
 from fencepost.histories.interpretation.negative_answers import NegativeAnswers
-from fencepost.histories.notation import literal
 from fencepost.histories.pairing import INFO, OK, Call
+from fencepost.histories.text.notation import literal
 
 #: The gap of a history, or of one of its keys, without a successful read.
 NO_READ = "nothing was tested: no read ever returned"

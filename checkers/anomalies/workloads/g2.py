@@ -15,8 +15,8 @@ from fencepost.checkers.anomalies.workloads.findings import Check, named, run_ru
 from fencepost.checkers.core.budget import Budget, paced
 from fencepost.checkers.linearizability.counterexample import plain_value
 from fencepost.checkers.linearizability.models.reading import hashable, pair_of
-from fencepost.histories.notation import literal
 from fencepost.histories.pairing import INFO, Call
+from fencepost.histories.text.notation import literal
 
 _FUNCTIONS = Functions("a G2 workload", {"insert": ()})
 

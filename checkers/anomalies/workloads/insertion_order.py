@@ -28,8 +28,8 @@ from fencepost.checkers.anomalies.workloads.findings import (
 from fencepost.checkers.core.budget import Budget, paced
 from fencepost.checkers.linearizability.counterexample import plain_value
 from fencepost.checkers.linearizability.models.reading import done, hashable
-from fencepost.histories.notation import literal
 from fencepost.histories.pairing import FAIL, OK, Call
+from fencepost.histories.text.notation import literal
 
 _FUNCTIONS = Functions("this workload", {"write": ("w", "insert", "add", "put"), "read": READS})
 _EMPTY = "reads that saw no write"

@@ -18,8 +18,8 @@ from fencepost.checkers.core.budget import Budget, paced
 from fencepost.checkers.linearizability.counterexample import plain_value
 from fencepost.checkers.linearizability.models.reading import hashable
 from fencepost.histories.errors import LineError
-from fencepost.histories.notation import literal
 from fencepost.histories.pairing import FAIL, INFO, OK, Call
+from fencepost.histories.text.notation import literal
 
 _PARTS = Functions("a long-fork transaction", {"r": ("read", "get"), "w": ("write", "put")})
 _FUNCTIONS = Functions(

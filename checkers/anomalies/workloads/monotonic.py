@@ -20,9 +20,9 @@ from fencepost.checkers.anomalies.transactions.graph import strong_components
 from fencepost.checkers.anomalies.workloads.findings import NO_READ, Check, as_map, group_by_key, named, run_rule
 from fencepost.checkers.core.budget import Budget, Spend, paced
 from fencepost.checkers.linearizability.models.reading import hashable
-from fencepost.histories.notation import key_name
 from fencepost.histories.pairing import FAIL, Call
-from fencepost.histories.plurals import count
+from fencepost.histories.text.notation import key_name
+from fencepost.histories.text.plurals import count
 
 _FUNCTIONS = Functions("this workload", {"inc": ("increment",), "read": READS})
 _ABSENT = -1

@@ -17,9 +17,9 @@ from fencepost.checkers.anomalies.workloads.findings import Check, element_of, e
 from fencepost.checkers.core.budget import Budget, paced
 from fencepost.checkers.linearizability.counterexample import plain_value
 from fencepost.checkers.linearizability.models.reading import hashable, refused_as
-from fencepost.histories.notation import literal
 from fencepost.histories.pairing import FAIL, INFO, OK, Call
-from fencepost.histories.plurals import count
+from fencepost.histories.text.notation import literal
+from fencepost.histories.text.plurals import count
 
 _REPEATED = "queues may deliver more than once"
 _FUNCTIONS = Functions(

@@ -8,8 +8,8 @@ from fencepost.checkers.anomalies.workloads.findings import Check, named, run_ru
 from fencepost.checkers.core.budget import Budget
 from fencepost.checkers.linearizability.counterexample import plain_value
 from fencepost.checkers.linearizability.models.reading import hashable
-from fencepost.histories.notation import literal
 from fencepost.histories.pairing import Call
+from fencepost.histories.text.notation import literal
 
 _FUNCTIONS = Functions("an id generator", {"generate": ("generate-id", "next-id", "next")})
 

@@ -51,12 +51,12 @@ from fencepost.checkers.kafka.guarantees.order import find_reordered
 from fencepost.checkers.kafka.guarantees.traffic import Log, Partition, Send
 from fencepost.checkers.policy.causes import ALLOWED, NOT_OBSERVED, NOTHING_TO_COMPARE
 from fencepost.checkers.state.shared import SharedState
-from fencepost.histories import flags
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
 from fencepost.histories.partition_names import topic_of
-from fencepost.histories.plurals import count
+from fencepost.histories.text import flags
+from fencepost.histories.text.plurals import count
 
 
 class Application(Guarantees):

@@ -18,10 +18,10 @@ from fencepost.checkers.kafka.application.progress import ApplicationProgress, e
 from fencepost.checkers.kafka.application.requests import ApplicationReader
 from fencepost.checkers.kafka.guarantees.losses import Losses
 from fencepost.checkers.kafka.guarantees.traffic import Partition, Send
-from fencepost.histories import flags
 from fencepost.histories.event import FAIL
 from fencepost.histories.partition_names import topic_of
-from fencepost.histories.plurals import count
+from fencepost.histories.text import flags
+from fencepost.histories.text.plurals import count
 from fencepost.histories.vocabulary import AppProduce
 
 _MOST_TOPICS = 4

@@ -13,8 +13,8 @@ from typing import NamedTuple
 from fencepost.checkers.kafka.application.requests import ApplicationReader
 from fencepost.checkers.kafka.guarantees.traffic import Partition
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import rough_duration
-from fencepost.histories.plurals import count
+from fencepost.histories.text.durations import rough_duration
+from fencepost.histories.text.plurals import count
 
 _DAY_US = 86_400_000_000
 

@@ -19,9 +19,9 @@ from fencepost.checkers.kafka.application.groups import GroupLag
 from fencepost.checkers.kafka.application.requests import ApplicationReader
 from fencepost.checkers.kafka.guarantees.damage import Damage, Party, reference
 from fencepost.checkers.kafka.guarantees.traffic import Partition, Send, Stored
-from fencepost.histories import flags
-from fencepost.histories.durations import rough_duration
-from fencepost.histories.plurals import count
+from fencepost.histories.text import flags
+from fencepost.histories.text.durations import rough_duration
+from fencepost.histories.text.plurals import count
 
 #: Fewer copies are ordinary duplicates.
 _LEAST_COPIES = 4

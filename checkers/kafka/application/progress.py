@@ -40,10 +40,10 @@ from fencepost.checkers.kafka.application.rules import CONSUMER_PROGRESS, OUTPUT
 from fencepost.checkers.kafka.application.stall_causes import CRASH_ROUNDS, why_stalled
 from fencepost.checkers.kafka.guarantees.damage import Damage, Party, reference
 from fencepost.checkers.kafka.guarantees.traffic import Send
-from fencepost.histories import flags
-from fencepost.histories.durations import rough_duration, seconds
 from fencepost.histories.partition_names import topic_of
-from fencepost.histories.plurals import count
+from fencepost.histories.text import flags
+from fencepost.histories.text.durations import rough_duration, seconds
+from fencepost.histories.text.plurals import count
 from fencepost.histories.vocabulary import AppProduce
 
 #: For a client's backoff and the start of a process.

@@ -15,9 +15,9 @@ from fencepost.checkers.kafka.application.requests import ApplicationReader
 from fencepost.checkers.kafka.application.rules import PARTIAL, SKIPPED
 from fencepost.checkers.kafka.application.story import story_of
 from fencepost.checkers.kafka.guarantees.damage import NAMED_RECORDS, Damage, Party
-from fencepost.histories import flags
 from fencepost.histories.event import Event
-from fencepost.histories.plurals import count
+from fencepost.histories.text import flags
+from fencepost.histories.text.plurals import count
 
 
 def as_violation(finding: PipelineDamage, found: FoundPipeline) -> Damage:

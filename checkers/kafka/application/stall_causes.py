@@ -5,8 +5,8 @@ from fencepost.checkers.kafka.application.identities import group_changes, share
 from fencepost.checkers.kafka.application.logins import blame_of, open_refusals
 from fencepost.checkers.kafka.application.requests import ApplicationReader
 from fencepost.checkers.kafka.guarantees.damage import Blame, Party
-from fencepost.histories.durations import seconds
-from fencepost.histories.plurals import count
+from fencepost.histories.text.durations import seconds
+from fencepost.histories.text.plurals import count
 
 #: So many exits at one record are a crash loop. A service that counts its attempts gives up after three or five.
 CRASH_ROUNDS = 6

@@ -18,7 +18,7 @@ from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAIL, OK, Event
 from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.partition_names import topic_of
-from fencepost.histories.plurals import count
+from fencepost.histories.text.plurals import count
 
 #: A longer story keeps half of these from its start, and half from its end.
 _MOST_STEPS = 12

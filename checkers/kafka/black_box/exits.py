@@ -19,10 +19,10 @@ from fencepost.checkers.core.rule import ENSEMBLE, KAFKA_MODES, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, HistorySource
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.header import Header
+from fencepost.histories.text.durations import seconds
 
 UNEXPLAINED_EXIT = Rule(
     "NoUnexplainedExit", "A server exits only if a fault makes it.", "Jepsen", (*KAFKA_MODES, ENSEMBLE)

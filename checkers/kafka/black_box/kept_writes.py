@@ -32,10 +32,10 @@ from fencepost.checkers.kafka.offsets.balance import CommitBalance
 from fencepost.checkers.kafka.offsets.committed_offsets import READABLE
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAIL, INVOKE, OK, Event
 from fencepost.histories.header import Header
 from fencepost.histories.partition_names import topic_of
+from fencepost.histories.text.durations import seconds
 
 GRACE_US = 5_000_000
 #: The two values of a topic. Its id is not compared.

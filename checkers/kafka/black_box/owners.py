@@ -17,9 +17,9 @@ from fencepost.checkers.kafka.checker import BaseChecker, HistorySource
 from fencepost.checkers.kafka.groups.rules import DOUBLE_OWNER
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.header import Header
+from fencepost.histories.text.durations import seconds
 
 
 class DescribedOwners(BaseChecker):

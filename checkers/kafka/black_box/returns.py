@@ -25,9 +25,9 @@ from fencepost.checkers.kafka.deadlines import timed_rule
 from fencepost.checkers.kafka.recovery.liveness import ISR
 from fencepost.checkers.state.event_index import NOW, EventIndex
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import OK, Event
 from fencepost.histories.partition_names import topic_of
+from fencepost.histories.text.durations import seconds
 
 RETURNS = timed_rule("ServerEventuallyReturns", "After the faults, every server runs, and every broker answers.")
 

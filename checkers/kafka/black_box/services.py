@@ -20,9 +20,9 @@ from fencepost.checkers.kafka.recovery.services import READABLE, SERVICE_RULES, 
 from fencepost.checkers.kafka.run.gaps import is_recovery_checked
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.header import Header
+from fencepost.histories.text.durations import seconds
 
 
 class Services(BaseChecker):

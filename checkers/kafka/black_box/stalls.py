@@ -20,11 +20,11 @@ from fencepost.checkers.kafka.checker import BaseChecker, HistorySource
 from fencepost.checkers.state.fault_windows import FOREVER_US
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.header import Header
 from fencepost.histories.partition_names import topic_of
-from fencepost.histories.plurals import count
+from fencepost.histories.text.durations import seconds
+from fencepost.histories.text.plurals import count
 
 #: The shortest stall that is reported, and the time that the cluster gets after each fault.
 STALL_US = 10_000_000

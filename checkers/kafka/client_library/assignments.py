@@ -16,8 +16,8 @@ from fencepost.checkers.kafka.client_library.facts import SESSION_TIMEOUT_MS
 from fencepost.checkers.kafka.client_library.reports import Comparison, Instance, Reports
 from fencepost.checkers.kafka.client_library.rules import KEPT, Role
 from fencepost.checkers.kafka.guarantees.damage import NO_BLAME, Damage
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE
+from fencepost.histories.text.durations import seconds
 from fencepost.histories.vocabulary import DriverRebalance
 
 #: The rest of a session can go to the interval of heartbeats, or to a step's pause.

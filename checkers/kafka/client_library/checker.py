@@ -47,9 +47,9 @@ from fencepost.checkers.kafka.guarantees.duplicates import find_duplicates
 from fencepost.checkers.kafka.guarantees.losses import explain_losses, find_losses
 from fencepost.checkers.policy.causes import DELAYED_END, NO_CAUSE
 from fencepost.checkers.state.shared import SharedState
-from fencepost.histories.durations import rough_duration, seconds
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
+from fencepost.histories.text.durations import rough_duration, seconds
 from fencepost.histories.vocabulary import AppFetch, QuietEnd
 
 

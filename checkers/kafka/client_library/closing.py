@@ -12,7 +12,7 @@ from fencepost.checkers.kafka.client_library.facts import TRANSACTION_TIMEOUT_MS
 from fencepost.checkers.kafka.client_library.reports import Call, Comparison, Instance, Reports
 from fencepost.checkers.kafka.client_library.rules import CLOSES, Role
 from fencepost.checkers.kafka.guarantees.damage import NO_BLAME, Damage
-from fencepost.histories.durations import rough_duration, seconds
+from fencepost.histories.text.durations import rough_duration, seconds
 from fencepost.histories.vocabulary import DriverCall, DriverReturn, DriverSend
 
 _SECOND_US = 1_000_000

@@ -28,9 +28,9 @@ from fencepost.checkers.kafka.client_library.facts import FED, GROUPS, OUTPUT, P
 from fencepost.checkers.kafka.client_library.reports import Comparison, Identity, Instance, Reports
 from fencepost.checkers.kafka.client_library.rules import Role
 from fencepost.checkers.kafka.guarantees.damage import NO_BLAME, Damage
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
-from fencepost.histories.plurals import count
+from fencepost.histories.text.durations import seconds
+from fencepost.histories.text.plurals import count
 from fencepost.histories.vocabulary import (
     AppAssignment,
     AppCommit,

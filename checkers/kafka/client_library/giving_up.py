@@ -20,7 +20,7 @@ from fencepost.checkers.kafka.client_library.facts import GROUPS, REQUEST_TIMEOU
 from fencepost.checkers.kafka.client_library.reports import Comparison, Instance, Reports
 from fencepost.checkers.kafka.client_library.rules import RETRIES, SURVIVES, Feature, Role
 from fencepost.checkers.kafka.guarantees.damage import NO_BLAME, Damage
-from fencepost.histories.durations import seconds
+from fencepost.histories.text.durations import seconds
 from fencepost.histories.vocabulary import DriverError, DriverSendResult, DriverStart
 
 #: The signals with which a process ends itself, and whose numbers are the same on all systems.

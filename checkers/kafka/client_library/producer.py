@@ -24,8 +24,8 @@ from fencepost.checkers.kafka.guarantees.duplicates import find_duplicates
 from fencepost.checkers.kafka.guarantees.losses import find_losses
 from fencepost.checkers.kafka.guarantees.order import find_reordered
 from fencepost.checkers.kafka.guarantees.traffic import Batch, Log, Partition, Send
-from fencepost.histories.durations import seconds
-from fencepost.histories.plurals import count
+from fencepost.histories.text.durations import seconds
+from fencepost.histories.text.plurals import count
 from fencepost.histories.vocabulary import DriverSend, DriverSendResult
 
 

@@ -21,9 +21,9 @@ from fencepost.checkers.kafka.client_library.facts import FED, GROUPS, INPUT, OU
 from fencepost.checkers.kafka.client_library.reports import Call, Instance, Reports
 from fencepost.checkers.kafka.client_library.rules import Role
 from fencepost.checkers.kafka.guarantees.traffic import Send
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 from fencepost.histories.fault_traits import Trait, has_trait
+from fencepost.histories.text.durations import seconds
 from fencepost.histories.vocabulary import DriverCall, DriverSend, DriverSendResult, Injected
 
 #: A fault of this length is meant to last until it is ended.

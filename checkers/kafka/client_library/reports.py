@@ -18,9 +18,9 @@ from fencepost.checkers.kafka.client_library.rules import Role
 from fencepost.checkers.kafka.guarantees.damage import Damage
 from fencepost.checkers.kafka.guarantees.traffic import Partition, Send, Stored
 from fencepost.checkers.state.shared import SharedState
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import OK, Event
 from fencepost.histories.header import Header
+from fencepost.histories.text.durations import seconds
 from fencepost.histories.vocabulary import (
     OBSERVATIONS,
     AppAssignment,

@@ -23,9 +23,9 @@ from fencepost.checkers.kafka.client_library.facts import INPUT, OUTPUT, partiti
 from fencepost.checkers.kafka.client_library.reports import Comparison, Identity, Reports, Transaction
 from fencepost.checkers.kafka.guarantees.damage import NO_BLAME, Damage
 from fencepost.checkers.policy.causes import NO_CAUSE, Cause
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
-from fencepost.histories.plurals import count
+from fencepost.histories.text.durations import seconds
+from fencepost.histories.text.plurals import count
 from fencepost.histories.vocabulary import DriverBegin, DriverEnd
 
 

@@ -29,10 +29,10 @@ from fencepost.checkers.policy.causes import NOT_OBSERVED
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.acl_patterns import covers
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.header import Header
 from fencepost.histories.partition_names import topic_of
+from fencepost.histories.text.durations import seconds
 
 DENIAL = Rule(
     "DenialEnforced",

@@ -26,9 +26,9 @@ from fencepost.checkers.state.partition_ledger import LeaderStart, PartitionLedg
 from fencepost.checkers.state.replica_logs import LogEntry
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import COMPLETIONS, OK, Event
 from fencepost.histories.header import Header
+from fencepost.histories.text.durations import seconds
 
 CONSISTENT = Rule(
     "ConsistentRead", "A record that a consumer has read stays at its offset.", "TLA+", assumes=INTACT_RECORDS

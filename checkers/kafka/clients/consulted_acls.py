@@ -25,10 +25,10 @@ from fencepost.checkers.policy.causes import NOT_OBSERVED, NOT_YET_DUE
 from fencepost.checkers.state.fault_windows import FOREVER_US, Needs
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import INFO, INVOKE, OK, Event
 from fencepost.histories.header import Header
 from fencepost.histories.partition_names import topic_of
+from fencepost.histories.text.durations import seconds
 
 CONSULTED = Rule("AclsConsulted", "No request succeeds without a check of its resource's ACLs.", "KIP-11")
 

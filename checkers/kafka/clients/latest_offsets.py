@@ -22,9 +22,9 @@ from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.policy.causes import LOST_WITH_LOG, RESUMED_EPOCH
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE, OK
 from fencepost.histories.header import Header
+from fencepost.histories.text.durations import seconds
 
 RULE = Rule(
     "LatestOffsetCommitted",

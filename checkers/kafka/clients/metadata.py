@@ -37,7 +37,7 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAIL, INFO, INVOKE, OK, Event
 from fencepost.histories.header import Header
-from fencepost.histories.plurals import count
+from fencepost.histories.text.plurals import count
 
 LINEARIZABLE = Rule(
     "MetadataWritesLinearizable",

@@ -47,7 +47,7 @@ from fencepost.histories.event import INFO, INVOKE, OK, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.header import Header
 from fencepost.histories.partition_names import topic_of
-from fencepost.histories.plurals import count
+from fencepost.histories.text.plurals import count
 from fencepost.histories.vocabulary import KAFKA, ZOOKEEPER
 
 OFFSETS = Rule(

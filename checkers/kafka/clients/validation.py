@@ -15,9 +15,9 @@ from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker, HistorySource, View
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE, OK
 from fencepost.histories.header import Header
+from fencepost.histories.text.durations import seconds
 
 REFUSED = Rule(
     "InvalidRequestRefused",

@@ -23,9 +23,9 @@ from fencepost.checkers.state.replica_logs import ReplicaLog
 from fencepost.checkers.state.settings import CLEANUP_POLICY
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.group_partitions import INTERNAL_TOPICS
 from fencepost.histories.header import Header
+from fencepost.histories.text.durations import seconds
 
 COMPACTION = Rule(
     "CompactionKeepsLatest",

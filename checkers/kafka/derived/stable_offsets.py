@@ -24,9 +24,9 @@ from fencepost.checkers.kafka.derived.log_transactions import NO_OFFSET, LogTran
 from fencepost.checkers.state.replica_logs import ReplicaLog
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
+from fencepost.histories.text.durations import seconds
 
 LSO = Rule(
     "LsoIsRight",

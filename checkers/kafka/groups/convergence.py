@@ -58,11 +58,11 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.survivors import Survivors, first_expected
 from fencepost.checkers.state.znode_writes import DELETIONS_ZNODE
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.header import Header
 from fencepost.histories.partition_names import key_of, split_partition, topic_id_of, topic_of
+from fencepost.histories.text.durations import seconds
 
 #: An operation that takes longer than this keeps its application from polling.
 _SLOW_US = 500_000

@@ -45,9 +45,9 @@ from fencepost.checkers.kafka.promises.decisions import DECIDED
 from fencepost.checkers.policy.causes import NOT_OBSERVED
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.header import Header
 from fencepost.histories.partition_names import topic_of
+from fencepost.histories.text.durations import seconds
 
 #: The reasons for a snapshot that does not follow from the one before it.
 _NEW_STATE = ("load", "creation", "upgrade")

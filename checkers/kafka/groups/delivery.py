@@ -48,9 +48,9 @@ from fencepost.checkers.state.group_losses import loss_at, loss_of_commit
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.unclean_elections import unclean_elections
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import INFO, INVOKE, OK, Event
 from fencepost.histories.header import Header
+from fencepost.histories.text.durations import seconds
 from fencepost.histories.vocabulary import ACKS_ALL
 
 

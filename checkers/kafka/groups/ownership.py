@@ -30,10 +30,10 @@ from fencepost.checkers.state.group_losses import loss_of_member
 from fencepost.checkers.state.roles import ConsumerInstance
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
 from fencepost.histories.partition_names import topic_of
+from fencepost.histories.text.durations import seconds
 
 #: (group, member id)
 _Member = tuple[str, str]

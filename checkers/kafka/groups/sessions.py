@@ -27,10 +27,10 @@ from fencepost.checkers.state.event_index import NOW
 from fencepost.checkers.state.fault_windows import Needs
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.header import Header, TimingName
+from fencepost.histories.text.durations import seconds
 
 SILENT = timed_rule("SilentMemberRemoved", "A healthy coordinator removes a member that is silent for a whole session.")
 

@@ -20,10 +20,10 @@ from fencepost.checkers.policy.causes import NOT_OBSERVED, NOT_YET_DUE
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.survivors import Survivors
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import OK, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.header import Header
+from fencepost.histories.text.durations import seconds
 
 
 @dataclass(slots=True)

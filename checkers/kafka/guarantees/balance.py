@@ -13,7 +13,7 @@ from collections.abc import Iterator, Mapping
 from fencepost.checkers.core.claims import Claim, Count
 from fencepost.checkers.kafka.guarantees.operations import OperationReader
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.plurals import count
+from fencepost.histories.text.plurals import count
 
 
 def account_for_records(reader: OperationReader, lost: Mapping[str, str | None], claim: Claim) -> Iterator[str]:

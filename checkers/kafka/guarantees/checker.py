@@ -30,11 +30,11 @@ from fencepost.checkers.kafka.guarantees.simulation import SimulationReader
 from fencepost.checkers.kafka.guarantees.traffic import Log, Partition, Reader, Send
 from fencepost.checkers.policy.causes import ALLOWED, DELETED_TOPIC, LOST_WITH_LOG
 from fencepost.checkers.state.shared import SharedState
-from fencepost.histories import flags
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
-from fencepost.histories.plurals import count
+from fencepost.histories.text import flags
+from fencepost.histories.text.plurals import count
 from fencepost.histories.vocabulary import ACKS_ALL
 
 

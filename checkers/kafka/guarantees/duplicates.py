@@ -17,8 +17,8 @@ from fencepost.checkers.kafka.guarantees.damage import Blame, Damage, Party, ref
 from fencepost.checkers.kafka.guarantees.traffic import Log, Partition, Reader, Send, Stored
 from fencepost.checkers.policy import causes
 from fencepost.checkers.policy.causes import NO_CAUSE, Cause
-from fencepost.histories import flags
-from fencepost.histories.plurals import count
+from fencepost.histories.text import flags
+from fencepost.histories.text.plurals import count
 
 
 class _Copy(NamedTuple):

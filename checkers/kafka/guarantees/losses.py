@@ -19,9 +19,9 @@ from fencepost.checkers.kafka.guarantees.damage import Damage, Party, described,
 from fencepost.checkers.kafka.guarantees.traffic import Log, Partition, Reader, Send
 from fencepost.checkers.policy.causes import NO_CAUSE, Cause
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
-from fencepost.histories.plurals import count
+from fencepost.histories.text.durations import seconds
+from fencepost.histories.text.plurals import count
 from fencepost.histories.vocabulary import ACKS_ALL
 
 #: Why records could not be checked.

@@ -25,7 +25,7 @@ from fencepost.checkers.kafka.guarantees import retries
 from fencepost.checkers.kafka.guarantees.damage import Blame, Damage, Party, described, references
 from fencepost.checkers.kafka.guarantees.traffic import Log, Partition, Reader, Send, Stored
 from fencepost.checkers.policy.causes import NO_CAUSE
-from fencepost.histories.plurals import count
+from fencepost.histories.text.plurals import count
 
 
 class _Placed(NamedTuple):

@@ -26,9 +26,9 @@ from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.guarantees.damage import Damage, Party
 from fencepost.checkers.kafka.guarantees.traffic import Partition, Read, Reader, Send
 from fencepost.checkers.kafka.record_rules import POLL_ORDER, POLL_SKIP
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAIL, OK, Event
 from fencepost.histories.pairing import Call
+from fencepost.histories.text.durations import seconds
 from fencepost.histories.vocabulary import ACKS_ALL
 
 _ANOMALIES = {rule.name: rule for rule in (POLL_SKIP, POLL_ORDER)}

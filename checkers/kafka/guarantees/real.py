@@ -24,7 +24,7 @@ from fencepost.checkers.state.unclean_elections import unclean_elections
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAIL, INVOKE, Event
 from fencepost.histories.header import Header
-from fencepost.histories.plurals import count
+from fencepost.histories.text.plurals import count
 from fencepost.histories.vocabulary import ACKS_ALL
 
 

@@ -23,8 +23,8 @@ from fencepost.checkers.policy.causes import NOT_OBSERVED
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.acl_patterns import covers
-from fencepost.histories.durations import seconds
 from fencepost.histories.header import Header
+from fencepost.histories.text.durations import seconds
 
 ACL_ENFORCED = Rule(
     "AclEnforced",

@@ -23,9 +23,9 @@ from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.kafka.metadata.epoch_fencing import EPOCH_FENCING
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
+from fencepost.histories.text.durations import seconds
 
 CONTROLLED = Rule("ShutdownIsControlled", "Brokers obey `controlled.shutdown.enable`.", "manual")
 

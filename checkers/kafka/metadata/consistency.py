@@ -19,8 +19,8 @@ from fencepost.checkers.core.rule import WITH_QUORUM, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.header import Header
+from fencepost.histories.text.durations import seconds
 
 DETERMINISM = Rule(
     "StateMachineDeterminism",

@@ -17,8 +17,8 @@ from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.kafka.metadata.epoch_fencing import EPOCH_FENCING
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.header import Header
+from fencepost.histories.text.durations import seconds
 
 #: The errors with which the controller responds to an ISR change that it has made.
 ACCEPTED = (None, "NEW_LEADER_ELECTED")

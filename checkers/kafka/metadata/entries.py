@@ -35,9 +35,9 @@ from fencepost.checkers.state.late_effects import LateEffects, Unanswered
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.znode_writes import is_answered, is_cleaned_up
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAIL, INVOKE, OK, Event
 from fencepost.histories.header import Header
+from fencepost.histories.text.durations import seconds
 from fencepost.histories.zxids import QUORUM_BASE
 
 REQUESTED = Rule(

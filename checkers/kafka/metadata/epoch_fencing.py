@@ -24,8 +24,8 @@ from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
+from fencepost.histories.text.durations import seconds
 
 EPOCH_FENCING = Rule(
     "EpochFencing",

@@ -26,9 +26,9 @@ from fencepost.checkers.kafka.metadata.versions import Versions
 from fencepost.checkers.policy.causes import NOT_OBSERVED
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import OK
 from fencepost.histories.header import Header
+from fencepost.histories.text.durations import seconds
 
 COMMITTED = Rule(
     "CommittedMetadataRead",

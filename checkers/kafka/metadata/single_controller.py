@@ -27,9 +27,9 @@ from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.znode_writes import sender_of
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
+from fencepost.histories.text.durations import seconds
 
 SINGLE_CONTROLLER = Rule(
     "SingleControllerPerEpoch",

@@ -33,7 +33,6 @@ from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.header import Header
 from fencepost.histories.seen_epochs import (
     QUORUM,
@@ -46,6 +45,7 @@ from fencepost.histories.seen_epochs import (
     SeenEpochs,
     adopted_by,
 )
+from fencepost.histories.text.durations import seconds
 
 STALE_AUTHORITY = Rule(
     "NoStaleAuthority",

@@ -21,9 +21,9 @@ from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.state.metadata_view import NO_LEADER_CHANGE
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
+from fencepost.histories.text.durations import seconds
 
 PARTITION_EPOCH = Rule(
     "PartitionEpochMonotone",

@@ -15,9 +15,9 @@ from fencepost.checkers.core.rule import MIGRATION, Rule
 from fencepost.checkers.kafka.migration.views import MigrationChecker
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
+from fencepost.histories.text.durations import seconds
 
 UPDATED = Rule(
     "BrokersUpdatedAtTakeover",

@@ -27,9 +27,9 @@ from fencepost.checkers.kafka.migration.views import MigrationChecker
 from fencepost.checkers.policy.causes import DELETED_TOPIC
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
+from fencepost.histories.text.durations import seconds
 
 WHOLE = Rule(
     "MetadataArrivesWhole",

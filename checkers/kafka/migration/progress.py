@@ -45,9 +45,9 @@ from fencepost.checkers.state.fault_windows import FOREVER_US, Needs, ProcessEve
 from fencepost.checkers.state.majorities import can_ensemble_elect, can_quorum_elect
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
+from fencepost.histories.text.durations import seconds
 
 _REMOVE_QUORUM, _DELETE_ZNODES = "remove-quorum", "delete-znodes"
 

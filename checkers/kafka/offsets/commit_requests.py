@@ -24,9 +24,9 @@ from fencepost.checkers.policy.causes import NOT_OBSERVED
 from fencepost.checkers.state.replica_logs import LogEntry
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import OK, Event
 from fencepost.histories.header import Header
+from fencepost.histories.text.durations import seconds
 
 AS_SENT = Rule(
     "CommitAppendedAsSent",

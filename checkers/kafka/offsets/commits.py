@@ -7,7 +7,7 @@ from typing import NamedTuple
 from fencepost.checkers.state.partition_ledger import KnownLoss, PartitionLedger
 from fencepost.checkers.state.replica_logs import LogEntry
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
+from fencepost.histories.text.durations import seconds
 from fencepost.histories.vocabulary import ZOOKEEPER
 
 #: The result of a fetch if no offset is committed.

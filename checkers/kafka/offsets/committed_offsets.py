@@ -33,10 +33,10 @@ from fencepost.checkers.kafka.offsets.zookeeper_store import ZooKeeperStore
 from fencepost.checkers.policy.causes import DELETED_TOPIC, LOST_WITH_LOG, NOT_YET_DUE
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.header import Header
 from fencepost.histories.partition_names import topic_of
+from fencepost.histories.text.durations import seconds
 
 READABLE = Rule(
     "CommittedOffsetReadable",

@@ -28,9 +28,9 @@ from fencepost.checkers.kafka.offsets.generations import STALE
 from fencepost.checkers.policy.causes import NOT_OBSERVED, NOT_YET_DUE
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.header import Header
+from fencepost.histories.text.durations import seconds
 from fencepost.histories.vocabulary import KAFKA, ZOOKEEPER
 
 MONOTONE = Rule(

@@ -21,7 +21,7 @@ from fencepost.histories.event import OK, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.header import Header
 from fencepost.histories.partition_names import key_of, topic_of
-from fencepost.histories.plurals import count
+from fencepost.histories.text.plurals import count
 
 KEEPS_DATA = Rule(
     "ProcedureKeepsData", "After a procedure, each created topic and each acknowledged record is there.", SOURCE

@@ -26,10 +26,10 @@ from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import View
 from fencepost.checkers.kafka.procedures.course import SOURCE, ProcedureChecker, split_of
 from fencepost.checkers.state.shared import SharedState
-from fencepost.histories import flags
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.header import Header
+from fencepost.histories.text import flags
 
 NO_SPLIT = Rule(
     "NoSplitCluster",

@@ -24,10 +24,10 @@ from fencepost.checkers.policy.causes import QUORUM_WIPED
 from fencepost.checkers.state.metadata_view import identity
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
 from fencepost.histories.partition_names import index_of
+from fencepost.histories.text.durations import seconds
 
 DECIDED = Rule(
     "DecidedBeforeUsed",

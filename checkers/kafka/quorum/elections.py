@@ -28,9 +28,9 @@ from fencepost.checkers.policy.causes import NO_CAUSE, Cause, majority_can_forge
 from fencepost.checkers.state.quorum_log import QUORUM_STATE
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
+from fencepost.histories.text.durations import seconds
 
 ELECTION_SAFETY = Rule(
     "ElectionSafety", "At most one voter becomes the leader of an epoch.", "Raft", modes=WITH_QUORUM, assumes=()

@@ -37,9 +37,9 @@ from fencepost.checkers.policy.causes import NO_CAUSE, Cause
 from fencepost.checkers.state.quorum_log import Batch, Commit, QuorumLedger
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
+from fencepost.histories.text.durations import seconds
 
 LOG_MATCHING = Rule(
     "LogMatching",

@@ -31,9 +31,9 @@ from fencepost.checkers.policy.causes import NOT_OBSERVED
 from fencepost.checkers.state.quorum_log import Batch, VoterLog
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
+from fencepost.histories.text.durations import seconds
 
 AT_LOG_START = Rule(
     "SnapshotAtLogStart",

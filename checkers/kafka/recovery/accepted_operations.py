@@ -20,10 +20,10 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.survivors import Survivors, first_expected
 from fencepost.checkers.state.znode_writes import DELETIONS_ZNODE
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
 from fencepost.histories.partition_names import key_of, topic_of
+from fencepost.histories.text.durations import seconds
 
 ENDS = timed_rule(
     "AcceptedOperationEnds",

@@ -53,11 +53,11 @@ from fencepost.checkers.state.settings import MIN_ISR
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.traffic import Traffic
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import OBSERVE, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.header import Header, RecoveryPart
 from fencepost.histories.partition_names import key_of
+from fencepost.histories.text.durations import seconds
 from fencepost.histories.tiered_storage import REMOTE_METADATA_TOPIC
 
 CONTROLLER = timed_rule(

@@ -43,12 +43,12 @@ from fencepost.checkers.state.metadata_view import PartitionMetadata
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.survivors import Survivors, first_expected
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.header import Header
 from fencepost.histories.partition_names import key_of
-from fencepost.histories.plurals import count
+from fencepost.histories.text.durations import seconds
+from fencepost.histories.text.plurals import count
 
 LEADER_ELECTED = timed_rule(
     "EventuallyLeaderElected",

@@ -16,10 +16,10 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.survivors import Survivors, first_expected
 from fencepost.checkers.state.transaction_losses import FindingBasis, loss_behind
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.partition_names import key_of, topic_of
+from fencepost.histories.text.durations import seconds
 
 
 def waits_for_failed_node(

@@ -26,10 +26,10 @@ from fencepost.checkers.state.metadata_view import PartitionMetadata, identity
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.survivors import Survivors, first_expected
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.header import Header
+from fencepost.histories.text.durations import seconds
 
 REASSIGNMENT = Rule("ReassignmentTakesEffect", "An acknowledged reassignment is committed.", "KIP-455")
 RESIGNS = timed_rule(

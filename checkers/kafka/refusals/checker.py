@@ -27,10 +27,10 @@ from fencepost.checkers.kafka.refusals.sequences import Sequences
 from fencepost.checkers.policy.causes import NO_CAUSE, NOT_OBSERVED, TIGHT_TIMING, Cause
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAIL, INFO, INVOKE, OK, Event
 from fencepost.histories.header import Header
 from fencepost.histories.partition_names import key_of
+from fencepost.histories.text.durations import seconds
 
 FALSE_REFUSAL = Rule(
     "NoFalseRefusal",

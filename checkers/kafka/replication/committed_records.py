@@ -38,9 +38,9 @@ from fencepost.checkers.state.ledger import Ledger, RecordLoss
 from fencepost.checkers.state.partition_ledger import PartitionLedger
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
+from fencepost.histories.text.durations import seconds
 from fencepost.histories.vocabulary import MetadataApplied
 
 COMPLETENESS = Rule(

@@ -25,10 +25,10 @@ from fencepost.checkers.state.late_effects import LateEffects
 from fencepost.checkers.state.metadata_view import NO_LEADER, Election, PartitionMetadata
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
 from fencepost.histories.partition_names import key_of, topic_of
+from fencepost.histories.text.durations import seconds
 
 CLEAN_ELECTION = Rule(
     "ElectionIsClean",

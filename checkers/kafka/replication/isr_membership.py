@@ -38,10 +38,10 @@ from fencepost.checkers.state.metadata_view import PartitionChange, identity
 from fencepost.checkers.state.partition_ledger import PartitionLedger
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
 from fencepost.histories.partition_names import key_of, topic_of
+from fencepost.histories.text.durations import seconds
 
 ONE_LEADER = Rule(
     "AtMostOneLeaderPerLeaderEpoch",

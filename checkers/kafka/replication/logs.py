@@ -46,9 +46,9 @@ from fencepost.checkers.state.partition_ledger import LeaderView, PartitionLedge
 from fencepost.checkers.state.replica_logs import LogEntry, ReplicaLog, first_difference
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
+from fencepost.histories.text.durations import seconds
 
 WEAK = Rule(
     "WeakIsr",

@@ -30,10 +30,10 @@ from fencepost.checkers.state.metadata_view import PartitionMetadata, identity
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.survivors import Survivors
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
 from fencepost.histories.header import Header
 from fencepost.histories.partition_names import key_of, topic_of
+from fencepost.histories.text.durations import seconds
 
 EXISTS = Rule(
     "NamedStateExists",

@@ -13,10 +13,10 @@ from fencepost.checkers.state.fault_windows import Needs
 from fencepost.checkers.state.remote_tier import RemoteTier
 from fencepost.checkers.state.settings import CLEANUP_POLICY, RETENTION_TIME, SEGMENT_TIME
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
 from fencepost.histories.partition_names import topic_of
+from fencepost.histories.text.durations import seconds
 
 EXPIRED_DELETED = timed_rule(
     "ExpiredRecordsDeleted", "After the faults, a leader deletes the segments that have expired.", source="UnifiedLog"

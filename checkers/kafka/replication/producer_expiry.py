@@ -13,7 +13,7 @@ from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.policy.causes import NOT_OBSERVED
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
+from fencepost.histories.text.durations import seconds
 
 PRODUCER_KEPT = Rule(
     "ProducerKeptUntilExpiry", "A replica forgets a producer only after `producer.id.expiration.ms`.", "KIP-854"

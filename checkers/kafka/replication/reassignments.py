@@ -13,9 +13,9 @@ from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 from fencepost.histories.partition_names import key_of
+from fencepost.histories.text.durations import seconds
 
 KEEPS_COPIES = Rule(
     "ReassignmentKeepsCopies", "A reassignment removes replicas only once the new ones are in sync.", "KIP-455"

@@ -38,10 +38,10 @@ from fencepost.checkers.state.replica_logs import ReplicaLog
 from fencepost.checkers.state.settings import CLEANUP_POLICY, RETENTION_BYTES, RETENTION_TIME
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE, OK
 from fencepost.histories.header import Header
 from fencepost.histories.partition_names import index_of
+from fencepost.histories.text.durations import seconds
 
 ONLY_EXPIRED = Rule(
     "OnlyExpiredPrefixDeleted",

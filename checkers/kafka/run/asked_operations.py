@@ -16,7 +16,7 @@ from fencepost.checkers.core.notes import Note, NoteKind
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAIL, INVOKE, OK, Event
 from fencepost.histories.header import Header
-from fencepost.histories.plurals import count
+from fencepost.histories.text.plurals import count
 from fencepost.histories.vocabulary.operations import COMMIT, PIPELINE, POLL, PRODUCE, PURPOSES, SEND
 
 _OPT_OUT = 'if that is intended, give these operations "asked": false'

@@ -14,9 +14,9 @@ from fencepost.checkers.core.gaps import GapKind
 from fencepost.checkers.core.notes import Note, NoteKind
 from fencepost.checkers.core.rule import Assumption
 from fencepost.checkers.kafka.checker import BaseChecker, HistorySource, View
-from fencepost.histories.durations import seconds
 from fencepost.histories.header import Header
-from fencepost.histories.plurals import count
+from fencepost.histories.text.durations import seconds
+from fencepost.histories.text.plurals import count
 
 
 class RunGaps(BaseChecker):

@@ -24,10 +24,10 @@ from fencepost.checkers.core.notes import Note, NoteKind
 from fencepost.checkers.kafka.checker import BaseChecker, HistorySource, View
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.header import Header
+from fencepost.histories.text.durations import seconds
 
 #: Such a fault does nothing unless it lasts for some time.
 _NEEDS_TIME = (

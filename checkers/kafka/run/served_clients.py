@@ -19,7 +19,7 @@ from fencepost.checkers.state.majorities import lost_majority
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.header import Header
-from fencepost.histories.plurals import count
+from fencepost.histories.text.plurals import count
 from fencepost.histories.vocabulary import ENSEMBLE_OPERATIONS, OPERATIONS
 
 _NO_RESPONSE = "no response"

@@ -28,11 +28,11 @@ from fencepost.checkers.kafka.share_groups.rules import (
 from fencepost.checkers.policy.causes import DEPOSED_LEADER, NO_CAUSE, UNSEEN_ATTEMPTS, Cause
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.header import Header
 from fencepost.histories.partition_names import topic_of
-from fencepost.histories.plurals import count
+from fencepost.histories.text.durations import seconds
+from fencepost.histories.text.plurals import count
 
 #: How long after a fault a broker may not know that it is deposed, and a client may still lose responses.
 _AFTERMATH_US = 10_000_000

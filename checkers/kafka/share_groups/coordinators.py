@@ -27,11 +27,11 @@ from fencepost.checkers.policy.causes import DELETED_TOPIC, NO_CAUSE, NODE_MISSI
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.survivors import Survivors, first_expected
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAIL, OK, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, SHARE_TOPIC
 from fencepost.histories.header import Header
 from fencepost.histories.partition_names import topic_of
+from fencepost.histories.text.durations import seconds
 
 REPLAY = share_rule("ShareStateMatchesLog", "A replay of `__share_group_state` gives the states that its writer had.")
 PRUNED = share_rule(

@@ -28,10 +28,10 @@ from fencepost.checkers.kafka.share_groups.rules import (
 )
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
 from fencepost.histories.offset_ranges import offsets_in
+from fencepost.histories.text.durations import seconds
 
 ONE_HOLDER = share_rule(
     "ShareOneHolder", "A leader lends a record to one member at a time, and only while it is unfinished."

@@ -37,11 +37,11 @@ from fencepost.checkers.state.group_losses import loss_at
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.transaction_logs import COMMIT, Appended
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
 from fencepost.histories.offset_ranges import offsets_in
 from fencepost.histories.partition_names import index_of
+from fencepost.histories.text.durations import seconds
 
 FENCED = share_rule(
     "ShareLeaderFenced", "A leader confirms no acknowledgement that it took after a successor had loaded."

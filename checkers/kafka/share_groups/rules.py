@@ -3,9 +3,9 @@
 from fencepost.checkers.core.rule import INTACT_RECORDS, KRAFT, Rule
 from fencepost.checkers.policy.causes import NO_CAUSE, Cause
 from fencepost.checkers.state.shared import SharedState
-from fencepost.histories.durations import seconds
 from fencepost.histories.group_partitions import SHARE_TOPIC
 from fencepost.histories.partition_names import index_of, topic_of
+from fencepost.histories.text.durations import seconds
 from fencepost.histories.vocabulary import ShareLeaderEvent
 
 

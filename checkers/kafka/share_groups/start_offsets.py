@@ -6,8 +6,8 @@ group is still owed the records from offset 0 on.
 
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import reset_duration_us
 from fencepost.histories.partition_names import topic_of
+from fencepost.histories.text.durations import reset_duration_us
 
 
 def highest_reset_offset(state: SharedState, loaded: ev.ShareLoaded) -> int:

@@ -27,10 +27,10 @@ from fencepost.checkers.policy.causes import POSTPONED, TIGHT_TIMING
 from fencepost.checkers.state.metadata_view import BrokerChange, PartitionChange
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header, RecoveryPart
 from fencepost.histories.partition_names import key_of
+from fencepost.histories.text.durations import seconds
 
 NEEDLESS = timed_rule(
     "NoNeedlessDisruption",

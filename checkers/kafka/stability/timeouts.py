@@ -14,9 +14,9 @@ from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.kafka.deadlines import timed_rule
 from fencepost.checkers.policy.causes import MOVED_CLOCK
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
+from fencepost.histories.text.durations import seconds
 
 EARLY = timed_rule("NoEarlyTimeout", "A member is expelled only after a whole timeout, which each new leader restarts.")
 

@@ -27,10 +27,10 @@ from fencepost.checkers.state.remote_tier import RemoteTier
 from fencepost.checkers.state.replica_logs import ReplicaLog
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
 from fencepost.histories.offset_ranges import offsets_words
+from fencepost.histories.text.durations import seconds
 from fencepost.histories.tiered_storage import SegmentState
 
 

@@ -21,10 +21,10 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.transaction_logs import ONGOING, OPEN, Appended, State
 from fencepost.checkers.state.transactions import Transaction
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import OK, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.partition_names import topic_of
+from fencepost.histories.text.durations import seconds
 
 #: The reasons for a state that takes the id from its producer.
 _TAKES_ID = ("init", "fence", "timeout", "expired")

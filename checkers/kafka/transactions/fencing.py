@@ -12,8 +12,8 @@ from fencepost.checkers.kafka.checker import HistorySource
 from fencepost.checkers.kafka.transactions.base import FENCING, TransactionChecker
 from fencepost.checkers.state.transactions import Call, Transaction
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import OK, Event
+from fencepost.histories.text.durations import seconds
 
 
 class ReplacedProducers(TransactionChecker):

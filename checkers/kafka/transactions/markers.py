@@ -53,11 +53,11 @@ from fencepost.checkers.state.transaction_logs import (
 )
 from fencepost.checkers.state.transactions import Transaction
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import COMPLETIONS, FAIL, OK
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.header import Header
 from fencepost.histories.partition_names import topic_of
+from fencepost.histories.text.durations import seconds
 
 DECISION = Rule(
     "DecisionIsFinal",

@@ -26,9 +26,9 @@ from fencepost.checkers.policy.causes import NOT_YET_DUE
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.transaction_logs import COMMIT, Appended
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.header import Header
+from fencepost.histories.text.durations import seconds
 
 STABLE = Rule(
     "StableOffsetFetch",

@@ -37,12 +37,12 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.survivors import Survivors, first_expected
 from fencepost.checkers.state.transactions import FinalReadCommitted, Transaction
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.group_partitions import TRANSACTIONS_TOPIC
 from fencepost.histories.header import Header, TimingName
 from fencepost.histories.partition_names import key_of, topic_of
-from fencepost.histories.plurals import count
+from fencepost.histories.text.durations import seconds
+from fencepost.histories.text.plurals import count
 
 #: Errors that the application or its group caused, not the transaction's coordinator or partitions.
 OWN_ERRORS = frozenset(

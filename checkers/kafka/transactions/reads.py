@@ -37,11 +37,11 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.survivors import Survivors
 from fencepost.checkers.state.transactions import FinalReadCommitted, Read, Transaction
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAIL, OK, Event
 from fencepost.histories.group_partitions import TRANSACTIONS_TOPIC
 from fencepost.histories.header import Header
-from fencepost.histories.plurals import count
+from fencepost.histories.text.durations import seconds
+from fencepost.histories.text.plurals import count
 
 ABORTED = Rule(
     "NoAbortedRead",

@@ -30,9 +30,9 @@ from fencepost.checkers.state.event_index import NOW
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.transaction_logs import ABORT, COMMIT, COMPLETED, DEAD, EMPTY, ONGOING, PREPARED, State
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, group_partition
 from fencepost.histories.header import Header
+from fencepost.histories.text.durations import seconds
 
 FOLLOWS = Rule(
     "TxnStateFollowsRequests",

@@ -39,9 +39,9 @@ from fencepost.checkers.state.survivors import Survivors
 from fencepost.checkers.state.transaction_logs import COMPLETED, ONGOING, OPEN, PREPARED, Appended, State
 from fencepost.checkers.state.transactions import Transaction
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import COMPLETIONS, OK, Event
 from fencepost.histories.header import Header
+from fencepost.histories.text.durations import seconds
 
 SPURIOUS = Rule(
     "NoSpuriousFatalError",

@@ -26,9 +26,9 @@ from fencepost.checkers.state.transaction_logs import ABORT, COMMIT, COMPLETED, 
 from fencepost.checkers.state.transaction_losses import FindingBasis
 from fencepost.checkers.state.transactions import Transaction
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.fault_traits import Trait, has_trait
+from fencepost.histories.text.durations import seconds
 
 _FLAW = "KAFKA-17754, a known flaw of transaction protocol version 1"
 _REMEDY = "Version 2 (KIP-890) fixes it; that needs brokers and clients of Kafka 4.0 or later"

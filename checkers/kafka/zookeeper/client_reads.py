@@ -19,9 +19,9 @@ from fencepost.checkers.core.rule import ENSEMBLE, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, HistorySource
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAIL, INVOKE, OK
 from fencepost.histories.header import Header
+from fencepost.histories.text.durations import seconds
 
 SESSION_ORDER = Rule(
     "SessionOrder", "After a session has seen a zxid, it reads no older state of any znode.", "guide", modes=(ENSEMBLE,)

@@ -14,9 +14,9 @@ from fencepost.checkers.kafka.run.gaps import is_recovery_checked
 from fencepost.checkers.policy.causes import NOT_OBSERVED
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import OK, Event
 from fencepost.histories.header import Header
+from fencepost.histories.text.durations import seconds
 
 SERVES = Rule(
     "ServesAfterHeal", "After the faults, ZooKeeper acknowledges an update of every client.", "guide", modes=(ENSEMBLE,)

@@ -18,9 +18,9 @@ from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.policy.causes import DELETED_TOPIC
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.header import Header
 from fencepost.histories.partition_names import key_of
+from fencepost.histories.text.durations import seconds
 
 REMOVES_DEAD = Rule(
     "FailoverRemovesDeadBrokers",

@@ -25,9 +25,9 @@ from fencepost.checkers.policy import causes
 from fencepost.checkers.policy.causes import NO_CAUSE, Cause, majority_can_forget
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
+from fencepost.histories.text.durations import seconds
 
 ONE_LEADER = Rule(
     "ZkOneLeaderPerEpoch", "At most one ZooKeeper server leads an epoch.", "Zab", modes=WITH_ZOOKEEPER, assumes=()

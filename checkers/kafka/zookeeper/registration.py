@@ -17,9 +17,9 @@ from fencepost.checkers.core.rule import INTACT_CLOCKS, WITH_ZOOKEEPER, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
+from fencepost.histories.text.durations import seconds
 
 OWNED_BY_SESSION = Rule(
     "RegisteredImpliesOwnedByLiveSession",

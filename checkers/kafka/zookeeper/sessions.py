@@ -22,8 +22,8 @@ from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.kafka.deadlines import has_known_timing
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.header import Header
+from fencepost.histories.text.durations import seconds
 
 SINGLE_IMAGE = Rule(
     "ZkSingleSystemImage",

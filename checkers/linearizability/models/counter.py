@@ -28,8 +28,8 @@ from fencepost.checkers.linearizability.models.reading import Reader, done, exch
 from fencepost.checkers.linearizability.operation import Operation
 from fencepost.histories.errors import LineError
 from fencepost.histories.interpretation.negative_answers import NegativeAnswers
-from fencepost.histories.notation import literal
 from fencepost.histories.pairing import FAIL, OK, Call
+from fencepost.histories.text.notation import literal
 
 
 @dataclass(frozen=True, slots=True)

@@ -19,8 +19,8 @@ from fencepost.checkers.linearizability.operation import Inconsistent, Operation
 from fencepost.histories.errors import LineError
 from fencepost.histories.foreign.names import ResultMeaning
 from fencepost.histories.interpretation.negative_answers import NegativeAnswers
-from fencepost.histories.notation import literal
 from fencepost.histories.pairing import FAIL, OK, Call
+from fencepost.histories.text.notation import literal
 
 
 @dataclass(frozen=True, slots=True)

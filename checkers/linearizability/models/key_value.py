@@ -29,8 +29,8 @@ from fencepost.histories.errors import LineError
 from fencepost.histories.foreign.names import ResultMeaning
 from fencepost.histories.interpretation.keys import split_keys
 from fencepost.histories.interpretation.negative_answers import NegativeAnswers
-from fencepost.histories.notation import literal
 from fencepost.histories.pairing import FAIL, Call
+from fencepost.histories.text.notation import literal
 
 #: A call that has returned gets one of these functions if its answer is checked.
 _WITH_PREVIOUS = ("get-and-put", "get-and-append", "get-and-delete")

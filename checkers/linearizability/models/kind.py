@@ -9,7 +9,7 @@ from typing import Any, Protocol
 
 from fencepost.checkers.linearizability.models.reading import Reader
 from fencepost.checkers.linearizability.operation import Model
-from fencepost.histories.notation import literal
+from fencepost.histories.text.notation import literal
 
 
 class Make(Protocol):

@@ -20,8 +20,8 @@ from fencepost.checkers.linearizability.models.kind import ModelKind, whole_numb
 from fencepost.checkers.linearizability.models.reading import Reader, exchange, operation_of, query
 from fencepost.checkers.linearizability.operation import Inconsistent, Operation
 from fencepost.histories.errors import LineError
-from fencepost.histories.notation import literal
 from fencepost.histories.pairing import FAIL, OK, Call
+from fencepost.histories.text.notation import literal
 
 
 @dataclass(frozen=True, slots=True)

@@ -15,9 +15,9 @@ from typing import Any
 from fencepost.checkers.linearizability.models.reading import hashable
 from fencepost.histories.foreign.context import ReadContext
 from fencepost.histories.foreign.outcomes import is_success
-from fencepost.histories.notation import literal
 from fencepost.histories.pairing import FAIL, INFO, OK, Call
-from fencepost.histories.suggestions import ignoring
+from fencepost.histories.text.notation import literal
+from fencepost.histories.text.suggestions import ignoring
 
 #: The field that names the owner beyond doubt.
 OWNER = "owner"

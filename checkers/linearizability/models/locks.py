@@ -26,8 +26,8 @@ from fencepost.checkers.linearizability.models.lock_values import (
 )
 from fencepost.checkers.linearizability.models.reading import Reader, operation_of
 from fencepost.checkers.linearizability.operation import Inconsistent, Operation
-from fencepost.histories.notation import literal
 from fencepost.histories.pairing import FAIL, Call
+from fencepost.histories.text.notation import literal
 
 
 @dataclass(frozen=True, slots=True)

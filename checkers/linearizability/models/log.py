@@ -20,8 +20,8 @@ from fencepost.checkers.linearizability.near_linear import offsets
 from fencepost.checkers.linearizability.operation import Inconsistent, Operation, PartOutcome
 from fencepost.histories.errors import LineError
 from fencepost.histories.interpretation.negative_answers import NegativeAnswers
-from fencepost.histories.notation import literal
 from fencepost.histories.pairing import FAIL, OK, Call
+from fencepost.histories.text.notation import literal
 
 
 @dataclass(frozen=True, slots=True)

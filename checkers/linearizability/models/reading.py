@@ -26,10 +26,10 @@ from fencepost.histories.interpretation.completions import REPEATING, is_plain_c
 from fencepost.histories.interpretation.negative_answers import NegativeAnswers
 from fencepost.histories.interpretation.pipeline import interpret_calls
 from fencepost.histories.interpretation.samples import Sample
-from fencepost.histories.notation import literal
 from fencepost.histories.pairing import FAIL, INFO, OK, Call
-from fencepost.histories.suggestions import function_advice, ignoring
 from fencepost.histories.tables import CallTable
+from fencepost.histories.text.notation import literal
+from fencepost.histories.text.suggestions import function_advice, ignoring
 
 
 @dataclass(frozen=True, slots=True)

@@ -41,8 +41,8 @@ from fencepost.checkers.linearizability.operation import Operation, PartOutcome
 from fencepost.histories.foreign.error_names import Meaning
 from fencepost.histories.foreign.names import ResultMeaning
 from fencepost.histories.interpretation.negative_answers import NegativeAnswers, error_meaning
-from fencepost.histories.notation import literal
 from fencepost.histories.pairing import FAIL, Call
+from fencepost.histories.text.notation import literal
 
 
 @dataclass(frozen=True, slots=True)

@@ -17,8 +17,8 @@ from fencepost.checkers.linearizability.models.kind import ModelKind, no_initial
 from fencepost.checkers.linearizability.models.reading import Reader, operation_of
 from fencepost.checkers.linearizability.operation import Inconsistent, Operation
 from fencepost.histories.errors import LineError
-from fencepost.histories.notation import literal
 from fencepost.histories.pairing import FAIL, OK, Call
+from fencepost.histories.text.notation import literal
 
 NAME = "s2-stream"
 _MASK = 2**64 - 1

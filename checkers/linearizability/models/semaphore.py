@@ -15,8 +15,8 @@ from fencepost.checkers.linearizability.models.kind import ModelKind, whole_numb
 from fencepost.checkers.linearizability.models.reading import Reader, done, operation_of
 from fencepost.checkers.linearizability.operation import Inconsistent, Operation
 from fencepost.histories.errors import LineError
-from fencepost.histories.notation import literal
 from fencepost.histories.pairing import FAIL, Call
+from fencepost.histories.text.notation import literal
 
 
 @dataclass(frozen=True, slots=True)

@@ -20,7 +20,7 @@ from fencepost.checkers.linearizability.models.nondeterministic import Nondeterm
 from fencepost.checkers.linearizability.models.reading import Reader, command, hashable, query
 from fencepost.checkers.linearizability.operation import Inconsistent, Operation, PartOutcome
 from fencepost.histories.interpretation.negative_answers import NegativeAnswers
-from fencepost.histories.notation import literal
+from fencepost.histories.text.notation import literal
 
 
 @dataclass(frozen=True, slots=True)

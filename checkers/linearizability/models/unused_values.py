@@ -11,9 +11,9 @@ from fencepost.checkers.linearizability.operation import Operation
 from fencepost.histories.errors import HistoryError
 from fencepost.histories.foreign.context import ReadContext
 from fencepost.histories.foreign.outcomes import is_success
-from fencepost.histories.notation import literal
 from fencepost.histories.pairing import OK, Call
-from fencepost.histories.suggestions import ignoring
+from fencepost.histories.text.notation import literal
+from fencepost.histories.text.suggestions import ignoring
 
 #: Converts a call of one function to an operation, or to None if the call proves nothing.
 Conversion = Callable[[Call], Operation | None]

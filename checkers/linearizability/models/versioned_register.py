@@ -31,8 +31,8 @@ from fencepost.checkers.linearizability.operation import Inconsistent, Operation
 from fencepost.histories.errors import LineError
 from fencepost.histories.foreign.error_names import Meaning
 from fencepost.histories.interpretation.negative_answers import error_meaning
-from fencepost.histories.notation import literal
 from fencepost.histories.pairing import FAIL, INFO, OK, Call
+from fencepost.histories.text.notation import literal
 
 #: ZooKeeper's expected version that matches every version.
 ANY_VERSION = -1

@@ -18,8 +18,8 @@ from fencepost.checkers.linearizability.models.kind import ModelKind, no_initial
 from fencepost.checkers.linearizability.models.reading import Reader, operation_of, refused_as
 from fencepost.checkers.linearizability.operation import Inconsistent, Operation
 from fencepost.histories.interpretation.negative_answers import NegativeAnswers
-from fencepost.histories.notation import literal
 from fencepost.histories.pairing import FAIL, OK, Call
+from fencepost.histories.text.notation import literal
 
 NODE_EXISTS, NO_NODE, BAD_VERSION = "NodeExists", "NoNode", "BadVersion"
 REFUSALS = (NODE_EXISTS, NO_NODE, BAD_VERSION)

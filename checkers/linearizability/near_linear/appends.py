@@ -38,7 +38,7 @@ from fencepost.checkers.linearizability.near_linear.blocks import (
 )
 from fencepost.checkers.linearizability.near_linear.ladder import Ladder
 from fencepost.checkers.linearizability.operation import Operation, PartOutcome
-from fencepost.histories.notation import literal
+from fencepost.histories.text.notation import literal
 
 NAME = "appends"
 

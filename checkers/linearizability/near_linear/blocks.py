@@ -17,7 +17,7 @@ from typing import Any
 
 from fencepost.checkers.core.budget import Spend, paced
 from fencepost.checkers.linearizability.operation import Operation, PartOutcome, out_of_order
-from fencepost.histories.notation import literal
+from fencepost.histories.text.notation import literal
 
 
 @dataclass(slots=True)

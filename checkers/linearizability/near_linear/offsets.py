@@ -21,7 +21,7 @@ from typing import Any
 from fencepost.checkers.core.budget import Spend, paced
 from fencepost.checkers.linearizability.near_linear.ladder import Contradiction, Ladder, UnplacedWrite, fill
 from fencepost.checkers.linearizability.operation import Operation, PartOutcome
-from fencepost.histories.notation import literal
+from fencepost.histories.text.notation import literal
 
 NAME = "offsets"
 

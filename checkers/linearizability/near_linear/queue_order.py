@@ -18,7 +18,7 @@ from typing import Any, NamedTuple
 
 from fencepost.checkers.core.budget import Spend, paced
 from fencepost.checkers.linearizability.operation import Operation, PartOutcome
-from fencepost.histories.notation import literal
+from fencepost.histories.text.notation import literal
 
 NAME = "queue order"
 

@@ -27,7 +27,7 @@ from fencepost.checkers.linearizability.near_linear.ladder import (
     fill,
 )
 from fencepost.checkers.linearizability.operation import Operation, PartOutcome
-from fencepost.histories.notation import literal
+from fencepost.histories.text.notation import literal
 
 NAME = "versions"
 

@@ -24,8 +24,8 @@ from fencepost.harness.advice.results.table import RowResult
 from fencepost.harness.advice.wording.fact_words import assumed_line
 from fencepost.harness.advice.wording.words import GATE_WORDS, downtime_words, pause_words
 from fencepost.harness.runtime.text.words import joined
-from fencepost.histories.escaping import printable
-from fencepost.histories.plurals import count
+from fencepost.histories.text.escaping import printable
+from fencepost.histories.text.plurals import count
 
 MOST_LINES, WIDTH = 30, 80
 _MOST_IN_PARAGRAPH, _MOST_IN_CHANGE = 4, 6

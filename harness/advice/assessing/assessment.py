@@ -38,7 +38,7 @@ from fencepost.harness.runtime.workers import Workers
 from fencepost.harness.search.shrinking import shrink_spec
 from fencepost.harness.search.shrinking.shrinker import Shrinker, Shrunk
 from fencepost.histories.errors import InputError
-from fencepost.histories.suggestions import did_you_mean
+from fencepost.histories.text.suggestions import did_you_mean
 
 #: The maximum number of losses that are rerun with all checkers, to find one that can be shrunk.
 _REPEATED = 4

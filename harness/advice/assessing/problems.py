@@ -25,7 +25,7 @@ from fencepost.harness.advice.results.table import RowResult, Table
 from fencepost.harness.advice.retention.forecast import RetentionForecast
 from fencepost.harness.runtime.text.words import joined
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
-from fencepost.histories.plurals import count
+from fencepost.histories.text.plurals import count
 from fencepost.histories.tiered_storage import REMOTE_METADATA_TOPIC, TIERED_BROKERS, TIERED_TOPIC
 from fencepost.model.configuration.cluster.precedence import (
     MIN_ISR,

@@ -40,7 +40,7 @@ from fencepost.harness.advice.cluster_files.docker.ensemble import file_facts, s
 from fencepost.harness.advice.cluster_files.reading.addresses import addressed_sites
 from fencepost.harness.advice.cluster_files.syntax.positions import position_of
 from fencepost.harness.simulation.spec import RunSpec
-from fencepost.histories.plurals import count
+from fencepost.histories.text.plurals import count
 from fencepost.model.configuration.cluster.precedence import REPLICATION
 from fencepost.model.configuration.properties_file import Property
 

@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 from fencepost.harness.advice.compare.benchmark import MODES
 from fencepost.harness.advice.compare.comparison import Comparison
-from fencepost.histories.durations import measured_duration
+from fencepost.histories.text.durations import measured_duration
 
 #: Results are extrapolated to at most this multiple of the largest measured number of partitions.
 MAX_EXTRAPOLATION = 20

@@ -1,6 +1,6 @@
 """Sizes and times in the largest unit that fits."""
 
-from fencepost.histories.plurals import count
+from fencepost.histories.text.plurals import count
 
 DAY_MS = 86_400_000
 _TIMES_MS = ((DAY_MS, "day"), (3_600_000, "hour"), (60_000, "minute"), (1000, "second"))

@@ -13,7 +13,7 @@ from fencepost.harness.advice.results.rows import EXPIRED_RECORDS, EXPIRY
 from fencepost.harness.advice.retention.policies import names_of
 from fencepost.harness.advice.retention.units import time_words
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
-from fencepost.histories.plurals import count
+from fencepost.histories.text.plurals import count
 
 _TOMBSTONES = "delete.retention.ms"
 _RESETS = {

@@ -9,8 +9,8 @@ from typing import Any, NamedTuple
 
 from fencepost.harness.advice.assessing.migration import CrashEffect, MigrationAdvice
 from fencepost.harness.advice.compare.migration import STEPS
-from fencepost.histories.durations import measured_duration
-from fencepost.histories.plurals import count
+from fencepost.histories.text.durations import measured_duration
+from fencepost.histories.text.plurals import count
 
 
 class StepWords(NamedTuple):

@@ -27,7 +27,7 @@ from fencepost.harness.advice.wording.fact_words import WORDING, assumed_line, f
 from fencepost.harness.runtime.text.words import joined
 from fencepost.harness.simulation.spec import config_of
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
-from fencepost.histories.plurals import count
+from fencepost.histories.text.plurals import count
 from fencepost.model.bugs.released import missing_fixes
 from fencepost.model.configuration.cluster.precedence import ELR, ELR_BY_DEFAULT, MIN_ISR, Holder, Situation, rules_for
 from fencepost.model.configuration.known import TOPIC_PROPERTIES

@@ -25,9 +25,9 @@ from fencepost.harness.application.client.protocol import Report, Translator
 from fencepost.harness.application.deployment.course import Course, running_facts
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.harness.wire.recording import Kind
-from fencepost.histories.durations import rough_duration
 from fencepost.histories.event import FAULT
 from fencepost.histories.header import Header
+from fencepost.histories.text.durations import rough_duration
 from fencepost.histories.vocabulary import DriverExit, DriverNonsense, Injected
 from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.core.faults import Fault

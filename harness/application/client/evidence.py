@@ -29,11 +29,11 @@ from fencepost.harness.results.analysis.causes import Step
 from fencepost.harness.results.analysis.history_index import HistoryIndex
 from fencepost.harness.results.analysis.sentences import event_sentence
 from fencepost.harness.results.runs.run import step_fields
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAULT, INVOKE, OK, Event
 from fencepost.histories.header import Header
 from fencepost.histories.partition_names import topic_of
-from fencepost.histories.plurals import count
+from fencepost.histories.text.durations import seconds
+from fencepost.histories.text.plurals import count
 from fencepost.histories.vocabulary import (
     AppAssignment,
     AppCommit,

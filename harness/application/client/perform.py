@@ -41,7 +41,7 @@ from fencepost.harness.runtime.gc_tuning import infrequent_gc
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.wire.error_cases import ErrorClass, cases_by_title
 from fencepost.harness.wire.generated_faults import kafka_errors
-from fencepost.histories.durations import duration
+from fencepost.histories.text.durations import duration
 from fencepost.nemesis.core.faults import Fault
 from fencepost.nemesis.kinds.protocol import Fail
 

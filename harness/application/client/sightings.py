@@ -10,7 +10,7 @@ from fencepost.harness.application.client.waste import Waste
 from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.results.terminal.layout import Rank
 from fencepost.harness.results.terminal.screen import Screen
-from fencepost.histories.plurals import count
+from fencepost.histories.text.plurals import count
 from fencepost.histories.vocabulary import DriverError
 
 

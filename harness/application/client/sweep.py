@@ -28,7 +28,7 @@ from fencepost.harness.search import subject as subjects
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign
 from fencepost.harness.search.subject import Round, StorePolicy, SystemInfo
-from fencepost.histories.plurals import count
+from fencepost.histories.text.plurals import count
 
 #: The sweep gets this part of a time limit, and random runs the rest.
 _SHARE = 0.75

@@ -15,7 +15,7 @@ from fencepost.checkers.kafka.client_library.rules import GUARANTEES
 from fencepost.harness.results.runs.run import RunResult
 from fencepost.harness.results.terminal.layout import Rank
 from fencepost.harness.results.terminal.screen import Screen
-from fencepost.histories.plurals import count
+from fencepost.histories.text.plurals import count
 
 HELD, VIOLATED, NOT_CHECKED, NOT_APPLICABLE = "held", "violated", "not-checked", "not-applicable"
 _STYLES = {HELD: "green", VIOLATED: "bold red", NOT_CHECKED: "yellow", NOT_APPLICABLE: "dim"}

@@ -27,7 +27,7 @@ from fencepost.harness.runtime.clock import Clock
 from fencepost.harness.wire.payloads.ids import id_in
 from fencepost.harness.wire.payloads.json_text import from_json
 from fencepost.harness.wire.payloads.schemas import PayloadError
-from fencepost.histories.plurals import count
+from fencepost.histories.text.plurals import count
 
 #: So many requests are under way at once.
 MOST_OPEN = 32

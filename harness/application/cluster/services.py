@@ -34,9 +34,9 @@ from fencepost.harness.application.processes.instances import Supervisor
 from fencepost.harness.application.results.wrong_address import wrong_address
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.wire.server import WireServer
-from fencepost.histories import flags
-from fencepost.histories.durations import duration, seconds
 from fencepost.histories.errors import InputError
+from fencepost.histories.text import flags
+from fencepost.histories.text.durations import duration, seconds
 
 #: The limit for one call of a service's `ready`.
 _READY_S = 10

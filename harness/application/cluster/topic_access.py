@@ -22,7 +22,7 @@ from fencepost.harness.wire.spec import Topic
 from fencepost.histories.errors import InputError
 from fencepost.histories.group_partitions import INTERNAL_TOPICS
 from fencepost.histories.partition_names import topic_of
-from fencepost.histories.suggestions import nearest
+from fencepost.histories.text.suggestions import nearest
 from fencepost.histories.vocabulary import OWN_CLIENT_ID
 from fencepost.model.protocol.records import RecordBatch
 from fencepost.nemesis.core.targets import is_topic

@@ -22,8 +22,8 @@ from fencepost.harness.application.cluster.waiting import State, Wait, awaited
 from fencepost.harness.application.deployment.course import Course
 from fencepost.harness.application.processes.cluster_server import ClusterServer
 from fencepost.harness.wire.execution import WireExecution
-from fencepost.histories.durations import duration, rough_duration
-from fencepost.histories.plurals import count
+from fencepost.histories.text.durations import duration, rough_duration
+from fencepost.histories.text.plurals import count
 
 #: The time between two looks at the application's progress.
 WATCH_S = 0.25

@@ -27,9 +27,9 @@ from fencepost.harness.application.processes.command import PORT, Command, place
 from fencepost.harness.application.processes.output_tail import hiding
 from fencepost.harness.runtime.shell import Finished
 from fencepost.harness.wire.server import WireServer
-from fencepost.histories import flags
 from fencepost.histories.errors import InputError
-from fencepost.histories.suggestions import did_you_mean
+from fencepost.histories.text import flags
+from fencepost.histories.text.suggestions import did_you_mean
 from fencepost.histories.vocabulary import TOKEN_ENDPOINT, DependencyCall, DependencyConnect
 
 

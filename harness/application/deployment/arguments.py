@@ -24,11 +24,11 @@ from fencepost.harness.wire.contents import ContentSpec
 from fencepost.harness.wire.payloads.coding import normalized
 from fencepost.harness.wire.payloads.ids import read_place
 from fencepost.harness.wire.spec import WIRE_PROPERTIES, Topic, WireSpec, wire_spec
-from fencepost.histories import flags
-from fencepost.histories.durations import read_duration
 from fencepost.histories.errors import InputError
 from fencepost.histories.fault_traits import Trait, has_trait
-from fencepost.histories.plurals import count
+from fencepost.histories.text import flags
+from fencepost.histories.text.durations import read_duration
+from fencepost.histories.text.plurals import count
 from fencepost.model.bugs.catalogue import composer_with
 from fencepost.model.configuration.checked import GivenProperties, classify_file
 from fencepost.model.configuration.known import RELEASES

@@ -33,9 +33,9 @@ from fencepost.harness.application.effects.places import Demand, Demands, Kind, 
 from fencepost.harness.application.processes.command import GRACE_US, Command, Controls, Environment, SettingsFile
 from fencepost.harness.runtime.shell import ShellCommand
 from fencepost.harness.wire.server import LOOPBACK
-from fencepost.histories import flags
 from fencepost.histories.errors import InputError
-from fencepost.histories.suggestions import did_you_mean
+from fencepost.histories.text import flags
+from fencepost.histories.text.suggestions import did_you_mean
 
 
 def describe(arguments: Mapping[str, Any], file: ConfigFile | None = None, typed: Collection[str] = ()) -> Deployment:

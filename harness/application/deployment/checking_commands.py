@@ -16,8 +16,8 @@ from fencepost.harness.application.deployment.course import Course, Verification
 from fencepost.harness.application.processes.command import placeholders_in
 from fencepost.harness.application.processes.output_tail import last_lines
 from fencepost.harness.runtime.shell import TAIL_BYTES, Finished, ShellCommand
-from fencepost.histories import flags
-from fencepost.histories.plurals import count
+from fencepost.histories.text import flags
+from fencepost.histories.text.plurals import count
 
 _MOST_ID_BYTES = 256 << 20
 #: A shell reports signal N as 128 + N.

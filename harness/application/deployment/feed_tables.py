@@ -30,8 +30,8 @@ from fencepost.harness.application.deployment.templates import Template
 from fencepost.harness.application.processes.command import VARIABLE
 from fencepost.harness.application.processes.output_tail import secrets_of
 from fencepost.harness.runtime.shell import ShellCommand
-from fencepost.histories.durations import read_duration
 from fencepost.histories.errors import InputError
+from fencepost.histories.text.durations import read_duration
 
 _METHODS = ("POST", "PUT", "PATCH", "DELETE", "GET")
 _IN_RESPONSE = "response:"

@@ -8,10 +8,10 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
-from fencepost.histories.durations import read_duration
 from fencepost.histories.errors import InputError
-from fencepost.histories.suggestions import did_you_mean
-from fencepost.histories.text import decoded
+from fencepost.histories.text.decoding import decoded
+from fencepost.histories.text.durations import read_duration
+from fencepost.histories.text.suggestions import did_you_mean
 from fencepost.nemesis.core.targets import is_topic
 
 MOST_BYTES = 1 << 20

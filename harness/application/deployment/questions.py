@@ -4,8 +4,8 @@ from collections.abc import Collection
 from typing import Any
 
 from fencepost.histories.errors import InputError
-from fencepost.histories.escaping import printable
-from fencepost.histories.plurals import count
+from fencepost.histories.text.escaping import printable
+from fencepost.histories.text.plurals import count
 
 MARK = "??? "
 #: Watching the services can answer these.

@@ -17,7 +17,7 @@ from fencepost.harness.application.deployment.samples import Sample, Samples
 from fencepost.harness.wire.payloads.json_text import from_json, members, unquoted
 from fencepost.harness.wire.payloads.schemas import PayloadError
 from fencepost.histories.errors import InputError
-from fencepost.histories.plurals import count
+from fencepost.histories.text.plurals import count
 
 MOST_SAMPLES, MOST_BYTES = 100_000, 32 << 20
 #: Each record of a table repeats the names of the columns.

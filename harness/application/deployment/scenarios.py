@@ -21,9 +21,9 @@ from dataclasses import replace
 from itertools import pairwise
 from typing import Any, NamedTuple
 
-from fencepost.histories.durations import read_duration
 from fencepost.histories.event import OK, Event
 from fencepost.histories.fault_traits import Trait, has_trait
+from fencepost.histories.text.durations import read_duration
 from fencepost.histories.vocabulary import OWN_CLIENT_ID, AppFetchOffsets, AppRequest, GroupGeneration, Injected
 from fencepost.model.protocol.errors import NOT_LEADER_OR_FOLLOWER
 from fencepost.nemesis.core.events import APPLICATION, EXITED

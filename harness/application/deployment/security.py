@@ -15,8 +15,8 @@ from fencepost.harness.wire.execution import WireExecution
 from fencepost.harness.wire.gateway import LOGIN_REQUESTS
 from fencepost.harness.wire.security.mechanisms import OAUTHBEARER, PLAIN
 from fencepost.harness.wire.security.tls import Authority
-from fencepost.histories import flags
 from fencepost.histories.errors import InputError
+from fencepost.histories.text import flags
 
 PASSWORD_VARIABLE = "FENCEPOST_PASSWORD"
 

@@ -14,7 +14,7 @@ from fencepost.harness.application.discovery.containers import BUILD_FILES, Cont
 from fencepost.harness.application.discovery.dockerfile import BuildStage
 from fencepost.harness.formats.compose import project as compose
 from fencepost.histories.errors import InputError
-from fencepost.histories.suggestions import did_you_mean
+from fencepost.histories.text.suggestions import did_you_mean
 from fencepost.nemesis.core.targets import is_topic
 
 #: The name of a variable that may hold only a host. The group is what its port's name begins with.

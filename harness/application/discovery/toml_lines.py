@@ -5,7 +5,7 @@ import re
 from collections.abc import Iterator
 
 from fencepost.harness.application.deployment.feeds import Feed
-from fencepost.histories.escaping import printable
+from fencepost.histories.text.escaping import printable
 
 #: For a service that expects a supervisor.
 RESTARTS = 10

@@ -20,7 +20,7 @@ from fencepost.harness.application.effects.accounts import ConsumerAccounts, Run
 from fencepost.harness.application.effects.expected import EACH, Effect, ServiceInput, State, values_in
 from fencepost.harness.application.effects.places import Demand, Kind, kind_of, name_of
 from fencepost.harness.application.effects.traces import Traces
-from fencepost.histories.plurals import count
+from fencepost.histories.text.plurals import count
 
 
 class Comparison(RunView):

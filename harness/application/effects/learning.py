@@ -40,7 +40,7 @@ from fencepost.harness.application.effects.routing import (
     keeps_last_of_each_key,
 )
 from fencepost.harness.application.effects.traces import REQUESTS, Traces
-from fencepost.histories.plurals import count
+from fencepost.histories.text.plurals import count
 
 _SHORT_NUMBER = re.compile(r"-?\d{1,7}(?:\.\d+)?")
 

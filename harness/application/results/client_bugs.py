@@ -20,7 +20,7 @@ from fencepost.harness.wire.broker.census import Tallies, Tally
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.partition_names import topic_of
-from fencepost.histories.suggestions import did_you_mean
+from fencepost.histories.text.suggestions import did_you_mean
 from fencepost.histories.vocabulary import OWN_CLIENT_ID, AppAssignment, AppFetch, AppProduce, AppRequest, AppWait
 from fencepost.model.protocol import errors
 

@@ -12,8 +12,8 @@ from fencepost.harness.application.deployment.course import Confirmation, Durati
 from fencepost.harness.results.terminal.layout import Rank
 from fencepost.harness.results.terminal.screen import Screen
 from fencepost.harness.runtime.text.words import joined
-from fencepost.histories.durations import rough_duration
-from fencepost.histories.plurals import count
+from fencepost.histories.text.durations import rough_duration
+from fencepost.histories.text.plurals import count
 
 
 def add_durations(screen: Screen, runs: Iterable[Mapping[str, Any]]) -> None:

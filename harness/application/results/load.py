@@ -12,7 +12,7 @@ from fencepost.harness.application.deployment.course import Course
 from fencepost.harness.application.processes.instances import Supervisor
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.harness.wire.server import Lag
-from fencepost.histories.durations import rough_duration
+from fencepost.histories.text.durations import rough_duration
 
 #: The simulation may stand still for this long at once, and for this share of the run. Clients' timers go on meanwhile.
 _MAX_STALL_US, _MAX_STALLED_SHARE = 2_000_000, 0.25

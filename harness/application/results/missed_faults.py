@@ -19,7 +19,7 @@ from fencepost.harness.application.results.missed_processes import idle_scenario
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.harness.wire.recording import Kind
 from fencepost.histories.event import Event
-from fencepost.histories.suggestions import nearest
+from fencepost.histories.text.suggestions import nearest
 from fencepost.histories.vocabulary import (
     AppCommit,
     AppRequest,

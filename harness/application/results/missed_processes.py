@@ -18,9 +18,9 @@ from fencepost.harness.application.deployment.course import Course
 from fencepost.harness.application.deployment.scenarios import SCENARIOS
 from fencepost.harness.application.processes.signalled import Miss, is_process_fault
 from fencepost.harness.wire.execution import WireExecution
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE, Event
 from fencepost.histories.fault_traits import Trait, has_trait
+from fencepost.histories.text.durations import seconds
 from fencepost.histories.vocabulary import OWN_CLIENT_ID, AppCommit, AppProduce, Injected
 
 _OWN_PROCESS = (

@@ -18,8 +18,8 @@ from fencepost.harness.application.deployment.course import Course, Outputs
 from fencepost.harness.wire.contents import UNREADABLE, ContentSpec
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.harness.wire.payloads.ids import WHOLE_KEY
-from fencepost.histories import flags
 from fencepost.histories.partition_names import topic_of
+from fencepost.histories.text import flags
 from fencepost.histories.vocabulary import AppProduce
 
 NO_KEY = "(no key)"

@@ -23,8 +23,8 @@ from fencepost.harness.results.terminal.layout import Rank
 from fencepost.harness.results.terminal.screen import Screen
 from fencepost.harness.results.terminal.violations import add_details
 from fencepost.harness.runtime.text.details import Detail, DetailKind
-from fencepost.histories import flags
-from fencepost.histories.plurals import count
+from fencepost.histories.text import flags
+from fencepost.histories.text.plurals import count
 
 #: The fields of `application` that `totals_words` adds up, each with its name for `checked_words`.
 TOTALS = {

@@ -22,7 +22,7 @@ from fencepost.harness.application.deployment.scenarios import (
 )
 from fencepost.harness.application.results.profile import Profile, WorkingGroup
 from fencepost.histories.errors import InputError
-from fencepost.histories.suggestions import did_you_mean
+from fencepost.histories.text.suggestions import did_you_mean
 from fencepost.nemesis.core.events import APPLICATION, CALLING
 
 

@@ -19,7 +19,7 @@ from fencepost.harness.results.terminal.violations import rules
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.runtime.text.plain import say
 from fencepost.harness.runtime.text.words import joined
-from fencepost.histories.durations import rough_duration
+from fencepost.histories.text.durations import rough_duration
 
 #: A longer repeat is announced also among many runs, whose progress would seem to hang.
 _SILENT_US = 120_000_000

@@ -23,8 +23,8 @@ from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.application.running.control import with_control
 from fencepost.harness.application.running.plan import Plan, Run
 from fencepost.harness.runtime.progress_listener import ProgressListener
-from fencepost.histories import flags
-from fencepost.histories.durations import duration
+from fencepost.histories.text import flags
+from fencepost.histories.text.durations import duration
 
 
 def perform(plan: Plan, run: Run, watch: ProgressListener) -> ApplicationResult:

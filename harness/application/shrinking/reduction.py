@@ -35,7 +35,7 @@ from fencepost.harness.search.results import Campaign
 from fencepost.harness.search.shrinking.minimise import minimise
 from fencepost.harness.search.shrinking.reduced import Reduced
 from fencepost.histories.errors import FencepostError, InputError
-from fencepost.histories.plurals import count
+from fencepost.histories.text.plurals import count
 from fencepost.nemesis.core.faults import Fault
 
 REPEATS = 3

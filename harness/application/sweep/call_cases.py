@@ -22,8 +22,8 @@ from fencepost.harness.application.sweep.reach import work_in
 from fencepost.harness.application.sweep.refusal_cases import ends_during
 from fencepost.harness.application.sweep.target import StepFault, SweptService
 from fencepost.harness.wire.error_cases import ErrorClass
-from fencepost.histories.durations import rough_duration
 from fencepost.histories.event import INVOKE, OK
+from fencepost.histories.text.durations import rough_duration
 from fencepost.histories.vocabulary import AppFetch, AppProduce, DependencyCall
 from fencepost.nemesis.core.events import CALLED, CALLING
 from fencepost.nemesis.core.faults import Fault

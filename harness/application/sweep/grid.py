@@ -19,7 +19,7 @@ from fencepost.harness.application.sweep.cases import Area, Row, SweepCase
 from fencepost.harness.application.sweep.cells import Cell, State
 from fencepost.harness.application.sweep.steps import ServiceStep
 from fencepost.harness.search.outcome import SeedOutcome
-from fencepost.histories.plurals import count
+from fencepost.histories.text.plurals import count
 
 #: At most this share of the cases may be accepted or not reached.
 _MOST_SET_ASIDE = 1 / 3

@@ -17,7 +17,7 @@ from fencepost.harness.application.sweep.cases import Area, Likelihood, Proof, R
 from fencepost.harness.application.sweep.target import BEYOND_US, SweptService
 from fencepost.harness.wire.codec.batches import ClientRecord
 from fencepost.histories.errors import InputError
-from fencepost.histories.suggestions import did_you_mean
+from fencepost.histories.text.suggestions import did_you_mean
 from fencepost.nemesis.core.faults import Fault
 
 #: The names of the inputs that the user has ruled out, each with its topic.

@@ -10,7 +10,7 @@ from fencepost.harness.application.running.plan import Run
 from fencepost.harness.application.sweep import scripts
 from fencepost.harness.application.sweep.cases import Area, Likelihood, Proof, Row, SweepCase, in_manual
 from fencepost.harness.application.sweep.target import SweptService
-from fencepost.histories.durations import rough_duration
+from fencepost.histories.text.durations import rough_duration
 from fencepost.histories.vocabulary import TOKEN_ENDPOINT, AppLogin, DependencyCall
 from fencepost.nemesis.core.events import APPLICATION, CALLING
 from fencepost.nemesis.core.faults import Fault, Trigger

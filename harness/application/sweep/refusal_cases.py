@@ -7,7 +7,7 @@ from fencepost.harness.application.sweep import scripts
 from fencepost.harness.application.sweep.cases import Area, Likelihood, Row, SweepCase, in_manual
 from fencepost.harness.application.sweep.requests import Request
 from fencepost.harness.application.sweep.target import BEYOND_US, KILL, StepFault, SweptService
-from fencepost.histories.durations import rough_duration
+from fencepost.histories.text.durations import rough_duration
 from fencepost.nemesis.core.events import FAULT_BEGAN, SENDING
 from fencepost.nemesis.core.faults import Fault, Trigger, triggered
 from fencepost.nemesis.kinds.protocol import Fail

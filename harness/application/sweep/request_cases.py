@@ -18,8 +18,8 @@ from fencepost.harness.application.sweep.cases import Area, Likelihood, Phase, R
 from fencepost.harness.application.sweep.requests import Request
 from fencepost.harness.application.sweep.target import BEYOND_US, StepFault, SweptService
 from fencepost.harness.wire.error_cases import ErrorCase, ErrorClass
-from fencepost.histories.durations import rough_duration
 from fencepost.histories.partition_names import topic_of
+from fencepost.histories.text.durations import rough_duration
 from fencepost.histories.vocabulary import AppProduce
 from fencepost.nemesis.core.events import ANSWERED, APPLICATION, SENDING
 from fencepost.nemesis.core.faults import Fault

@@ -22,7 +22,7 @@ from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign
 from fencepost.harness.search.subject import AnnouncedFailure, Round, SystemInfo
 from fencepost.histories.errors import InputError
-from fencepost.histories.suggestions import did_you_mean
+from fencepost.histories.text.suggestions import did_you_mean
 
 
 @dataclass(kw_only=True)

@@ -23,8 +23,8 @@ from fencepost.harness.application.sweep import scripts
 from fencepost.harness.application.sweep.cases import SLOW_COLUMNS, Area, Likelihood
 from fencepost.harness.application.sweep.reach import work_in
 from fencepost.harness.wire.error_cases import ErrorClass
-from fencepost.histories.durations import rough_duration
 from fencepost.histories.event import INVOKE
+from fencepost.histories.text.durations import rough_duration
 from fencepost.histories.vocabulary import AppCommit, AppInitProducer, AppJoin
 from fencepost.nemesis.core.events import APPLICATION, EXITED
 from fencepost.nemesis.core.faults import Fault, Trigger, triggered

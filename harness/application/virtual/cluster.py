@@ -26,9 +26,9 @@ from fencepost.harness.application.virtual.supervisor import Launcher, Observed,
 from fencepost.harness.results.runs.output_lines import write_lines
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.wire.spec import WireSpec
-from fencepost.histories import flags
 from fencepost.histories.errors import InputError
 from fencepost.histories.store import OUTPUT
+from fencepost.histories.text import flags
 
 #: The key of the history's hashes, unless the records are secret. With a random one, digests would differ.
 KNOWN_SALT = "virtual time"

@@ -20,10 +20,10 @@ from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.results.runs.output_lines import MOST_LINES, OutputLine, read_lines
 from fencepost.harness.results.runs.replay import first_difference, stored_results
 from fencepost.harness.wire.recording import Input, Kind, read_recording
-from fencepost.histories.durations import duration, seconds
 from fencepost.histories.event import Event
 from fencepost.histories.history import read_history
 from fencepost.histories.store import HISTORY, RECORDING, run_file
+from fencepost.histories.text.durations import duration, seconds
 
 T = TypeVar("T")
 

@@ -29,9 +29,9 @@ from fencepost.harness.application.virtual.sources import Sources, read_sources
 from fencepost.harness.application.virtual.stored_command import StoredCommand, may_store, write_command
 from fencepost.harness.application.virtual.supervisor import Launcher, Observed
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
-from fencepost.histories import flags
 from fencepost.histories.errors import InputError
 from fencepost.histories.store import COMMAND
+from fencepost.histories.text import flags
 
 #: Long faults cost little, so generated ones may outlast aiokafka's default timeouts.
 _LONGEST_TIMEOUT_US = 90_000_000

@@ -27,7 +27,7 @@ from fencepost.harness.cli.options import (
 )
 from fencepost.harness.cli.values import FLAG, PATH, Choice, IntRange, Name, Text
 from fencepost.histories.errors import EXIT_CODES, EXIT_VALID, InputError
-from fencepost.histories.suggestions import did_you_mean
+from fencepost.histories.text.suggestions import did_you_mean
 
 if TYPE_CHECKING:
     from fencepost.harness.advice.assessing.assessment import AssessmentOptions

@@ -17,7 +17,7 @@ from fencepost.harness.results.runs.cluster_under_test import ClusterUnderTest
 from fencepost.harness.results.terminal import output
 from fencepost.harness.runtime.text.plain import say
 from fencepost.harness.runtime.text.printer import Printer
-from fencepost.histories.plurals import count
+from fencepost.histories.text.plurals import count
 
 
 def example_of(options: ClusterOptions, asked: RunOptions) -> ExampleCluster | None:

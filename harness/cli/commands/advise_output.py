@@ -38,7 +38,7 @@ from fencepost.harness.runtime.text.plain import say
 from fencepost.harness.runtime.text.printer import Printer
 from fencepost.harness.runtime.text.program import runnable
 from fencepost.harness.runtime.text.words import joined
-from fencepost.histories.plurals import count
+from fencepost.histories.text.plurals import count
 from fencepost.model.configuration.checked import (
     AboutDefaultReplicas,
     EphemeralStorage,

@@ -20,7 +20,7 @@ from fencepost.harness.advice.names import some
 from fencepost.harness.cli.commands.advise_output import Answer
 from fencepost.harness.cli.configuration_files import Configuration
 from fencepost.harness.runtime.text.plain import say
-from fencepost.histories.plurals import count
+from fencepost.histories.text.plurals import count
 
 
 def given_input(configuration: Configuration, producer_file: Path | None) -> Given:

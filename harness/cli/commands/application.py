@@ -550,7 +550,7 @@ def _read_arguments(options: ApplicationOptions) -> tuple[list[Schedule], dict[s
 def _schedules(text: str, mode: str | None) -> tuple[list[Schedule], str | None]:
     """Return the schedules of one `--schedule`, and the mode, which a file may fix. Raises InputError."""
     from fencepost.harness.simulation.schedules.schedule_file import examples, given_schedule, mode_for, own_mode
-    from fencepost.histories.suggestions import did_you_mean
+    from fencepost.histories.text.suggestions import did_you_mean
 
     names = list(SCENARIOS) if text == "all" else text.split(",")
     unknown = [name for name in names if name.partition(":")[0] not in SCENARIOS]

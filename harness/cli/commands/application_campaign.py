@@ -38,9 +38,9 @@ from fencepost.harness.runtime.text.plain import say
 from fencepost.harness.search.campaign import available_cpus
 from fencepost.harness.search.results import UNLIMITED, Campaign
 from fencepost.harness.search.shrinking.reduced import Reduced
-from fencepost.histories.durations import clock
 from fencepost.histories.errors import InputError
-from fencepost.histories.plurals import count
+from fencepost.histories.text.durations import clock
+from fencepost.histories.text.plurals import count
 from fencepost.nemesis.core.fields import FaultError
 
 

@@ -42,8 +42,8 @@ from fencepost.harness.results.terminal.layout import Rank
 from fencepost.harness.results.terminal.progress import ProgressDisplay
 from fencepost.harness.results.terminal.screen import Screen
 from fencepost.harness.runtime.text.plain import say
-from fencepost.histories.durations import duration
 from fencepost.histories.errors import EXIT_UNKNOWN, EXIT_VALID, InputError
+from fencepost.histories.text.durations import duration
 from fencepost.model.configuration.releases import FOR_REAL_CLIENTS
 
 #: The options that are only about this command's output.

@@ -35,9 +35,9 @@ from fencepost.harness.runtime.text.fault_words import scheduled_fault_words
 from fencepost.harness.runtime.text.printer import Printer
 from fencepost.harness.search.results import Campaign
 from fencepost.harness.search.shrinking.reduced import Reduced
-from fencepost.histories.durations import clock, rounded_duration
 from fencepost.histories.errors import InputError
-from fencepost.histories.plurals import count
+from fencepost.histories.text.durations import clock, rounded_duration
+from fencepost.histories.text.plurals import count
 from fencepost.nemesis.core.events import APPLICATION, FAULT_BEGAN, FAULT_ENDED
 from fencepost.nemesis.core.faults import Fault
 

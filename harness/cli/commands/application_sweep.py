@@ -41,9 +41,9 @@ from fencepost.harness.results.terminal.layout import Rank
 from fencepost.harness.results.terminal.screen import Screen
 from fencepost.harness.results.terminal.violations import add_details
 from fencepost.harness.search.results import Campaign
-from fencepost.histories.durations import clock
 from fencepost.histories.errors import FencepostError
-from fencepost.histories.plurals import count
+from fencepost.histories.text.durations import clock
+from fencepost.histories.text.plurals import count
 
 #: The rows of the grid that fit on a screen: alone, beside one cause, and beside several.
 _ROWS_ALONE, _ROWS_BESIDE_ONE, _ROWS_BESIDE_SEVERAL = 9, 6, 4

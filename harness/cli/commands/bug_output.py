@@ -18,7 +18,7 @@ from fencepost.harness.runtime.text.words import joined, workers_words
 from fencepost.harness.search.campaign import Progress
 from fencepost.harness.search.hunt import BugSearchResult, medians
 from fencepost.harness.simulation.schedules.bug_reproductions import BugReproduction
-from fencepost.histories.plurals import count
+from fencepost.histories.text.plurals import count
 from fencepost.model.bugs.registry import KnownBug, guards_of
 
 _COLUMNS = ("bug", "mode", "rule", "runs to find", "CPU s")

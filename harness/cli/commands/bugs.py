@@ -123,7 +123,7 @@ def replay_bug(options: BugOptions) -> int:
 
 def _known(bug_id: str) -> "KnownBug":
     """Return the bug with that id, in any letter case. Raises InputError with the nearest ids."""
-    from fencepost.histories.suggestions import did_you_mean
+    from fencepost.histories.text.suggestions import did_you_mean
     from fencepost.model.bugs.catalogue import all_entries
 
     known = all_entries()

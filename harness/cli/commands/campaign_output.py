@@ -41,9 +41,9 @@ from fencepost.harness.search.subject import Round
 from fencepost.harness.search.untested import possible_faults, untested
 from fencepost.harness.simulation.generated_cluster import BROKERS_WORDS
 from fencepost.harness.simulation.spec import SHARE, TIERED, TRANSACTIONS
-from fencepost.histories.durations import clock, duration
-from fencepost.histories.plurals import count
 from fencepost.histories.streamed_json import StreamedArray, StreamedObject
+from fencepost.histories.text.durations import clock, duration
+from fencepost.histories.text.plurals import count
 from fencepost.nemesis.generators.selection import ALL
 
 #: The options to repeat in the command that reruns a seed. Mode, bugs and faults come from the spec.

@@ -9,8 +9,8 @@ from typing import Any
 
 from fencepost.harness.runtime.text.printer import Printer
 from fencepost.harness.runtime.text.results import COLOURS, MAX_SHOWN, print_json
-from fencepost.histories.escaping import printable
-from fencepost.histories.plurals import count
+from fencepost.histories.text.escaping import printable
+from fencepost.histories.text.plurals import count
 
 _MOST_LINES, _MOST_COUNTS = 24, 8
 #: The first finding may be this long, because half of a proof explains nothing.

@@ -147,7 +147,7 @@ def client(options: ClientOptions) -> int:
 def _command(words: Sequence[str], python: str | None) -> tuple[str, ...]:
     """Return the driver's command. Raises InputError."""
     from fencepost.harness.application.client.driver import shipped_driver
-    from fencepost.histories.suggestions import did_you_mean
+    from fencepost.histories.text.suggestions import did_you_mean
 
     name = words[0].lower().replace("_", "-")
     if name in LIBRARIES and words[1:]:

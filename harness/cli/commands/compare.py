@@ -12,7 +12,7 @@ from fencepost.harness.cli.options import (
 )
 from fencepost.harness.cli.values import PATH, Name, Text
 from fencepost.histories.errors import EXIT_VALID, InputError, StoreError
-from fencepost.histories.suggestions import did_you_mean
+from fencepost.histories.text.suggestions import did_you_mean
 
 #: The measurements, in the order in which they are printed (see `fencepost.harness.advice.compare.measurements`).
 WHAT = ("failover", "topic-create", "broker-crash", "controlled-shutdown", "migration")

@@ -18,7 +18,7 @@ from fencepost.harness.advice.compare.published import CLAIMS, growth_us
 from fencepost.harness.advice.compare.tables import MODE_NAMES, TABLES, growth_lines
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.runtime.text.printer import Printer
-from fencepost.histories.durations import clock, measured_duration
+from fencepost.histories.text.durations import clock, measured_duration
 from fencepost.model.bugs.released import missing_fixes
 
 #: The longest bar of a plot in text, in characters.

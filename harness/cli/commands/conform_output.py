@@ -9,7 +9,7 @@ from fencepost.harness.real.conform.comparison import ERRORS, RECOVERIES, ROLES,
 from fencepost.harness.real.conform.real_run import RealRun
 from fencepost.harness.runtime.text.printer import Printer
 from fencepost.harness.runtime.text.words import shape_words
-from fencepost.histories.plurals import count
+from fencepost.histories.text.plurals import count
 
 _HEADS = {ERRORS: "responses", ROLES: "leader sequences", RECOVERIES: "recovery times"}
 

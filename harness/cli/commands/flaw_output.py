@@ -11,7 +11,7 @@ from fencepost.harness.runtime.text.printer import Printer
 from fencepost.harness.runtime.text.words import joined
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign
-from fencepost.histories.plurals import count
+from fencepost.histories.text.plurals import count
 from fencepost.model.bugs.affected import Evidence, shipped_zookeeper
 from fencepost.model.bugs.released import Flaw
 

@@ -31,8 +31,8 @@ from fencepost.harness.results.terminal.junit import JunitCase, remove_junit, wr
 from fencepost.harness.results.terminal.progress import ProgressDisplay
 from fencepost.harness.runtime.text.plain import say
 from fencepost.harness.runtime.text.printer import Printer
-from fencepost.histories.durations import measured_duration
 from fencepost.histories.errors import EXIT_INVALID, EXIT_VALID, InputError
+from fencepost.histories.text.durations import measured_duration
 from fencepost.model.configuration.migration import PROTOCOL_VERSION
 
 MOST_PARTITIONS = 100_000

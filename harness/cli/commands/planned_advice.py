@@ -27,7 +27,7 @@ from fencepost.harness.results.terminal.junit import JunitCase, write_junit
 from fencepost.harness.runtime.text.plain import say
 from fencepost.harness.runtime.text.printer import Printer
 from fencepost.histories.errors import EXIT_CODES, InputError, StoreError
-from fencepost.histories.plurals import count
+from fencepost.histories.text.plurals import count
 from fencepost.model.procedures.steps import Action, Step
 
 

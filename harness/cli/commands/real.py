@@ -28,7 +28,7 @@ from fencepost.harness.cli.options import (
 from fencepost.harness.cli.values import FLAG, PATH, IntRange, Text
 from fencepost.harness.runtime.extras import install_hint
 from fencepost.histories.errors import EXIT_CODES, InputError
-from fencepost.histories.plurals import count
+from fencepost.histories.text.plurals import count
 
 if TYPE_CHECKING:
     from fencepost.harness.real.run.cluster import RealCluster

@@ -25,8 +25,8 @@ from fencepost.harness.results.terminal.layout import Rank
 from fencepost.harness.results.terminal.progress import ProgressDisplay
 from fencepost.harness.results.terminal.screen import Screen
 from fencepost.harness.search.results import Campaign
-from fencepost.histories.durations import clock
 from fencepost.histories.errors import FencepostError
+from fencepost.histories.text.durations import clock
 
 
 def run_and_print(

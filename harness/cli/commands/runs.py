@@ -20,8 +20,8 @@ from fencepost.harness.cli.options import (
 )
 from fencepost.harness.cli.values import FLAG, PATH, IntRange, Name, Text
 from fencepost.harness.runtime.text.plain import say
-from fencepost.histories.durations import read_duration
 from fencepost.histories.errors import EXIT_CODES, EXIT_CRASH, EXIT_VALID, InputError, StoreError
+from fencepost.histories.text.durations import read_duration
 
 if TYPE_CHECKING:
     from fencepost.harness.cli.run_spec import RunOptions

@@ -16,8 +16,8 @@ from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.runtime.text.fault_words import scheduled_fault_words
 from fencepost.harness.runtime.text.words import shape_words
 from fencepost.harness.search.shrinking.shrinker import Shrinker, Shrunk, Size
-from fencepost.histories.durations import clock, duration, rounded_duration
-from fencepost.histories.plurals import count
+from fencepost.histories.text.durations import clock, duration, rounded_duration
+from fencepost.histories.text.plurals import count
 from fencepost.histories.transaction_steps import Pause, Send, TransactionStep, step_to_data
 from fencepost.histories.workload import Op
 from fencepost.nemesis.core.faults import Fault

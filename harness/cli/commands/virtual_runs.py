@@ -35,10 +35,10 @@ from fencepost.harness.results.terminal import output, replay_output
 from fencepost.harness.results.terminal.progress import ProgressDisplay
 from fencepost.harness.results.terminal.screen import Screen
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS
-from fencepost.histories.durations import read_duration, seconds
 from fencepost.histories.errors import EXIT_CODES, EXIT_UNKNOWN, EXIT_VALID, InputError
 from fencepost.histories.history import read_history
 from fencepost.histories.store import HISTORY, run_file
+from fencepost.histories.text.durations import read_duration, seconds
 
 #: The commands that run an application.
 _COMMANDS = ("exec", "client")

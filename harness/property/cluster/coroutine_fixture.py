@@ -49,7 +49,7 @@ from fencepost.harness.property.strategies.applications import application_fault
 from fencepost.harness.property.untraced import untraced
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.histories.errors import InputError
-from fencepost.histories.flags import Interface, spelled_for
+from fencepost.histories.text.flags import Interface, spelled_for
 from fencepost.nemesis.core.faults import Fault
 
 #: The keys under which examples are counted as tested or as set aside.

@@ -22,7 +22,7 @@ from fencepost.harness.application.deployment.given import filled_from
 from fencepost.harness.property.context import context
 from fencepost.harness.property.examples import warn_of
 from fencepost.histories.errors import InputError
-from fencepost.histories.suggestions import nearest
+from fencepost.histories.text.suggestions import nearest
 
 _ARGUMENTS = (*inspect.signature(LiveCluster).parameters, "config")
 

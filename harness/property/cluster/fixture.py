@@ -45,9 +45,9 @@ from fencepost.harness.simulation.as_released import model_of
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.errors import InputError, StoreError
 from fencepost.histories.event import Event
-from fencepost.histories.flags import Interface, spelled_for
-from fencepost.histories.plurals import count
 from fencepost.histories.recorder import event_line
+from fencepost.histories.text.flags import Interface, spelled_for
+from fencepost.histories.text.plurals import count
 from fencepost.model.configuration.shape import Shape
 
 #: The maximum number of faults and of events in an error message, and the maximum length of their lines.

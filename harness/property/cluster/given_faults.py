@@ -20,7 +20,7 @@ from fencepost.harness.simulation.schedules.schedule_file import (
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.harness.simulation.spec_validation import check_spec
 from fencepost.histories.errors import InputError
-from fencepost.histories.flags import Interface, spelled_for
+from fencepost.histories.text.flags import Interface, spelled_for
 from fencepost.nemesis.core.faults import Fault
 
 #: A list of faults, or the object of a schedule file.

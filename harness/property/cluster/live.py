@@ -18,7 +18,7 @@ from fencepost.harness.property.context import OpenedCluster, context
 from fencepost.harness.property.examples import note_run, warn_of
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.histories.errors import InputError
-from fencepost.histories.flags import Interface, spelled_for
+from fencepost.histories.text.flags import Interface, spelled_for
 
 
 class LiveCluster(live_cluster.LiveCluster):

@@ -66,7 +66,7 @@ from fencepost.histories.errors import InputError
 from fencepost.histories.event import COMPLETIONS, Event
 from fencepost.histories.group_partitions import INTERNAL_TOPICS
 from fencepost.histories.partition_names import split_partition, topic_of
-from fencepost.histories.suggestions import did_you_mean
+from fencepost.histories.text.suggestions import did_you_mean
 from fencepost.histories.user_rule import UserRule
 from fencepost.histories.vocabulary import OPERATIONS
 from fencepost.histories.workload import Op

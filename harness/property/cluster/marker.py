@@ -16,9 +16,9 @@ from fencepost.harness.simulation.as_released import as_released
 from fencepost.harness.simulation.spec import MODES, WORKLOADS, RunSpec, config_of
 from fencepost.harness.simulation.spec_checks import check_shape
 from fencepost.harness.simulation.spec_validation import check_spec
-from fencepost.histories.durations import read_duration
 from fencepost.histories.errors import FencepostError, InputError
-from fencepost.histories.suggestions import did_you_mean
+from fencepost.histories.text.durations import read_duration
+from fencepost.histories.text.suggestions import did_you_mean
 from fencepost.histories.user_rule import UserRule
 from fencepost.model.bugs.catalogue import composer_with
 from fencepost.model.configuration.checked import GivenProperties, read_server_properties, read_topic_properties

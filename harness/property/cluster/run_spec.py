@@ -25,8 +25,8 @@ from fencepost.harness.simulation.spec import (
     uses_transactions,
     with_required_quorum,
 )
-from fencepost.histories.durations import duration, read_duration
 from fencepost.histories.errors import InputError
+from fencepost.histories.text.durations import duration, read_duration
 from fencepost.histories.workload import Op
 from fencepost.model.configuration.shape import Shape
 from fencepost.nemesis.core.faults import Fault

@@ -175,7 +175,7 @@ def fencepost_live_cluster(request: pytest.FixtureRequest) -> Iterator["LiveClus
     _require_libraries("live_cluster")
     from fencepost.harness.property.cluster.live import marked_cluster
     from fencepost.harness.property.examples import warn_of
-    from fencepost.histories.flags import Interface, spelled_for
+    from fencepost.histories.text.flags import Interface, spelled_for
 
     options = _arguments(request.node, "live_cluster")
     schedule = options.pop("schedule", None) or []
@@ -191,7 +191,7 @@ def fencepost_live_cluster(request: pytest.FixtureRequest) -> Iterator["LiveClus
 @contextmanager
 def _refusing_live_marker() -> Iterator[None]:
     from fencepost.histories.errors import FencepostError
-    from fencepost.histories.flags import Interface, spelled_for
+    from fencepost.histories.text.flags import Interface, spelled_for
 
     try:
         with spelled_for(Interface.TEST):

@@ -259,8 +259,8 @@ def _judge_examples(examples: dict[Hashable, Examples], notes: list[str], item: 
 
     A subject that is only `Desirable` gets a warning, if no example has tested it. So does each of the notes.
     """
-    from fencepost.histories.escaping import printable
-    from fencepost.histories.plurals import count
+    from fencepost.histories.text.escaping import printable
+    from fencepost.histories.text.plurals import count
 
     desired = [one for subject, one in examples.items() if isinstance(subject, Desirable)]
     short = [one for subject, one in examples.items() if one.series.gaps and not isinstance(subject, Desirable)]

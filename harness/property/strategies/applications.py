@@ -12,8 +12,8 @@ from hypothesis import strategies as st
 
 from fencepost.harness.property.examples import expect
 from fencepost.harness.property.strategies.clusters import GeneratedFaults
-from fencepost.histories.durations import read_duration
 from fencepost.histories.errors import InputError
+from fencepost.histories.text.durations import read_duration
 from fencepost.nemesis.core.events import APPLICATION
 from fencepost.nemesis.core.faults import Fault, Trigger
 

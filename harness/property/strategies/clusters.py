@@ -15,8 +15,8 @@ from fencepost.harness.property.context import context
 from fencepost.harness.property.defaults import DURATION_US, QUORUM, SHAPE, ClusterSettings, GeneratedCluster
 from fencepost.harness.runtime.frameworks.of_hypothesis import after_example
 from fencepost.harness.simulation.spec import MODES, RunSpec
-from fencepost.histories.durations import read_duration
 from fencepost.histories.errors import InputError
+from fencepost.histories.text.durations import read_duration
 from fencepost.nemesis.core.faults import Fault
 
 #: All strategies of one example agree on it.

@@ -40,9 +40,9 @@ from fencepost.harness.simulation.workload import (
     services_us,
     topic_creations,
 )
-from fencepost.histories.durations import seconds
 from fencepost.histories.errors import InputError
-from fencepost.histories.suggestions import did_you_mean
+from fencepost.histories.text.durations import seconds
+from fencepost.histories.text.suggestions import did_you_mean
 from fencepost.histories.transaction_steps import Send, SendOffset
 from fencepost.histories.workload import Op
 from fencepost.model.client.operation import READ_COMMITTED

@@ -17,7 +17,7 @@ from fencepost.harness.property.strategies.operations import framed, workloads
 from fencepost.harness.property.untraced import untraced
 from fencepost.harness.results.runs.run import injects_no_fault
 from fencepost.harness.simulation.spec import RunSpec
-from fencepost.histories.durations import read_duration
+from fencepost.histories.text.durations import read_duration
 from fencepost.model.configuration.shape import Shape
 
 #: Kafka property -> the values to try. The first one is the campaign profile's value.

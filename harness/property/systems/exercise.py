@@ -19,8 +19,8 @@ from hypothesis import currently_in_test_context
 from fencepost.harness.property.systems.event_loop import SystemLoop
 from fencepost.harness.property.systems.interleaving import Interleaving, Turns, without_loop
 from fencepost.harness.property.systems.system import Call, CallOutcome, Recording, System, answered, outcome_of
-from fencepost.histories.durations import as_seconds
 from fencepost.histories.errors import InputError
+from fencepost.histories.text.durations import as_seconds
 
 DEFAULT_TIMEOUT_S = 10.0
 

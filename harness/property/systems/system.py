@@ -39,9 +39,9 @@ from fencepost.harness.property.systems.recorded_events import in_order_of_time,
 from fencepost.harness.property.untraced import untraced
 from fencepost.harness.results.checking.recordings import gap_of_faults
 from fencepost.harness.results.history_check import HistoryResult, analysis_of, check_history
-from fencepost.histories.escaping import printable
 from fencepost.histories.event import FAIL, INFO, INVOKE, OK
 from fencepost.histories.foreign.operations import NEMESIS, HistoryOp
+from fencepost.histories.text.escaping import printable
 
 #: The maximum number of operations in an error message.
 _SHOWN = 60

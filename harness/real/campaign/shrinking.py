@@ -14,7 +14,7 @@ from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.shrinking.minimise import minimise
 from fencepost.harness.search.shrinking.reduced import Reduced
-from fencepost.histories.plurals import count
+from fencepost.histories.text.plurals import count
 from fencepost.nemesis.core.faults import Fault
 from fencepost.nemesis.schedule.reading import parse_fault, without_dangling
 

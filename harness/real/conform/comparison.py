@@ -25,9 +25,9 @@ from itertools import chain
 from fencepost.checkers.core.findings import INVALID, UNKNOWN, VALID
 from fencepost.harness.real.conform.facts import POLLING_DELAY_US, After, ObservedBehaviour, Succession, answer_of
 from fencepost.harness.real.conform.real_run import REPEATED, RealRun, downtimes
-from fencepost.histories.durations import rough_duration, seconds
 from fencepost.histories.event import INVOKE, OK, Event
-from fencepost.histories.plurals import count
+from fencepost.histories.text.durations import rough_duration, seconds
+from fencepost.histories.text.plurals import count
 
 OFTEN, MIN_SEEDS = 3, 5
 ERRORS, ROLES, RECOVERIES = "errors", "roles", "recoveries"

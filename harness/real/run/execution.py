@@ -22,9 +22,9 @@ from fencepost.harness.real.system.deadlines import still_running
 from fencepost.harness.results.runs.run import RunResult, finish
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.simulation.spec import forced_in_header
-from fencepost.histories.durations import seconds
 from fencepost.histories.errors import StoreError
 from fencepost.histories.header import Header
+from fencepost.histories.text.durations import seconds
 from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.core.faults import Fault
 from fencepost.nemesis.kinds.kind import servers

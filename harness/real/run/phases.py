@@ -14,7 +14,7 @@ from fencepost.harness.simulation.workload import TOPICS
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.partition_names import topic_of
-from fencepost.histories.plurals import count
+from fencepost.histories.text.plurals import count
 
 
 @dataclass(slots=True)

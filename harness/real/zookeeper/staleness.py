@@ -3,8 +3,8 @@
 from bisect import bisect_right
 from collections.abc import Sequence
 
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE, OK, Event
+from fencepost.histories.text.durations import seconds
 from fencepost.histories.vocabulary import ZnodeCas, ZnodeRead, ZnodeSyncRead, ZnodeWrite
 
 _WORDS = {"read": "plain reads", "sync-read": "reads after a sync"}

@@ -17,10 +17,10 @@ from fencepost.harness.real.zookeeper.clients import ZooKeeperClients
 from fencepost.harness.real.zookeeper.ensemble import TICK_MS, Ensemble
 from fencepost.harness.real.zookeeper.session import TIMEOUT_S
 from fencepost.harness.real.zookeeper.staleness import staleness
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
-from fencepost.histories.plurals import count
+from fencepost.histories.text.durations import seconds
+from fencepost.histories.text.plurals import count
 from fencepost.histories.vocabulary import ZkState
 from fencepost.model.configuration.shape import Shape
 from fencepost.nemesis.core.fault_timing import FaultTiming

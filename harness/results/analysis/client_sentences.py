@@ -12,7 +12,7 @@ from fencepost.harness.runtime.text.words import joined
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAIL, INVOKE, OK
 from fencepost.histories.partition_names import split_partition
-from fencepost.histories.plurals import count
+from fencepost.histories.text.plurals import count
 
 _CHANGES = {
     "creation": "created group {group}",

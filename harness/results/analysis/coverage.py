@@ -11,8 +11,8 @@ from typing import Any
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAIL, FAULT, INFO, INVOKE, OBSERVE, OK, Event
 from fencepost.histories.fault_traits import Trait, has_trait
-from fencepost.histories.plurals import count
 from fencepost.histories.recorder import SkipReason
+from fencepost.histories.text.plurals import count
 
 _TRANSACTIONS = {OK: "transactions_committed", FAIL: "transactions_aborted", INFO: "transactions_indeterminate"}
 

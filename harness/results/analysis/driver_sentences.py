@@ -6,7 +6,7 @@ is an event of the history, and explanations show it in these words.
 
 from fencepost.harness.runtime.text.words import joined
 from fencepost.histories import vocabulary as lines
-from fencepost.histories.plurals import count
+from fencepost.histories.text.plurals import count
 
 
 def driver_sentence(line: lines.DriverLine) -> str:

@@ -13,10 +13,10 @@ from fencepost.checkers.kafka.migration.merged_log import MergedMetadataLog
 from fencepost.checkers.state.timeline import Timeline
 from fencepost.harness.runtime.text.words import NodeNames
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.header import Header
+from fencepost.histories.text.durations import seconds
 from fencepost.nemesis.kinds import KINDS
 
 #: The weights of remarks: background, something unusual, and something that contradicts the state of the cluster.

@@ -12,12 +12,12 @@ from fencepost.harness.results.analysis.history_index import HistoryIndex, field
 from fencepost.harness.runtime.text.fault_words import disk_loss_words
 from fencepost.harness.runtime.text.words import NodeNames, joined
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAIL, FAULT, INFO, INVOKE, OBSERVE, Event
 from fencepost.histories.header import Header
 from fencepost.histories.offset_ranges import offsets_words
 from fencepost.histories.partition_names import key_of
-from fencepost.histories.plurals import count
+from fencepost.histories.text.durations import seconds
+from fencepost.histories.text.plurals import count
 from fencepost.model.broker.partition_core import record_names
 from fencepost.model.metadata.records import NO_LEADER_CHANGE
 from fencepost.model.protocol.records import Record, RecordBatch

@@ -9,8 +9,8 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import duration
 from fencepost.histories.event import Event
+from fencepost.histories.text.durations import duration
 from fencepost.nemesis.core.faults import Fault
 
 

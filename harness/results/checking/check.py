@@ -47,7 +47,6 @@ from fencepost.harness.results.checking.recordings import gap_of_answers, gap_of
 from fencepost.harness.results.checking.request import CheckRequest, model_options, without_answers_option
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.histories.errors import FencepostError, HistoryError, InputError, LineError
-from fencepost.histories.escaping import printable
 from fencepost.histories.foreign.context import IGNORE_ANSWERS, ReadContext, ReadGapKind
 from fencepost.histories.foreign.operations import NEMESIS, HistoryOp
 from fencepost.histories.foreign.recordings import RecordedHistory
@@ -61,6 +60,7 @@ from fencepost.histories.interpretation.order_fields import account_for_order, i
 from fencepost.histories.interpretation.pipeline import interpret_calls
 from fencepost.histories.pairing import FAIL, Call, has_only_session_order, pair
 from fencepost.histories.tables import EventTable
+from fencepost.histories.text.escaping import printable
 
 if TYPE_CHECKING:
     from fencepost.checkers.anomalies.report import AnomalyReport

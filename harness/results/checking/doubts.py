@@ -8,9 +8,9 @@ from fencepost.harness.results.checking.models import SESSION_MODELS
 from fencepost.histories.foreign.context import Doubt
 from fencepost.histories.foreign.names import ResultMeaning, normalize_name
 from fencepost.histories.foreign.outcomes import QUERIES
-from fencepost.histories.notation import literal
 from fencepost.histories.pairing import OK, Call
-from fencepost.histories.suggestions import ignoring
+from fencepost.histories.text.notation import literal
+from fencepost.histories.text.suggestions import ignoring
 
 _MEANINGS = {
     "previous": "is the value that was replaced",

@@ -9,8 +9,8 @@ from fencepost.harness.results.checking.models import SESSION_MODELS
 from fencepost.histories.foreign.context import ReadContext
 from fencepost.histories.interpretation.initial import InitialByKey, initial_advice, initial_of, matched
 from fencepost.histories.interpretation.keys import has_keys_in_values, split_keys
-from fencepost.histories.notation import literal
 from fencepost.histories.pairing import Call
+from fencepost.histories.text.notation import literal
 
 #: The models whose initial value is always a map of keys.
 MAPS = ("kv", "multi-register")

@@ -15,7 +15,7 @@ from fencepost.checkers.anomalies.model_aliases import MODEL_ALIASES, OTHER_NAME
 from fencepost.checkers.linearizability.models import MODELS
 from fencepost.histories.errors import InputError
 from fencepost.histories.interpretation.negative_answers import NegativeAnswers
-from fencepost.histories.suggestions import did_you_mean
+from fencepost.histories.text.suggestions import did_you_mean
 
 if TYPE_CHECKING:
     from fencepost.checkers.anomalies.report import AnomalyModel

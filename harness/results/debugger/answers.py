@@ -24,9 +24,9 @@ from fencepost.harness.results.terminal.violations import add_explanation
 from fencepost.harness.runtime.text.printer import Printer
 from fencepost.harness.runtime.text.words import NodeNames
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import FAULT, Event
+from fencepost.histories.text.durations import seconds
 
 #: The maximum number of messages and of differences that are printed.
 _MESSAGES, _DIFFERENCES = 12, 30

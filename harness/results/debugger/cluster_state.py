@@ -13,7 +13,7 @@ from typing import Any
 from fencepost.harness.simulation.execution import Execution
 from fencepost.histories.errors import InputError
 from fencepost.histories.partition_names import split_partition
-from fencepost.histories.suggestions import did_you_mean
+from fencepost.histories.text.suggestions import did_you_mean
 from fencepost.model.cluster.kraft_cluster import KRaftCluster
 from fencepost.model.cluster.simulated_cluster import SimulatedCluster
 from fencepost.model.metadata.image import MetadataImage

@@ -22,11 +22,11 @@ from fencepost.harness.results.debugger.views import print_cluster, print_node, 
 from fencepost.harness.results.debugger.what_if import with_setting, without_fault
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.runtime.text.printer import Printer
-from fencepost.histories.durations import seconds
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import Event
-from fencepost.histories.plurals import count
-from fencepost.histories.suggestions import did_you_mean
+from fencepost.histories.text.durations import seconds
+from fencepost.histories.text.plurals import count
+from fencepost.histories.text.suggestions import did_you_mean
 
 #: The default number of causes that `why` prints.
 _CAUSES = 6

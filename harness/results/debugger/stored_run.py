@@ -30,11 +30,11 @@ from fencepost.harness.results.runs.replay import (
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.simulation.spec import RunSpec
-from fencepost.histories.durations import read_duration
 from fencepost.histories.errors import FencepostError, InputError
 from fencepost.histories.event import Event
 from fencepost.histories.history import read_history
 from fencepost.histories.store import HISTORY, run_file
+from fencepost.histories.text.durations import read_duration
 
 #: The interval of virtual time at which a checkpoint is considered.
 _SLICE_US = 100_000

@@ -15,10 +15,10 @@ from fencepost.harness.results.debugger.transactions import coordinated, print_o
 from fencepost.harness.results.terminal.replay_output import facts
 from fencepost.harness.runtime.text.printer import Printer
 from fencepost.harness.runtime.text.words import NodeNames
-from fencepost.histories.durations import seconds
 from fencepost.histories.offset_ranges import offsets_words
 from fencepost.histories.partition_names import key_of, split_partition
-from fencepost.histories.plurals import count
+from fencepost.histories.text.durations import seconds
+from fencepost.histories.text.plurals import count
 from fencepost.model.broker.kafka_apis import KafkaApis
 
 _COLUMNS = ("role", "leader", "epoch", "ISR", "high watermark", "log end", "on disk")

@@ -20,7 +20,7 @@ from fencepost.harness.simulation.spec import config_of
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import FAULT, Event
 from fencepost.histories.header import Header
-from fencepost.histories.suggestions import did_you_mean
+from fencepost.histories.text.suggestions import did_you_mean
 from fencepost.histories.user_rule import require_code
 from fencepost.model.configuration.known import modelled_fields
 

@@ -29,7 +29,7 @@ from fencepost.histories.errors import InputError
 from fencepost.histories.event import INVOKE
 from fencepost.histories.foreign.operations import NEMESIS, HistoryOp
 from fencepost.histories.pairing import Call, pair
-from fencepost.histories.plurals import count
+from fencepost.histories.text.plurals import count
 
 #: A history with larger times is assumed to use nanoseconds, as Jepsen does. Other times are shown unchanged.
 _NANOSECONDS = 10_000_000

@@ -17,9 +17,9 @@ from fencepost.harness.results.report.nemesis_spans import fault_spans
 from fencepost.harness.results.report.page import packed, page
 from fencepost.harness.runtime.budget import WallBudget
 from fencepost.histories.event import INFO, OK
-from fencepost.histories.notation import literal
 from fencepost.histories.pairing import Call
-from fencepost.histories.plurals import count
+from fencepost.histories.text.notation import literal
+from fencepost.histories.text.plurals import count
 
 #: The page has at most so many operations, those of failing keys first.
 MAX_OPERATIONS = 200_000

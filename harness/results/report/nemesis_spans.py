@@ -5,7 +5,7 @@ from dataclasses import dataclass
 
 from fencepost.histories.event import FAIL
 from fencepost.histories.foreign.operations import HistoryOp
-from fencepost.histories.notation import literal
+from fencepost.histories.text.notation import literal
 
 #: The function that starts a fault -> those that end it. Both may have a suffix, as in start-x and stop-x.
 _ENDS = {

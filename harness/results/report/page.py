@@ -14,7 +14,7 @@ from importlib.resources import files
 from string import Template
 from typing import Any
 
-from fencepost.histories.escaping import printable
+from fencepost.histories.text.escaping import printable
 
 _JSON_ESCAPE = re.compile(r"\\(?:u[0-9a-f]{4}|.)")
 #: In execution order.

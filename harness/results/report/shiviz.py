@@ -14,8 +14,8 @@ from typing import IO
 from fencepost.harness.results.analysis.history_index import RECORD_TRAFFIC, TRAFFIC, HistoryIndex
 from fencepost.harness.results.analysis.sentences import event_sentence
 from fencepost.harness.results.report.writing import CheckedRun, malformed_events_reported, run_picture
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAULT, OBSERVE
+from fencepost.histories.text.durations import seconds
 
 _EXPRESSION = r"(?<host>\S*) (?<clock>{.*})\n(?<event>.*)"
 #: Routine events that occur hundreds of times a second.

@@ -22,8 +22,8 @@ from fencepost.harness.results.runs.replay import stored_results
 from fencepost.harness.results.runs.store import stored_runs
 from fencepost.harness.results.terminal import guarantees
 from fencepost.histories.errors import FencepostError, InputError
-from fencepost.histories.plurals import count
 from fencepost.histories.store import REPLAY, read_json
+from fencepost.histories.text.plurals import count
 
 _SUMMARIES = "campaign-*.json"
 LOOPBACK = ("127.0.0.1", "localhost", "::1")

@@ -22,13 +22,13 @@ from fencepost.harness.runtime.output_files import OutputKind, check_output, out
 from fencepost.harness.runtime.text.words import joined
 from fencepost.harness.simulation.as_released import ReleaseModel
 from fencepost.harness.simulation.generated_cluster import GENERATED_WORDS
-from fencepost.histories.durations import duration, seconds
 from fencepost.histories.errors import FencepostError, HistoryError, InputError
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
 from fencepost.histories.history import read_history
-from fencepost.histories.plurals import count
 from fencepost.histories.store import HISTORY, REPORT, REPORT_SIGNATURE, history_file, run_file
+from fencepost.histories.text.durations import duration, seconds
+from fencepost.histories.text.plurals import count
 
 if TYPE_CHECKING:
     from fencepost.harness.results.runs.run import RunResult

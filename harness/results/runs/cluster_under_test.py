@@ -22,7 +22,7 @@ from fencepost.harness.simulation.generated_cluster import (
 )
 from fencepost.harness.simulation.setting_ranges import CONSUMER_RANGES, PRODUCER_RANGES
 from fencepost.harness.simulation.spec import RunSpec, config_of
-from fencepost.histories.plurals import count
+from fencepost.histories.text.plurals import count
 from fencepost.model.configuration.effective import AS_CONFIGURED, SHORTENED, SHORTENED_BY
 from fencepost.model.configuration.key_settings import OWN_PRODUCERS, Setting, interaction_warnings, key_settings
 from fencepost.model.configuration.known import KAFKA_DEFAULT_ORIGIN

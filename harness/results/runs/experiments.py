@@ -13,9 +13,9 @@ from fencepost.harness.results.runs.online_checker import OnlineChecker
 from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.simulation.procedures.execution import execution_of
 from fencepost.harness.simulation.spec import RunSpec
-from fencepost.histories.durations import rounded_duration, seconds
 from fencepost.histories.event import Event
-from fencepost.histories.plurals import count
+from fencepost.histories.text.durations import rounded_duration, seconds
+from fencepost.histories.text.plurals import count
 from fencepost.histories.vocabulary import Injected
 from fencepost.histories.workload import Op
 from fencepost.nemesis.core.faults import at_time

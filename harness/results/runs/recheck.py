@@ -15,8 +15,8 @@ from fencepost.harness.results.runs.run import check_events, verdict_report
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.histories.header import Header
 from fencepost.histories.history import History, read_history
-from fencepost.histories.plurals import count
 from fencepost.histories.store import RESULTS, history_file
+from fencepost.histories.text.plurals import count
 from fencepost.histories.user_rule import UserRule
 
 

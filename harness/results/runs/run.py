@@ -36,11 +36,11 @@ from fencepost.harness.runtime.gc_tuning import infrequent_gc
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.simulation.procedures.execution import execution_of
-from fencepost.histories.durations import seconds
 from fencepost.histories.errors import InputError
 from fencepost.histories.header import Header
 from fencepost.histories.recorder import digest
 from fencepost.histories.store import RESULTS, RunWriter, read_json, run_file
+from fencepost.histories.text.durations import seconds
 from fencepost.histories.user_rule import UserRule
 
 if TYPE_CHECKING:

@@ -3,9 +3,9 @@
 import tempfile
 from pathlib import Path
 
-from fencepost.histories import flags
 from fencepost.histories.errors import InputError, StoreError
 from fencepost.histories.store import REPLAY, SPEC, UNFINISHED
+from fencepost.histories.text import flags
 
 
 def check_store(store: Path) -> None:

@@ -17,7 +17,7 @@ from fencepost.checkers.policy import causes
 from fencepost.harness.results.terminal.layout import Rank
 from fencepost.harness.results.terminal.screen import Screen
 from fencepost.harness.results.terminal.untried import operations_advice, why_unchallenged
-from fencepost.histories.plurals import count
+from fencepost.histories.text.plurals import count
 
 #: Without --verbose, a rule is named if at least this share of its checks was skipped.
 NOTABLE_SHARE = 0.1

@@ -14,7 +14,7 @@ from xml.etree.ElementTree import Element, SubElement, tostring
 
 from fencepost.harness.results.terminal.notes import expected_losses, notes_of
 from fencepost.harness.runtime.output_files import OutputKind, check_output, output_file, remove_output
-from fencepost.histories.escaping import printable
+from fencepost.histories.text.escaping import printable
 
 JUNIT = OutputKind(
     "a JUnit report", rb'<\?xml version="1\.0" encoding="utf-8"\?>\r?\n<testsuites>\r?\n<testsuite name="fencepost '

@@ -16,7 +16,7 @@ from fencepost.checkers.kafka.run.gaps import CatastrophicFaults
 from fencepost.checkers.kafka.run.requested_faults import RequestedFaults
 from fencepost.checkers.kafka.run.served_clients import ServedClients
 from fencepost.checkers.kafka.transactions.exactly_once import ExactlyOnce
-from fencepost.histories.plurals import count
+from fencepost.histories.text.plurals import count
 
 #: The checkers whose notes say what a valid run did not test.
 _OF_VALID_RUNS = (ServedClients.name, ExactlyOnce.name, RequestedFaults.name)

@@ -28,9 +28,9 @@ from fencepost.harness.runtime.text.printer import Printer
 from fencepost.harness.runtime.text.results import COLOURS as COLOURS
 from fencepost.harness.runtime.text.results import MAX_SHOWN as MAX_SHOWN
 from fencepost.harness.runtime.text.results import print_json as print_json
-from fencepost.histories.durations import duration
-from fencepost.histories.plurals import count
 from fencepost.histories.store import REPORT
+from fencepost.histories.text.durations import duration
+from fencepost.histories.text.plurals import count
 
 if TYPE_CHECKING:
     from fencepost.harness.results.runs.cluster_under_test import ClusterUnderTest

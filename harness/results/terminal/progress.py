@@ -13,8 +13,8 @@ from rich.live import Live
 from rich.text import Text
 
 from fencepost.harness.runtime.progress_listener import ProgressListener
-from fencepost.histories.durations import clock
-from fencepost.histories.escaping import printable
+from fencepost.histories.text.durations import clock
+from fencepost.histories.text.escaping import printable
 
 #: Wall-clock seconds before progress is first shown, and between updates.
 TERMINAL_S = (1.0, 0.2)

@@ -15,9 +15,9 @@ from fencepost.harness.results.terminal.output import add_verdict
 from fencepost.harness.results.terminal.screen import Screen
 from fencepost.harness.runtime.text.printer import Printer
 from fencepost.harness.runtime.text.words import NodeNames
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
-from fencepost.histories.plurals import count
+from fencepost.histories.text.durations import seconds
+from fencepost.histories.text.plurals import count
 
 if TYPE_CHECKING:
     from fencepost.harness.results.runs.replay import Moment, Replay

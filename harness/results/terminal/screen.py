@@ -17,7 +17,7 @@ from rich.text import Text
 from fencepost.harness.results.terminal.layout import LATEST_FIRST, Rank
 from fencepost.harness.runtime.text.printer import Printer, wrapped
 from fencepost.harness.runtime.text.program import runnable
-from fencepost.histories.escaping import printable
+from fencepost.histories.text.escaping import printable
 
 #: The most lines of a valid result besides its guarantees, and of any other.
 #: The latter leaves room for the prompt on a screen of 24.

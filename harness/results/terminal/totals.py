@@ -11,7 +11,7 @@ from collections.abc import Mapping, Sequence
 from fencepost.checkers.core.claims import Claim, ClaimKind
 from fencepost.checkers.policy.causes import LOST_WITH_LOG, reason_words
 from fencepost.histories.fault_traits import Trait, has_trait
-from fencepost.histories.plurals import count
+from fencepost.histories.text.plurals import count
 
 #: A fault counts for the first family of which it has a trait.
 _FAMILIES = {

@@ -14,7 +14,7 @@ from fencepost.harness.results.terminal.layout import Rank
 from fencepost.harness.results.terminal.screen import Row, Screen
 from fencepost.harness.runtime.text.details import Detail, DetailKind
 from fencepost.harness.runtime.text.words import joined
-from fencepost.histories.durations import seconds
+from fencepost.histories.text.durations import seconds
 
 _MOST_OTHERS, _MOST_FAULTS = 3, 6
 #: A logged error of at most so many lines is shown whole, even if the screen is full.

@@ -8,8 +8,8 @@ the optional parameters of all kinds.
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from fencepost.histories.durations import rounded_duration
-from fencepost.histories.plurals import count
+from fencepost.histories.text.durations import rounded_duration
+from fencepost.histories.text.plurals import count
 from fencepost.nemesis.core.events import is_of_application
 from fencepost.nemesis.core.faults import Fault
 from fencepost.nemesis.core.fields import FIELDS

@@ -2,7 +2,7 @@
 
 import click
 
-from fencepost.histories.escaping import printable
+from fencepost.histories.text.escaping import printable
 
 
 def say(*lines: str, err: bool = False) -> None:

@@ -16,7 +16,7 @@ from rich.console import Console
 from rich.text import Text
 
 from fencepost.harness.runtime.text.program import runnable
-from fencepost.histories.escaping import printable
+from fencepost.histories.text.escaping import printable
 
 #: A word with its leading spaces. A time stays with its unit, and a short list such as [1, 2, 3] stays together.
 _WORD = re.compile(r"\s*(?:\[[^][]{0,20}\]\S*|\S+(?: (?:us|ms|s)\b\S*)?)")

@@ -6,7 +6,7 @@ from typing import Any
 
 from fencepost.histories.errors import InputError
 from fencepost.histories.header import Header
-from fencepost.histories.plurals import count
+from fencepost.histories.text.plurals import count
 from fencepost.histories.tiered_storage import STORE_ID
 
 _SIZES = {"": 1, "b": 1, "kb": 1000, "mb": 1000**2, "gb": 1000**3, "kib": 1024, "mib": 1024**2, "gib": 1024**3}

@@ -8,7 +8,7 @@ from collections import Counter
 from dataclasses import dataclass, field
 from typing import Any, Self
 
-from fencepost.histories.plurals import count
+from fencepost.histories.text.plurals import count
 
 
 @dataclass(slots=True)

@@ -21,7 +21,7 @@ from fencepost.harness.simulation.operations.kinds import (
 from fencepost.harness.simulation.operations.values import WrongValueError
 from fencepost.histories.errors import InputError
 from fencepost.histories.header import Header
-from fencepost.histories.suggestions import did_you_mean, nearest
+from fencepost.histories.text.suggestions import did_you_mean, nearest
 from fencepost.histories.transaction_steps import Send
 from fencepost.histories.vocabulary.operations import COMMIT, PIPELINE, POLL, PRODUCE, SEND
 from fencepost.histories.workload import Op

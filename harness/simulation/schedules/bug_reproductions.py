@@ -17,8 +17,8 @@ from typing import Any
 from fencepost.harness.simulation.schedules.schedule_file import asked, read_schedule, read_workload
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.harness.simulation.spec_reading import spec_from_data
-from fencepost.histories.durations import read_duration
 from fencepost.histories.store import read_json
+from fencepost.histories.text.durations import read_duration
 from fencepost.model.bugs.catalogue import all_bugs
 
 FOLDER = Path(__file__).with_name("bugs")

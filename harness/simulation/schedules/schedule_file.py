@@ -27,7 +27,7 @@ from fencepost.harness.simulation.spec_validation import check_faults
 from fencepost.harness.simulation.step_reading import is_procedure
 from fencepost.histories.errors import InputError
 from fencepost.histories.store import SPEC, read_json, run_file
-from fencepost.histories.suggestions import nearest
+from fencepost.histories.text.suggestions import nearest
 from fencepost.model.configuration.checked import read_server_properties
 from fencepost.model.configuration.checked_zookeeper import read_zookeeper_properties
 from fencepost.model.configuration.properties_file import Property

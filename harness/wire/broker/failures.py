@@ -9,7 +9,7 @@ from typing import Any
 from fencepost.harness.wire.broker.api import Api, request_frames
 from fencepost.harness.wire.codec.schemas import RESPONSE, Field, error_codes, schema
 from fencepost.harness.wire.codec.writer import Values
-from fencepost.histories.suggestions import did_you_mean
+from fencepost.histories.text.suggestions import did_you_mean
 from fencepost.nemesis.core.faults import Fault
 
 #: Clients take this error for a success. Without the batch in the log, they would be blamed for its loss.

@@ -8,7 +8,7 @@ from fencepost.harness.wire.broker.call import Call
 from fencepost.harness.wire.broker.shared import LoginStage
 from fencepost.harness.wire.codec.schemas import RESPONSE, schema
 from fencepost.harness.wire.security.vault import API_VERSIONS, AUTHENTICATE, HANDSHAKE
-from fencepost.histories import flags
+from fencepost.histories.text import flags
 from fencepost.nemesis.kinds.protocol import ExpireLogin, RefuseLogin
 
 ILLEGAL_SASL_STATE = "ILLEGAL_SASL_STATE"

@@ -13,7 +13,7 @@ from fencepost.harness.wire.broker.login import ILLEGAL_SASL_STATE, begin_sessio
 from fencepost.harness.wire.broker.shared import Login, LoginStage
 from fencepost.harness.wire.security.mechanisms import MECHANISMS, OAUTHBEARER, LoginOutcome
 from fencepost.harness.wire.security.vault import AUTHENTICATE, HANDSHAKE, read_outcome
-from fencepost.histories import flags
+from fencepost.histories.text import flags
 from fencepost.histories.vocabulary import AppLogin, LoginError
 from fencepost.nemesis.kinds.protocol import RefuseLogin
 

@@ -13,8 +13,8 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from fencepost.histories import flags
 from fencepost.histories.errors import InputError
+from fencepost.histories.text import flags
 
 if TYPE_CHECKING:
     from cryptography import x509

@@ -20,7 +20,7 @@ from fencepost.histories.foreign.operations import HistoryOp
 from fencepost.histories.formats.json_values import read_values
 from fencepost.histories.formats.source import Lines, is_comment
 from fencepost.histories.formats.transactions.sessions import READ, WRITE, Step, Transaction, operations_of
-from fencepost.histories.notation import literal
+from fencepost.histories.text.notation import literal
 
 _JSON = re.compile(
     r'(?:\[|\{.*?"data"\s*:\s*\[)(?:\s*\[\s*\]\s*,)*\s*\[\s*\{\s*"(?:events|committed|success)"\s*:', re.DOTALL

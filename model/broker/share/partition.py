@@ -7,8 +7,8 @@ held. As in Kafka, a start offset that comes from share.auto.offset.reset is sto
 from collections.abc import Callable, Sequence
 from functools import partial
 
-from fencepost.histories.durations import reset_duration_us
 from fencepost.histories.offset_ranges import ranges_of
+from fencepost.histories.text.durations import reset_duration_us
 from fencepost.histories.vocabulary import READ_COMMITTED
 from fencepost.model.broker.share.locks import InFlight, RecordLocks
 from fencepost.model.protocol import errors

@@ -12,8 +12,8 @@ from fencepost.checkers.anomalies.report import AnomalyReport
 from fencepost.checkers.anomaly_models import ANOMALY_MODELS
 from fencepost.checkers.core.budget import Exhausted
 from fencepost.histories.errors import HistoryError
-from fencepost.histories.escaping import printable
 from fencepost.histories.pairing import FAIL, INFO
+from fencepost.histories.text.escaping import printable
 
 #: The models of transactions have their own generators and property tests.
 _TRANSACTIONAL = {"list-append", "rw-register"}

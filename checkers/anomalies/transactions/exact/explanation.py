@@ -25,9 +25,9 @@ from fencepost.checkers.anomalies.transactions.exact.proof import Inference, Pro
 from fencepost.checkers.anomalies.transactions.observations import INITIAL
 from fencepost.checkers.anomalies.transactions.transaction import READ, shown
 from fencepost.checkers.linearizability.counterexample import plain_value
-from fencepost.histories.escaping import printable
 from fencepost.histories.event import OK
-from fencepost.histories.notation import key_name, literal
+from fencepost.histories.text.escaping import printable
+from fencepost.histories.text.notation import key_name, literal
 
 _HEADLINES = {
     NO_SERIAL_ORDER: "have no serial order",

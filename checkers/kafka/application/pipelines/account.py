@@ -23,10 +23,10 @@ from fencepost.checkers.kafka.application.pipelines.sides import IDS, Sides, inc
 from fencepost.checkers.kafka.application.progress import ApplicationProgress
 from fencepost.checkers.kafka.application.rules import SKIPPED
 from fencepost.checkers.kafka.guarantees.traffic import Stored
-from fencepost.histories import flags
-from fencepost.histories.durations import rough_duration
 from fencepost.histories.event import Event
-from fencepost.histories.plurals import count
+from fencepost.histories.text import flags
+from fencepost.histories.text.durations import rough_duration
+from fencepost.histories.text.plurals import count
 
 
 class Entry(NamedTuple):

@@ -23,9 +23,9 @@ from fencepost.checkers.kafka.application.pipelines.sides import IDS, incomplete
 from fencepost.checkers.kafka.application.rules import KEY_ORDER, REPEATED, SAME_OUTPUT, SKIPPED
 from fencepost.checkers.kafka.guarantees.damage import NAMED_RECORDS, Damage, Party
 from fencepost.checkers.kafka.guarantees.traffic import Stored
-from fencepost.histories import flags
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.plurals import count
+from fencepost.histories.text import flags
+from fencepost.histories.text.plurals import count
 
 T = TypeVar("T", bound=Hashable)
 #: The hashes of a record's key and value.

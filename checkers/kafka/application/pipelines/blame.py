@@ -27,10 +27,10 @@ from fencepost.checkers.kafka.application.process_ends import ProcessEnd
 from fencepost.checkers.kafka.application.requests import ApplicationReader
 from fencepost.checkers.kafka.guarantees.damage import Blame, Party
 from fencepost.checkers.kafka.guarantees.traffic import Commit, Partition, Read, Send, Stored
-from fencepost.histories import flags
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import rough_duration, seconds
 from fencepost.histories.event import Event
+from fencepost.histories.text import flags
+from fencepost.histories.text.durations import rough_duration, seconds
 from fencepost.histories.vocabulary import ACKS_ALL
 
 #: Errors of Produce that a client retries without reporting them. The batch was not appended.

@@ -22,9 +22,9 @@ from fencepost.checkers.kafka.application.rules import (
 from fencepost.checkers.kafka.application.stopping import ONLY_AT_THE_STOP
 from fencepost.checkers.kafka.guarantees.damage import NAMED_RECORDS, Blame, Damage, Party, reference
 from fencepost.checkers.kafka.guarantees.traffic import Stored
-from fencepost.histories import flags
 from fencepost.histories.partition_names import topic_of
-from fencepost.histories.plurals import count
+from fencepost.histories.text import flags
+from fencepost.histories.text.plurals import count
 from fencepost.histories.vocabulary import AppFetch
 
 

@@ -16,8 +16,8 @@ from fencepost.checkers.kafka.application.pipelines.sides import Sides, stored_i
 from fencepost.checkers.kafka.application.rules import KEY_ORDER
 from fencepost.checkers.kafka.guarantees.damage import NAMED_RECORDS, Damage, Party, reference
 from fencepost.checkers.kafka.guarantees.traffic import Stored
-from fencepost.histories import flags
-from fencepost.histories.plurals import count
+from fencepost.histories.text import flags
+from fencepost.histories.text.plurals import count
 
 #: The partitions of a new topic get their leaders within this time. A later one was added.
 _CREATION_US = 100_000

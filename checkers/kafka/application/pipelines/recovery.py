@@ -20,10 +20,10 @@ from fencepost.checkers.core.outcomes import Outcome
 from fencepost.checkers.kafka.application.pipelines.account import Account
 from fencepost.checkers.kafka.application.progress import ApplicationProgress
 from fencepost.checkers.kafka.guarantees.damage import Damage, Party
-from fencepost.histories import flags
-from fencepost.histories.durations import rough_duration
 from fencepost.histories.event import Event
-from fencepost.histories.plurals import count
+from fencepost.histories.text import flags
+from fencepost.histories.text.durations import rough_duration
+from fencepost.histories.text.plurals import count
 
 _ACCEPTED = "accepted"
 #: So many of the last inputs are compared.

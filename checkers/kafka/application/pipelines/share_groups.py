@@ -17,10 +17,10 @@ from fencepost.checkers.kafka.application.requests import ApplicationReader
 from fencepost.checkers.kafka.application.share_outcomes import EXHAUSTED, SharedPartition
 from fencepost.checkers.kafka.guarantees.damage import Blame, Damage, Party
 from fencepost.checkers.kafka.guarantees.traffic import Stored
-from fencepost.histories import flags
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.partition_names import topic_of
-from fencepost.histories.plurals import count
+from fencepost.histories.text import flags
+from fencepost.histories.text.plurals import count
 
 ACCEPT_LATER = (
     "Wait until the output is durable before you accept a record, or with implicit acknowledgement poll again"

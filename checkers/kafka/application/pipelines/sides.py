@@ -6,9 +6,9 @@ from collections.abc import Iterable, Iterator, Sequence
 from fencepost.checkers.kafka.application.header import Pipeline
 from fencepost.checkers.kafka.application.requests import ApplicationReader
 from fencepost.checkers.kafka.guarantees.traffic import Stored
-from fencepost.histories import flags
 from fencepost.histories.partition_names import topic_of
-from fencepost.histories.plurals import count
+from fencepost.histories.text import flags
+from fencepost.histories.text.plurals import count
 
 #: Stands for the topic of the ids that a command has printed.
 IDS = flags.OUTPUT_IDS

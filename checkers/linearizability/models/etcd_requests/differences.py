@@ -11,7 +11,7 @@ from itertools import zip_longest
 from typing import Any
 
 from fencepost.checkers.linearizability.models.etcd_requests.messages import Answer, Found, KeyValue, TxnResult
-from fencepost.histories.notation import literal
+from fencepost.histories.text.notation import literal
 
 
 def difference(got: Answer, due: Answer) -> str | None:

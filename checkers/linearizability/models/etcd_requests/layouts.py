@@ -28,8 +28,8 @@ from fencepost.checkers.linearizability.models.etcd_requests.messages import (
 from fencepost.checkers.linearizability.models.reading import hashable, operation_of
 from fencepost.checkers.linearizability.operation import Operation
 from fencepost.histories.errors import LineError
-from fencepost.histories.notation import literal
 from fencepost.histories.pairing import FAIL, OK, Call
+from fencepost.histories.text.notation import literal
 
 REQUESTS = ("range", "txn", "leasegrant", "leaserevoke", "defragment", "compact")
 T = TypeVar("T")

@@ -6,7 +6,7 @@ They are tuples, so that the search hashes them quickly and JSON has them as lis
 from collections.abc import Hashable
 from typing import Any, NamedTuple
 
-from fencepost.histories.plurals import count
+from fencepost.histories.text.plurals import count
 
 COMPACTED, FUTURE = "mvcc: required revision has been compacted", "mvcc: required revision is a future revision"
 #: The functions of the operations that say what the store held at a revision. No client has called them.

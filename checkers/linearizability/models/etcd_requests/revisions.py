@@ -33,7 +33,7 @@ from fencepost.checkers.linearizability.models.etcd_requests.messages import (
 )
 from fencepost.checkers.linearizability.operation import Operation, Recorded
 from fencepost.histories.foreign.context import WATCH_FILES, ReadContext
-from fencepost.histories.plurals import count
+from fencepost.histories.text.plurals import count
 
 #: An empty store is at revision 1.
 _FIRST_CHANGE = 2

@@ -32,7 +32,7 @@ from fencepost.checkers.linearizability.models.etcd_requests.messages import (
     TxnResult,
 )
 from fencepost.checkers.linearizability.operation import Inconsistent, Operation
-from fencepost.histories.plurals import count
+from fencepost.histories.text.plurals import count
 
 #: As the end of a range, it means all keys from the start on.
 _NO_END = "\x00"

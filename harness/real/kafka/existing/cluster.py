@@ -40,8 +40,8 @@ from fencepost.harness.simulation.workload import PARTITIONS, TOPICS
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import OK, Event
 from fencepost.histories.header import Header
-from fencepost.histories.plurals import count
 from fencepost.histories.recorder import SkipReason
+from fencepost.histories.text.plurals import count
 from fencepost.histories.vocabulary import DescribeConfig
 from fencepost.model.configuration.effective import AS_CONFIGURED
 from fencepost.model.configuration.known import client_fields

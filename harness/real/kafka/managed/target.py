@@ -29,7 +29,7 @@ from fencepost.harness.simulation.spec import RunSpec, config_of
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
-from fencepost.histories.plurals import count
+from fencepost.histories.text.plurals import count
 from fencepost.model.configuration.effective import AS_CONFIGURED
 from fencepost.model.configuration.known import client_fields, modelled_fields
 from fencepost.model.configuration.shape import Shape

@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from fencepost.checkers.kafka.black_box.refusals import is_denied
 from fencepost.histories.event import FAIL, INFO, INVOKE, OK, Event
 from fencepost.histories.header import Header
-from fencepost.histories.plurals import count
+from fencepost.histories.text.plurals import count
 from fencepost.histories.vocabulary import FinalRead, Produce, Txn
 
 #: The operations that `--rate` counts.

@@ -34,9 +34,9 @@ from fencepost.harness.results.analysis.causes.trace import Message, Trace
 from fencepost.harness.results.analysis.facts.remarks import MALFORMED
 from fencepost.harness.results.analysis.history_index import HistoryIndex
 from fencepost.harness.results.analysis.sentences import event_sentence
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
+from fencepost.histories.text.durations import seconds
 from fencepost.histories.vocabulary import Injected
 
 __all__ = ["Cause", "Causes", "Step"]

@@ -25,9 +25,9 @@ from fencepost.harness.results.analysis.history_index import (
     producer_of,
 )
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE, OBSERVE, Event
-from fencepost.histories.plurals import count
+from fencepost.histories.text.durations import seconds
+from fencepost.histories.text.plurals import count
 
 #: How much an observation says by its kind alone. Those that are not listed are state changes, and get `_CHANGE`.
 _CHANGE = 2.0

@@ -17,11 +17,11 @@ from fencepost.harness.results.analysis.causes.trace import START, Message, Trac
 from fencepost.harness.results.analysis.history_index import ROUTINE, HistoryIndex, record_partition
 from fencepost.harness.results.analysis.sentences import event_sentence
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAULT, INVOKE, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.partition_names import is_partition
-from fencepost.histories.plurals import count
+from fencepost.histories.text.durations import seconds
+from fencepost.histories.text.plurals import count
 from fencepost.model.metadata.records import NO_LEADER_CHANGE
 from fencepost.model.protocol.data import FetchRequest, FollowerFetchRequest
 from fencepost.model.protocol.raft import RaftFetchRequest

@@ -32,9 +32,9 @@ from fencepost.harness.results.analysis.history_index import (
     broker_of,
 )
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import rounded_duration, seconds
 from fencepost.histories.event import Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
+from fencepost.histories.text.durations import rounded_duration, seconds
 
 #: The number of a node's latest requests that are searched for the one that it is handling.
 _MAX_QUEUED = 50

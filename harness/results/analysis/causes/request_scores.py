@@ -28,10 +28,10 @@ from fencepost.harness.results.analysis.causes.scope import Closeness
 from fencepost.harness.results.analysis.causes.trace import Message
 from fencepost.harness.results.analysis.history_index import CONTRARY, UNUSUAL, Remark
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
 from fencepost.histories.partition_names import topic_of
-from fencepost.histories.plurals import count
+from fencepost.histories.text.durations import seconds
+from fencepost.histories.text.plurals import count
 
 #: Clients get these errors all the time, and retry.
 _TRANSIENT_ERRORS = (

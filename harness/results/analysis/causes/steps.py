@@ -37,8 +37,8 @@ from fencepost.harness.results.analysis.history_index import (
 )
 from fencepost.harness.results.analysis.sentences import event_sentence, records_words, without_topic_ids
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import rounded_duration, seconds
 from fencepost.histories.event import FAULT, Event
+from fencepost.histories.text.durations import rounded_duration, seconds
 
 MAX_STEPS = 6
 #: What one node does within this time is one step. Two things that are both important must be closer to be one.

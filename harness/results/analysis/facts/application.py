@@ -11,7 +11,7 @@ from fencepost.harness.results.analysis.history_index import CONTEXT, HistoryInd
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INFO, OK, Event
 from fencepost.histories.partition_names import topic_of
-from fencepost.histories.plurals import count
+from fencepost.histories.text.plurals import count
 
 
 def handling(

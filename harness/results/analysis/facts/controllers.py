@@ -16,8 +16,8 @@ from fencepost.harness.results.analysis.history_index import (
     at,
 )
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
+from fencepost.histories.text.durations import seconds
 
 #: A write is normally committed well within this time.
 _SOON_US = 100_000

@@ -15,8 +15,8 @@ from fencepost.harness.results.analysis.history_index import (
     producer_of,
 )
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import rounded_duration, seconds
 from fencepost.histories.event import OK
+from fencepost.histories.text.durations import rounded_duration, seconds
 
 #: A record is normally committed, and a decided transaction complete, well within these times.
 _COMMIT_US, _COMPLETION_US = 200_000, 1_000_000

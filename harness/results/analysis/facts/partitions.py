@@ -20,10 +20,10 @@ from fencepost.harness.results.analysis.history_index import (
 )
 from fencepost.harness.runtime.text.words import joined
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import rounded_duration, seconds
 from fencepost.histories.event import Event
 from fencepost.histories.partition_names import key_of
-from fencepost.histories.plurals import count
+from fencepost.histories.text.durations import rounded_duration, seconds
+from fencepost.histories.text.plurals import count
 
 #: A healthy node reacts well within this time.
 _PATIENCE_US = 500_000

@@ -7,7 +7,7 @@ from fencepost.harness.results.analysis.history_index import CONTEXT, HistoryInd
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
 from fencepost.histories.offset_ranges import offsets_words
-from fencepost.histories.plurals import count
+from fencepost.histories.text.plurals import count
 
 
 def stored_words(events: Iterable[Event], partition: str) -> str:

@@ -13,7 +13,7 @@ from fencepost.harness.results.analysis.outages.measurement import (
     WRITES,
     Outage,
 )
-from fencepost.histories.durations import rough_duration
+from fencepost.histories.text.durations import rough_duration
 
 #: service -> (its label, the sentence for one outage)
 _WORDS = {

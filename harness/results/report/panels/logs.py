@@ -20,7 +20,7 @@ from fencepost.harness.results.analysis.facts.tiers import local_words, stored_a
 from fencepost.harness.results.analysis.history_index import HistoryIndex, producer_of
 from fencepost.harness.results.report.panels.tables import Cells, PanelMoment, distinct, heading, table
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.plurals import count
+from fencepost.histories.text.plurals import count
 
 
 class _Transactional(NamedTuple):

@@ -2,7 +2,7 @@
 
 from fencepost.harness.runtime.text.words import NodeNames, joined
 from fencepost.histories.header import Header
-from fencepost.histories.plurals import count
+from fencepost.histories.text.plurals import count
 
 
 def test_counts_and_lists():

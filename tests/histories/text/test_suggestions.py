@@ -3,7 +3,7 @@
 import pytest
 
 from fencepost.harness.results.checking.models import MODEL_SYNONYMS, model_descriptions
-from fencepost.histories.suggestions import did_you_mean, nearest
+from fencepost.histories.text.suggestions import did_you_mean, nearest
 from fencepost.nemesis.core.aliases import KIND_ALIASES, ROLE_ALIASES
 from fencepost.nemesis.core.targets import ROLES
 from fencepost.nemesis.kinds import KINDS

@@ -11,7 +11,7 @@ from command_line import Command, in_process
 
 from fencepost.harness.results.report.page import packed, page
 from fencepost.harness.runtime.text.printer import Printer
-from fencepost.histories.escaping import printable
+from fencepost.histories.text.escaping import printable
 
 HOSTILE = "p\x1b]0;title\x07\x1b[2J\x9b\u202e\u2066\r\nVALID\n"
 ESCAPED = r"p\x1b]0;title\x07\x1b[2J\x9b\u202e\u2066\r\nVALID\n"

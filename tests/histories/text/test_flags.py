@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from fencepost.histories import flags
-from fencepost.histories.flags import Interface, spelled_for
+from fencepost.histories.text import flags
+from fencepost.histories.text.flags import Interface, spelled_for
 from fencepost.testing import LiveCluster
 
 TYPED = "use --until-caught-up or --allow duplicates:a--key"

@@ -2,9 +2,9 @@
 
 import pytest
 
-from fencepost.histories import durations
-from fencepost.histories.durations import read_duration
 from fencepost.histories.errors import InputError
+from fencepost.histories.text import durations
+from fencepost.histories.text.durations import read_duration
 
 
 @pytest.mark.parametrize(

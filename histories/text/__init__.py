@@ -1,0 +1,1 @@
+"""Helpers for text that every layer needs: decoding, escaping, durations, plurals and suggestions."""
