@@ -16,12 +16,12 @@ from importlib.util import find_spec
 from pathlib import Path
 from typing import Any, TypeVar
 
-from fencepost.harness.advice.cluster_files.described.description import Description, Node
-from fencepost.harness.advice.cluster_files.described.fitted import given_cluster
-from fencepost.harness.advice.cluster_files.reading.clients import read_client
-from fencepost.harness.advice.cluster_files.reading.combined import read_cluster_files
-from fencepost.harness.advice.cluster_files.reading.forms import Form, recognize
 from fencepost.harness.cli.given import ClusterOptions
+from fencepost.harness.cluster_files.described.description import Description, Node
+from fencepost.harness.cluster_files.described.fitted import given_cluster
+from fencepost.harness.cluster_files.reading.clients import read_client
+from fencepost.harness.cluster_files.reading.combined import read_cluster_files
+from fencepost.harness.cluster_files.reading.forms import Form, recognize
 from fencepost.harness.runtime.extras import install_hint
 from fencepost.harness.simulation.schedules.schedule_file import GivenSchedule, mode_for, own_mode
 from fencepost.harness.simulation.spec_checks import check_shape
@@ -119,8 +119,8 @@ def describe_cluster(options: ClusterOptions) -> Description:
 def _running_cluster(bootstrap_server: str, command_config: Path | None) -> Description:
     if find_spec("kafka") is None:
         raise InputError(f"--bootstrap-server needs kafka-python, which is not installed; {install_hint('real')}")
-    from fencepost.harness.advice.cluster_files.reading.command_config import read_command_config
-    from fencepost.harness.advice.cluster_files.reports.live import read_running_cluster
+    from fencepost.harness.cluster_files.reading.command_config import read_command_config
+    from fencepost.harness.cluster_files.reports.live import read_running_cluster
     from fencepost.harness.real.kafka.connection.bootstrap import addresses
     from fencepost.harness.results.terminal.progress import ProgressDisplay
 

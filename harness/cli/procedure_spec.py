@@ -2,9 +2,9 @@
 
 from dataclasses import replace
 
-from fencepost.harness.advice.cluster_files.described.description import Description
-from fencepost.harness.advice.cluster_files.described.own_settings import checks_stored_voters, with_own_settings
 from fencepost.harness.cli.given import SimulationOptions
+from fencepost.harness.cluster_files.described.description import Description
+from fencepost.harness.cluster_files.described.own_settings import checks_stored_voters, with_own_settings
 from fencepost.harness.simulation.json_fields import FieldReader, is_a, whole
 from fencepost.harness.simulation.schedules.schedule_file import GivenSchedule, own_duration_us
 from fencepost.harness.simulation.spec import RunSpec

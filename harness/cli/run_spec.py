@@ -8,11 +8,6 @@ describes a cluster, the seed generates one.
 from dataclasses import replace
 from typing import NamedTuple
 
-from fencepost.harness.advice.cluster.releases import with_release_timeouts
-from fencepost.harness.advice.cluster_files.described.description import Description, values_of
-from fencepost.harness.advice.cluster_files.described.fitted import real_racks
-from fencepost.harness.advice.cluster_files.described.placement import WeakPartitions, weak_partitions
-from fencepost.harness.advice.cluster_files.described.topics import MIN_ISR, DescribedTopic, weakest, with_topic
 from fencepost.harness.cli.chosen_model import is_written, with_model
 from fencepost.harness.cli.configuration_files import (
     Configuration,
@@ -27,8 +22,13 @@ from fencepost.harness.cli.given import SimulationOptions
 from fencepost.harness.cli.option_effects import bug_notes, check_effects
 from fencepost.harness.cli.options import DEFAULT_CLIENTS, remark
 from fencepost.harness.cli.procedure_spec import with_cluster_of, with_procedure
+from fencepost.harness.cluster_files.described.description import Description, values_of
+from fencepost.harness.cluster_files.described.fitted import real_racks
+from fencepost.harness.cluster_files.described.placement import WeakPartitions, weak_partitions
+from fencepost.harness.cluster_files.described.topics import MIN_ISR, DescribedTopic, weakest, with_topic
 from fencepost.harness.results.runs.cluster_under_test import ClusterUnderTest
 from fencepost.harness.simulation.procedures.faults import kinds_around_steps
+from fencepost.harness.simulation.release_defaults import with_release_timeouts
 from fencepost.harness.simulation.schedules.schedule_file import (
     GivenSchedule,
     Simulation,

@@ -11,7 +11,7 @@ from kafka import KafkaAdminClient
 from kafka.protocol.metadata import MetadataRequest
 from real_side.node import free_ports, java, node
 
-from fencepost.harness.advice.cluster_files.reports.live import read_running_cluster
+from fencepost.harness.cluster_files.reports.live import read_running_cluster
 from fencepost.harness.real.kafka.connection.connector import send
 
 _VERSION = "4.4.0"

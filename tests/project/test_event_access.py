@@ -11,7 +11,7 @@ FOLDERS = ("checkers", "harness", "nemesis")
 EXEMPT = (
     "checkers/anomalies/",  # foreign histories, whose values are the user's
     "checkers/linearizability/",
-    "harness/advice/cluster_files/",  # the nodes of YAML and HCL files
+    "harness/cluster_files/",  # the nodes of YAML and HCL files
     "harness/advice/fixes/patch/",
     "harness/application/virtual/objects/",  # the objects of a user's test
     "harness/wire/operations.py",  # the operations that it is about to record

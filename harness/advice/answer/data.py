@@ -11,13 +11,13 @@ from typing import Any
 
 from fencepost.harness.advice.assessing.assessment import Advice, Assessment
 from fencepost.harness.advice.assessing.improvements import Improvement
-from fencepost.harness.advice.cluster_files.described.facts import Fact
 from fencepost.harness.advice.failures.pauses import pause_limits
 from fencepost.harness.advice.results.outcome import PERMANENT_US, UNTIL_REPAIRED_US, DataLoss
 from fencepost.harness.advice.results.rows import ROWS
 from fencepost.harness.advice.results.table import RowResult, Table
 from fencepost.harness.advice.retention.policies import SIZE, TIME
 from fencepost.harness.advice.wording.consumers import offsets_retention_ms
+from fencepost.harness.cluster_files.described.facts import Fact
 from fencepost.harness.results.analysis.outages.totals import OutageStats
 
 _LOSSES = {

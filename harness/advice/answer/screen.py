@@ -15,14 +15,14 @@ from dataclasses import dataclass
 from fencepost.checkers.core.decision import INVALID, UNKNOWN, VALID
 from fencepost.harness.advice.answer.summary import Summary
 from fencepost.harness.advice.assessing.assessment import Advice
-from fencepost.harness.advice.cluster_files.described.topics import KAFKAS_TOPICS
 from fencepost.harness.advice.failures.pauses import pause_limits
-from fencepost.harness.advice.names import SHORT_NAME, some, some_topics
 from fencepost.harness.advice.results.outcome import PERMANENT_US, UNTIL_REPAIRED_US
 from fencepost.harness.advice.results.rows import EXPIRY, GC_PAUSE, RANDOM
 from fencepost.harness.advice.results.table import RowResult
 from fencepost.harness.advice.wording.fact_words import assumed_line
 from fencepost.harness.advice.wording.words import GATE_WORDS, downtime_words, pause_words
+from fencepost.harness.cluster_files.described.topics import KAFKAS_TOPICS
+from fencepost.harness.runtime.text.name_lists import SHORT_NAME, some, some_topics
 from fencepost.harness.runtime.text.words import joined
 from fencepost.histories.text.escaping import printable
 from fencepost.histories.text.plurals import count

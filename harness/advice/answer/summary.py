@@ -13,7 +13,6 @@ from fencepost.checkers.core.decision import INVALID, UNKNOWN, VALID
 from fencepost.harness.advice.assessing.assessment import Advice
 from fencepost.harness.advice.assessing.changes import CONTROLLERS, FACTORS, ZOOKEEPERS
 from fencepost.harness.advice.cluster.flaws import removed_replica_warning
-from fencepost.harness.advice.cluster_files.described.facts import FactName
 from fencepost.harness.advice.failures.pauses import pause_limits
 from fencepost.harness.advice.fixes.order import order_warning
 from fencepost.harness.advice.fixes.remedies import Remedies
@@ -25,6 +24,7 @@ from fencepost.harness.advice.wording.consumers import retention_line
 from fencepost.harness.advice.wording.fact_words import WORDING, fault_lines, faults, question_lines
 from fencepost.harness.advice.wording.sentence import Sentence
 from fencepost.harness.advice.wording.words import pause_words, when
+from fencepost.harness.cluster_files.described.facts import FactName
 from fencepost.model.configuration.cluster.precedence import MIN_ISR
 
 #: The levels of risk, worst first. JSON has them as `risk`.

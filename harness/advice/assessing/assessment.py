@@ -21,9 +21,7 @@ from fencepost.harness.advice.assessing.problems import Circumstances, Problem, 
 from fencepost.harness.advice.cluster.deployment import DeploymentFacts
 from fencepost.harness.advice.cluster.example import ExampleCluster
 from fencepost.harness.advice.cluster.layout import layout_of
-from fencepost.harness.advice.cluster.releases import Release
 from fencepost.harness.advice.cluster.subjects import AdviceSubject
-from fencepost.harness.advice.cluster_files.described.facts import FactName
 from fencepost.harness.advice.failures.random_runs import check_run
 from fencepost.harness.advice.failures.scenarios import DISK, POWER, FailureScenario, machine_scenario, scenarios
 from fencepost.harness.advice.failures.simulator import Case, Simulator, work
@@ -32,11 +30,13 @@ from fencepost.harness.advice.results.reliance import with_facts
 from fencepost.harness.advice.results.rows import EXPIRED_RECORDS, RANDOM, ROWS
 from fencepost.harness.advice.results.table import RowResult, Table, merged, verdict_of
 from fencepost.harness.advice.retention.forecast import RetentionForecast
+from fencepost.harness.cluster_files.described.facts import FactName
 from fencepost.harness.runtime.pool import MakePool, Pool
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.runtime.workers import Workers
 from fencepost.harness.search.shrinking import shrink_spec
 from fencepost.harness.search.shrinking.shrinker import Shrinker, Shrunk
+from fencepost.harness.simulation.release_defaults import Release
 from fencepost.histories.errors import InputError
 from fencepost.histories.text.suggestions import did_you_mean
 

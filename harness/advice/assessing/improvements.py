@@ -21,13 +21,13 @@ from fencepost.harness.advice.assessing.changes import (
     possible_changes,
 )
 from fencepost.harness.advice.cluster.layout import layout_of
-from fencepost.harness.advice.cluster.releases import Release
 from fencepost.harness.advice.cluster.subjects import AdviceSubject
 from fencepost.harness.advice.failures.scenarios import scenarios
 from fencepost.harness.advice.failures.simulator import Case, Cases, Simulator
 from fencepost.harness.advice.results.outcome import UNTIL_REPAIRED_US, DataLoss
 from fencepost.harness.advice.results.rows import ONE_NODE, RANDOM, ROWS
 from fencepost.harness.advice.results.table import RowResult, Table
+from fencepost.harness.simulation.release_defaults import Release
 
 #: The rows in which the cost in availability is measured. A lost disk or power interrupts no more than a crash.
 _AVAILABILITY_ROWS = ("broker", "crash-during-maintenance", "rack", "crash-several-down")

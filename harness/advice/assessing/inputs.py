@@ -10,14 +10,14 @@ from dataclasses import replace
 
 from fencepost.harness.advice.assessing.problems import Circumstances
 from fencepost.harness.advice.cluster.deployment import DeploymentFacts
-from fencepost.harness.advice.cluster.releases import Release
 from fencepost.harness.advice.cluster.subjects import NEW_TOPIC, AdviceSubject, subjects, transaction_log
-from fencepost.harness.advice.cluster_files.described.description import Description, values_of
-from fencepost.harness.advice.cluster_files.described.facts import FactName
-from fencepost.harness.advice.cluster_files.described.placement import WeakPartitions
-from fencepost.harness.advice.cluster_files.described.remote_metadata import remote_metadata_topics
-from fencepost.harness.advice.cluster_files.described.slots import HostedLimits
-from fencepost.harness.advice.cluster_files.described.topics import KAFKAS_TOPICS
+from fencepost.harness.cluster_files.described.description import Description, values_of
+from fencepost.harness.cluster_files.described.facts import FactName
+from fencepost.harness.cluster_files.described.placement import WeakPartitions
+from fencepost.harness.cluster_files.described.remote_metadata import remote_metadata_topics
+from fencepost.harness.cluster_files.described.slots import HostedLimits
+from fencepost.harness.cluster_files.described.topics import KAFKAS_TOPICS
+from fencepost.harness.simulation.release_defaults import Release
 from fencepost.harness.simulation.spec import RunSpec, config_of
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, SHARE_TOPIC, TRANSACTIONS_TOPIC
 from fencepost.model.configuration.checked import GivenProperties

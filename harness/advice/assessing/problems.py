@@ -18,11 +18,11 @@ from fencepost.harness.advice.cluster.deployment import DeploymentFacts
 from fencepost.harness.advice.cluster.example import ExampleCluster
 from fencepost.harness.advice.cluster.layout import layout_of
 from fencepost.harness.advice.cluster.subjects import AdviceSubject, ReplicaState
-from fencepost.harness.advice.names import some_topics
 from fencepost.harness.advice.results.outcome import PERMANENT_US, UNTIL_REPAIRED_US, FailureOutcome
 from fencepost.harness.advice.results.rows import LOSING_DISKS, ONE_NODE, RANDOM, ROWS
 from fencepost.harness.advice.results.table import RowResult, Table
 from fencepost.harness.advice.retention.forecast import RetentionForecast
+from fencepost.harness.runtime.text.name_lists import some_topics
 from fencepost.harness.runtime.text.words import joined
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.text.plurals import count

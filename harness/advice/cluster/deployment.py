@@ -12,8 +12,8 @@ from dataclasses import dataclass, replace
 from functools import partial
 
 from fencepost.harness.advice.cluster.layout import has_quorum_racks
-from fencepost.harness.advice.cluster_files.described.description import AUTO_CREATE, Description, Platform, roles_of
-from fencepost.harness.advice.cluster_files.described.facts import (
+from fencepost.harness.cluster_files.described.description import AUTO_CREATE, Description, Platform, roles_of
+from fencepost.harness.cluster_files.described.facts import (
     NODES,
     Affects,
     Fact,
@@ -27,18 +27,18 @@ from fencepost.harness.advice.cluster_files.described.facts import (
     shown,
     without_source,
 )
-from fencepost.harness.advice.cluster_files.described.identities import cluster_facts
-from fencepost.harness.advice.cluster_files.described.machines import (
+from fencepost.harness.cluster_files.described.identities import cluster_facts
+from fencepost.harness.cluster_files.described.machines import (
     Disk,
     Machine,
     Site,
     machine_facts,
     shared_machines,
 )
-from fencepost.harness.advice.cluster_files.described.topics import KAFKAS_TOPICS
-from fencepost.harness.advice.cluster_files.docker.ensemble import file_facts, server_lines
-from fencepost.harness.advice.cluster_files.reading.addresses import addressed_sites
-from fencepost.harness.advice.cluster_files.syntax.positions import position_of
+from fencepost.harness.cluster_files.described.topics import KAFKAS_TOPICS
+from fencepost.harness.cluster_files.docker.ensemble import file_facts, server_lines
+from fencepost.harness.cluster_files.reading.addresses import addressed_sites
+from fencepost.harness.cluster_files.syntax.positions import position_of
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.text.plurals import count
 from fencepost.model.configuration.cluster.precedence import REPLICATION

@@ -4,8 +4,8 @@ from collections.abc import Collection
 from dataclasses import dataclass
 from pathlib import Path
 
-from fencepost.harness.advice.cluster_files.reading.folders import files_of_nodes
-from fencepost.harness.advice.names import some
+from fencepost.harness.cluster_files.reading.folders import files_of_nodes
+from fencepost.harness.runtime.text.name_lists import some
 from fencepost.harness.runtime.text.words import joined
 from fencepost.model.configuration.cluster.precedence import MIN_ISR, REPLICATION
 

@@ -4,8 +4,8 @@ from collections.abc import Callable, Sequence
 from operator import attrgetter
 from typing import NamedTuple
 
-from fencepost.harness.advice.cluster.releases import Release
 from fencepost.harness.advice.cluster.subjects import AdviceSubject
+from fencepost.harness.simulation.release_defaults import Release
 from fencepost.harness.simulation.spec import config_of
 from fencepost.model.bugs.affected import Condition
 from fencepost.model.bugs.released import flaws_of

@@ -12,9 +12,9 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from typing import NamedTuple
 
-from fencepost.harness.advice.cluster_files.described.placement import WeakPartitions
-from fencepost.harness.advice.cluster_files.described.slots import HostedLimits
-from fencepost.harness.advice.cluster_files.described.topics import DescribedTopic, with_topic
+from fencepost.harness.cluster_files.described.placement import WeakPartitions
+from fencepost.harness.cluster_files.described.slots import HostedLimits
+from fencepost.harness.cluster_files.described.topics import DescribedTopic, with_topic
 from fencepost.harness.simulation.spec import RunSpec, config_of
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
 from fencepost.histories.tiered_storage import TIERED_TOPIC, is_on

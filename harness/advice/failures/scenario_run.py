@@ -11,7 +11,6 @@ from dataclasses import dataclass, field, replace
 from functools import lru_cache
 
 from fencepost.harness.advice.cluster.layout import Layout
-from fencepost.harness.advice.cluster.releases import DEFAULT_RETENTION_MINUTES, RETENTION
 from fencepost.harness.advice.failures.scenario_clients import (
     ADMIN,
 )
@@ -26,6 +25,7 @@ from fencepost.harness.advice.results.outcome import (
 from fencepost.harness.advice.results.rows import PAUSE_MINUTES
 from fencepost.harness.results.debugger.checkpoints import deep_recursion
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
+from fencepost.harness.simulation.release_defaults import DEFAULT_RETENTION_MINUTES, RETENTION
 from fencepost.harness.simulation.spec import RunSpec, config_of
 from fencepost.model.configuration.shape import Shape
 

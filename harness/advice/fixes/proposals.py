@@ -10,9 +10,9 @@ from fencepost.harness.advice.assessing.assessment import Advice
 from fencepost.harness.advice.assessing.changes import FLUSH, SettingChange
 from fencepost.harness.advice.assessing.improvements import Improvement
 from fencepost.harness.advice.cluster.subjects import AdviceSubject
-from fencepost.harness.advice.names import some
 from fencepost.harness.advice.results.rows import MAINTENANCE, ONE_FAILURE
 from fencepost.harness.advice.wording.words import change_words, gains, when
+from fencepost.harness.runtime.text.name_lists import some
 from fencepost.harness.runtime.text.words import joined
 from fencepost.model.configuration.cluster.precedence import ELR, REPLICATION
 

@@ -14,10 +14,10 @@ from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
 from fencepost.harness.advice.assessing.changes import FACTORS, PLACEMENT
-from fencepost.harness.advice.cluster_files.described.description import Description, Platform, node_id_of, roles_of
-from fencepost.harness.advice.cluster_files.described.fitted import real_racks
-from fencepost.harness.advice.cluster_files.described.topics import Partition
 from fencepost.harness.advice.fixes.proposals import Proposal
+from fencepost.harness.cluster_files.described.description import Description, Platform, node_id_of, roles_of
+from fencepost.harness.cluster_files.described.fitted import real_racks
+from fencepost.harness.cluster_files.described.topics import Partition
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.model.configuration.cluster.precedence import OFFSETS_REPLICATION
 

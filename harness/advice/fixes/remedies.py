@@ -9,13 +9,13 @@ from dataclasses import dataclass, replace
 
 from fencepost.harness.advice.assessing.assessment import Advice
 from fencepost.harness.advice.assessing.changes import BROKERS
-from fencepost.harness.advice.cluster_files.syntax.positions import position_of
 from fencepost.harness.advice.fixes.order import Precaution, safe_order
 from fencepost.harness.advice.fixes.patch.edits import Edit, Patch
 from fencepost.harness.advice.fixes.patch.setting_edits import Given, retention_edits
 from fencepost.harness.advice.fixes.proposals import Proposal, proposals_of
 from fencepost.harness.advice.fixes.reassignment import Reassignment, reassignment_of
 from fencepost.harness.advice.wording.sentence import Sentence
+from fencepost.harness.cluster_files.syntax.positions import position_of
 from fencepost.model.configuration.cluster.precedence import OFFSETS_REPLICATION, REPLICATION
 
 

@@ -5,13 +5,13 @@ from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
 
 from fencepost.harness.advice.cluster.deployment import deployment_of
-from fencepost.harness.advice.cluster_files.described.description import Description, Platform
-from fencepost.harness.advice.cluster_files.described.facts import Affects, Fact, FactName, unread
-from fencepost.harness.advice.cluster_files.described.own_settings import checks_stored_voters
-from fencepost.harness.advice.names import some
 from fencepost.harness.advice.planned.migration_progress import is_migrating, progress_of
 from fencepost.harness.advice.planned.nodes import Nodes, deployed_nodes, on_same_hosts, with_copies
 from fencepost.harness.advice.planned.roll import FOLDER_SETTINGS, Move, Roll
+from fencepost.harness.cluster_files.described.description import Description, Platform
+from fencepost.harness.cluster_files.described.facts import Affects, Fact, FactName, unread
+from fencepost.harness.cluster_files.described.own_settings import checks_stored_voters
+from fencepost.harness.runtime.text.name_lists import some
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.harness.simulation.spec_validation import check_spec
 from fencepost.histories.errors import InputError

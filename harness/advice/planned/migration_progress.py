@@ -9,7 +9,7 @@ from enum import IntEnum
 from typing import NamedTuple
 
 from fencepost.checkers.core.decision import INVALID, UNKNOWN, VALID
-from fencepost.harness.advice.cluster_files.described.description import (
+from fencepost.harness.cluster_files.described.description import (
     IDENTITY,
     Description,
     node_id_of,
@@ -17,9 +17,9 @@ from fencepost.harness.advice.cluster_files.described.description import (
     values_of,
     with_plain_listeners,
 )
-from fencepost.harness.advice.cluster_files.described.facts import FactName
-from fencepost.harness.advice.cluster_files.described.identities import cluster_facts
-from fencepost.harness.advice.names import some
+from fencepost.harness.cluster_files.described.facts import FactName
+from fencepost.harness.cluster_files.described.identities import cluster_facts
+from fencepost.harness.runtime.text.name_lists import some
 from fencepost.model.configuration.cluster.precedence import REPLICATION
 from fencepost.model.configuration.known import version_of
 from fencepost.model.configuration.migration import migration_preconditions

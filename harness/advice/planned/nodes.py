@@ -5,7 +5,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
-from fencepost.harness.advice.cluster_files.described.description import (
+from fencepost.harness.cluster_files.described.description import (
     IDENTITY,
     Description,
     Platform,
@@ -13,9 +13,9 @@ from fencepost.harness.advice.cluster_files.described.description import (
     roles_of,
     values_of,
 )
-from fencepost.harness.advice.cluster_files.described.identities import chroot_of, identity_of, short_host
-from fencepost.harness.advice.cluster_files.described.own_settings import modelled_settings
-from fencepost.harness.advice.cluster_files.docker.ensemble import server_lines
+from fencepost.harness.cluster_files.described.identities import chroot_of, identity_of, short_host
+from fencepost.harness.cluster_files.described.own_settings import modelled_settings
+from fencepost.harness.cluster_files.docker.ensemble import server_lines
 from fencepost.model.configuration.checked_zookeeper import read_zookeeper_properties
 from fencepost.model.configuration.known import DYNAMIC_QUORUM
 from fencepost.model.configuration.node import zookeeper_servers

@@ -10,9 +10,9 @@ from dataclasses import replace
 from itertools import groupby
 from typing import NamedTuple
 
-from fencepost.harness.advice.cluster_files.described.description import Platform
-from fencepost.harness.advice.cluster_files.described.storage import DIRECTORY_SETTINGS
 from fencepost.harness.advice.planned.nodes import DeployedNode, Nodes
+from fencepost.harness.cluster_files.described.description import Platform
+from fencepost.harness.cluster_files.described.storage import DIRECTORY_SETTINGS
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.tiered_storage import STORE_ID
 from fencepost.model.configuration.shape import FIRST_CONTROLLER_ID, FIRST_ZOOKEEPER_ID

@@ -13,7 +13,6 @@ from dataclasses import replace
 
 from fencepost.checkers.core.decision import VALID
 from fencepost.harness.advice.cluster.deployment import DeploymentFacts
-from fencepost.harness.advice.cluster_files.described.facts import Affects, FactName
 from fencepost.harness.advice.results.rows import (
     EXPIRED_RECORDS,
     EXPIRY,
@@ -25,6 +24,7 @@ from fencepost.harness.advice.results.rows import (
     ROWS,
 )
 from fencepost.harness.advice.results.table import RowResult, Table
+from fencepost.harness.cluster_files.described.facts import Affects, FactName
 
 #: Row -> the rows in which the same nodes lose their disks. Other rows that stop nodes have no such counterpart.
 _WITH_DISK_LOSS = {

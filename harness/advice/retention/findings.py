@@ -3,7 +3,7 @@
 from dataclasses import dataclass
 from enum import StrEnum
 
-from fencepost.harness.advice.cluster_files.described.topics import DescribedTopic
+from fencepost.harness.cluster_files.described.topics import DescribedTopic
 
 
 class Harm(StrEnum):

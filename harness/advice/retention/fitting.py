@@ -6,9 +6,9 @@ All replicas get one ceiling, as high as possible, so only the topics with the l
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
-from fencepost.harness.advice.cluster_files.described.volumes import BrokerVolumes
 from fencepost.harness.advice.retention.policies import SEGMENT, SIZE, TIME, Policy, names_of
 from fencepost.harness.advice.retention.space import Space, held_bytes
+from fencepost.harness.cluster_files.described.volumes import BrokerVolumes
 from fencepost.harness.runtime.text.words import joined
 from fencepost.model.configuration.properties_file import Property
 

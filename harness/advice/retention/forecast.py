@@ -5,17 +5,6 @@ from dataclasses import dataclass, field, replace
 from fnmatch import fnmatchcase
 
 from fencepost.checkers.core.decision import Evidence
-from fencepost.harness.advice.cluster_files.described.description import Description, roles_of, values_of
-from fencepost.harness.advice.cluster_files.described.facts import Affects, Fact, FactName, without_source
-from fencepost.harness.advice.cluster_files.described.remote_metadata import remote_metadata_topics
-from fencepost.harness.advice.cluster_files.described.stores import Purpose, usual_purpose
-from fencepost.harness.advice.cluster_files.described.topics import (
-    KAFKAS_TOPICS,
-    OF_RETENTION,
-    DescribedTopic,
-)
-from fencepost.harness.advice.cluster_files.described.volumes import BrokerVolumes
-from fencepost.harness.advice.names import SHORT_NAME, some_topics
 from fencepost.harness.advice.results.outcome import UNTIL_REPAIRED_US, DataLoss, FailureOutcome
 from fencepost.harness.advice.results.rows import EXPIRED_RECORDS, FULL_DISK
 from fencepost.harness.advice.results.table import RowResult, Table
@@ -25,6 +14,17 @@ from fencepost.harness.advice.retention.policies import POLICY, SIZE, TIME, Poli
 from fencepost.harness.advice.retention.purposes import purpose_findings
 from fencepost.harness.advice.retention.space import Space, peak_bytes
 from fencepost.harness.advice.retention.units import size_words, time_words
+from fencepost.harness.cluster_files.described.description import Description, roles_of, values_of
+from fencepost.harness.cluster_files.described.facts import Affects, Fact, FactName, without_source
+from fencepost.harness.cluster_files.described.remote_metadata import remote_metadata_topics
+from fencepost.harness.cluster_files.described.stores import Purpose, usual_purpose
+from fencepost.harness.cluster_files.described.topics import (
+    KAFKAS_TOPICS,
+    OF_RETENTION,
+    DescribedTopic,
+)
+from fencepost.harness.cluster_files.described.volumes import BrokerVolumes
+from fencepost.harness.runtime.text.name_lists import SHORT_NAME, some_topics
 from fencepost.histories.group_partitions import SHARE_TOPIC
 from fencepost.histories.tiered_storage import REMOTE_METADATA_TOPIC, TIERED_BROKERS, is_on
 from fencepost.model.configuration.properties_file import Property

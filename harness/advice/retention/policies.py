@@ -3,9 +3,9 @@
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
-from fencepost.harness.advice.cluster_files.described.stores import Purpose
-from fencepost.harness.advice.cluster_files.described.topics import OF_RETENTION, DescribedTopic
-from fencepost.harness.advice.names import some_topics
+from fencepost.harness.cluster_files.described.stores import Purpose
+from fencepost.harness.cluster_files.described.topics import OF_RETENTION, DescribedTopic
+from fencepost.harness.runtime.text.name_lists import some_topics
 from fencepost.histories.group_partitions import INTERNAL_TOPICS
 from fencepost.histories.tiered_storage import AS_WHOLE_LOG, TIERED_TOPIC, is_on
 from fencepost.model.configuration.cluster.precedence import REPLICATION

@@ -4,10 +4,10 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from enum import Enum, auto
 
-from fencepost.harness.advice.cluster_files.described.stores import Purpose
 from fencepost.harness.advice.retention.findings import Harm, RetentionRisk
 from fencepost.harness.advice.retention.policies import POLICY, SIZE, TIME, Policy, names_of, stated_words
 from fencepost.harness.advice.retention.units import size_words, time_words
+from fencepost.harness.cluster_files.described.stores import Purpose
 from fencepost.harness.runtime.text.words import joined
 from fencepost.histories.tiered_storage import REMOTE_METADATA_TOPIC
 

@@ -8,10 +8,10 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 
-from fencepost.harness.advice.cluster_files.described.volumes import BrokerVolumes
 from fencepost.harness.advice.retention.findings import Harm, RetentionRisk
 from fencepost.harness.advice.retention.policies import SEGMENT, SIZE, TIME, Policy, names_of, stated_words
 from fencepost.harness.advice.retention.units import size_words, time_words
+from fencepost.harness.cluster_files.described.volumes import BrokerVolumes
 
 _MIB = 2**20
 _NEARLY_FULL = 0.85

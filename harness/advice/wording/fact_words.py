@@ -8,10 +8,10 @@ because `advise` then simulates the consequence too.
 from typing import NamedTuple
 
 from fencepost.harness.advice.cluster.deployment import DeploymentFacts
-from fencepost.harness.advice.cluster_files.described.facts import Fact, FactName
-from fencepost.harness.advice.names import some
 from fencepost.harness.advice.results.reliance import SIMULATED_IF_FALSE
 from fencepost.harness.advice.wording.sentence import Sentence
+from fencepost.harness.cluster_files.described.facts import Fact, FactName
+from fencepost.harness.runtime.text.name_lists import some
 
 
 class FactWording(NamedTuple):

@@ -19,11 +19,11 @@ from fencepost.harness.advice.cluster.flaws import exposures
 from fencepost.harness.advice.cluster.layout import has_quorum_racks
 from fencepost.harness.advice.cluster.subjects import AdviceSubject
 from fencepost.harness.advice.failures.pauses import pause_limits
-from fencepost.harness.advice.names import some, some_topics
 from fencepost.harness.advice.results.outcome import PERMANENT_US, UNTIL_REPAIRED_US, DataLoss
 from fencepost.harness.advice.results.rows import GC_PAUSE, RANDOM, ROWS
 from fencepost.harness.advice.results.table import RowResult, Table, verdict_of
 from fencepost.harness.advice.wording.fact_words import WORDING, assumed_line, faults
+from fencepost.harness.runtime.text.name_lists import some, some_topics
 from fencepost.harness.runtime.text.words import joined
 from fencepost.harness.simulation.spec import config_of
 from fencepost.histories.group_partitions import OFFSETS_TOPIC

@@ -7,10 +7,10 @@ from dataclasses import dataclass
 from enum import Enum, auto
 from pathlib import Path
 
-from fencepost.harness.advice.cluster_files.described.images import image_of
-from fencepost.harness.advice.cluster_files.docker.containers import ComposeService, is_node, is_zookeeper
 from fencepost.harness.application.deployment.file_values import inside, read_text
 from fencepost.harness.application.discovery.dockerfile import BuildStage, parse_dockerfile, words_of
+from fencepost.harness.cluster_files.described.images import image_of
+from fencepost.harness.cluster_files.docker.containers import ComposeService, is_node, is_zookeeper
 from fencepost.harness.formats.compose.interpolation import template_of, with_values
 from fencepost.harness.formats.compose.project import ComposeProject
 from fencepost.harness.formats.compose.service import Service

@@ -5,13 +5,13 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from fencepost.harness.advice.cluster_files.described.description import Description
-from fencepost.harness.advice.cluster_files.docker.compose import with_scripts
-from fencepost.harness.advice.cluster_files.docker.compose_services import containers_of
-from fencepost.harness.advice.cluster_files.docker.created_topics import created_topics
 from fencepost.harness.application.deployment.file_values import inside, read_text
 from fencepost.harness.application.discovery.containers import BUILD_FILES, Container, Role, container_of
 from fencepost.harness.application.discovery.dockerfile import BuildStage
+from fencepost.harness.cluster_files.described.description import Description
+from fencepost.harness.cluster_files.docker.compose import with_scripts
+from fencepost.harness.cluster_files.docker.compose_services import containers_of
+from fencepost.harness.cluster_files.docker.created_topics import created_topics
 from fencepost.harness.formats.compose import project as compose
 from fencepost.histories.errors import InputError
 from fencepost.histories.text.suggestions import did_you_mean

@@ -8,7 +8,6 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 
-from fencepost.harness.advice.cluster_files.described.images import image_of
 from fencepost.harness.application.deployment.dead_letters import USUAL_NAME
 from fencepost.harness.application.deployment.description import Pipeline
 from fencepost.harness.application.deployment.feeds import Feed
@@ -27,6 +26,7 @@ from fencepost.harness.application.discovery.toml_lines import (
     setting,
 )
 from fencepost.harness.application.discovery.wiring import Wiring, as_reference, login_of, placeholder_of
+from fencepost.harness.cluster_files.described.images import image_of
 from fencepost.harness.formats.compose.interpolation import UNSET
 from fencepost.harness.wire.server import LOOPBACK
 from fencepost.nemesis.core.targets import is_topic

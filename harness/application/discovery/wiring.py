@@ -10,7 +10,6 @@ import shlex
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 
-from fencepost.harness.advice.cluster_files.described.images import image_of
 from fencepost.harness.application.deployment.questions import MARK
 from fencepost.harness.application.discovery.containers import Container, Role
 from fencepost.harness.application.discovery.dockerfile import words_of
@@ -18,6 +17,7 @@ from fencepost.harness.application.discovery.project import HOST_NAME, Project
 from fencepost.harness.application.processes.command import PLACEHOLDERS
 from fencepost.harness.application.processes.command_secrets import secrets_in_command
 from fencepost.harness.application.processes.socket_trap import can_trap
+from fencepost.harness.cluster_files.described.images import image_of
 from fencepost.harness.formats.compose.dotenv import read_variables
 from fencepost.harness.formats.compose.interpolation import UNSET, marked, with_values
 from fencepost.harness.formats.compose.project import PROJECT_NAME

@@ -14,7 +14,6 @@ from typing import TYPE_CHECKING
 
 import click
 
-from fencepost.harness.advice.cluster_files.described.facts import FactName
 from fencepost.harness.advice.results.rows import EXPIRED_RECORDS, ROWS
 from fencepost.harness.cli import options as shared
 from fencepost.harness.cli.given import SimulationOptions, reads
@@ -26,15 +25,16 @@ from fencepost.harness.cli.options import (
     refuse,
 )
 from fencepost.harness.cli.values import FLAG, PATH, Choice, IntRange, Name, Text
+from fencepost.harness.cluster_files.described.facts import FactName
 from fencepost.histories.errors import EXIT_CODES, EXIT_VALID, InputError
 from fencepost.histories.text.suggestions import did_you_mean
 
 if TYPE_CHECKING:
     from fencepost.harness.advice.assessing.assessment import AssessmentOptions
     from fencepost.harness.advice.cluster.subjects import AdviceSubject
-    from fencepost.harness.advice.cluster_files.described.description import Description
     from fencepost.harness.advice.retention.forecast import RetentionForecast
     from fencepost.harness.cli.run_spec import RunOptions
+    from fencepost.harness.cluster_files.described.description import Description
 
 #: An enumerated failure is small already, so a few runs remove most of what is not needed.
 _SHRINK_SECONDS, _SHRINK_RUNS = 20, 16
@@ -238,7 +238,6 @@ def _advise_planned(options: AdviseOptions, form: str) -> int:
 
 def _advise_failures(options: AdviseOptions, form: str) -> int:
     from fencepost.harness.advice.assessing import assessment, inputs
-    from fencepost.harness.advice.cluster import releases
     from fencepost.harness.advice.cluster.deployment import deployment_of
     from fencepost.harness.advice.failures.stalls import measure_stalls
     from fencepost.harness.advice.fixes.remedies import remedies_of, with_fitting_limits
@@ -251,6 +250,7 @@ def _advise_failures(options: AdviseOptions, form: str) -> int:
     from fencepost.harness.results.terminal import output
     from fencepost.harness.results.terminal.junit import remove_junit, write_junit
     from fencepost.harness.results.terminal.progress import ProgressDisplay
+    from fencepost.harness.simulation import release_defaults
     from fencepost.harness.simulation.as_released import model_of
     from fencepost.model.configuration.effective import SHORTENED_BY
 
@@ -271,8 +271,8 @@ def _advise_failures(options: AdviseOptions, form: str) -> int:
     asked = _without_retention(asked)
     given = asked.configuration
     assert given is not None
-    release = releases.release_of(asked.spec.mode, options.kafka_version, asked.release)
-    spec = releases.with_release_defaults(replace(asked.spec, draws_cluster=False), release)
+    release = release_defaults.release_of(asked.spec.mode, options.kafka_version, asked.release)
+    spec = release_defaults.with_release_defaults(replace(asked.spec, draws_cluster=False), release)
     typed = named("--broker-property", options.broker_property)
     deployment = deployment_of(given.description, spec, _vouched(options), typed)
     # Topics with the same settings form a group, which is simulated once.
@@ -354,9 +354,9 @@ def _rows(option: str, texts: Iterable[str]) -> tuple[str, ...]:
 
 def _forecast(options: AdviseOptions, description: "Description", groups: "list[AdviceSubject]") -> "RetentionForecast":
     """Compare retention with the volumes and the topics' purposes. Raises InputError for a wrong option."""
-    from fencepost.harness.advice.cluster_files.described.volumes import quantity_bytes
     from fencepost.harness.advice.retention.forecast import RetentionOptions, forecast_of
     from fencepost.harness.cli.configuration_files import named
+    from fencepost.harness.cluster_files.described.volumes import quantity_bytes
 
     def topics(option: str, texts: Iterable[str]) -> list[str]:
         found = [topic.strip() for given in texts for topic in given.split(",")]

@@ -14,8 +14,6 @@ from fencepost.harness.advice.answer.screen import WIDTH, Surroundings, screen
 from fencepost.harness.advice.answer.summary import Summary, summary_of
 from fencepost.harness.advice.assessing.assessment import Advice
 from fencepost.harness.advice.cluster.flaws import exposures
-from fencepost.harness.advice.cluster_files.described.facts import NotApplied
-from fencepost.harness.advice.cluster_files.described.placement import weak_lines
 from fencepost.harness.advice.failures.stalls import Stalls
 from fencepost.harness.advice.fixes.remedies import Remedies
 from fencepost.harness.advice.planned.migration_progress import MigrationProgress
@@ -30,6 +28,8 @@ from fencepost.harness.cli.options import (
     typed_command,
 )
 from fencepost.harness.cli.run_spec import RunOptions
+from fencepost.harness.cluster_files.described.facts import NotApplied
+from fencepost.harness.cluster_files.described.placement import weak_lines
 from fencepost.harness.results.runs.cluster_under_test import ClusterUnderTest
 from fencepost.harness.results.terminal import output
 from fencepost.harness.results.terminal.junit import JunitCase

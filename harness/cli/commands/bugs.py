@@ -58,8 +58,8 @@ def bugs(options: BugListOptions) -> int:
 
 
 def _list_flaws(version: str, mode: str, as_json: bool) -> None:
-    from fencepost.harness.advice.cluster.releases import release_of
     from fencepost.harness.cli.commands.flaw_output import print_flaws
+    from fencepost.harness.simulation.release_defaults import release_of
     from fencepost.harness.simulation.spec import MODES
     from fencepost.model.bugs.affected import numbers_of
     from fencepost.model.bugs.released import flaws_of

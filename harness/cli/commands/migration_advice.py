@@ -14,7 +14,6 @@ from pathlib import Path
 
 from fencepost.harness.advice.assessing import migration
 from fencepost.harness.advice.cluster.example import ExampleCluster
-from fencepost.harness.advice.cluster_files.described.description import Description
 from fencepost.harness.advice.wording import migration_words
 from fencepost.harness.advice.wording.migration_words import WORDS, basis, sizes, totals, worst
 from fencepost.harness.cli.commands.advise_output import escaped
@@ -25,6 +24,7 @@ from fencepost.harness.cli.options import (
     typed_command,
 )
 from fencepost.harness.cli.run_spec import RunOptions
+from fencepost.harness.cluster_files.described.description import Description
 from fencepost.harness.results.runs.cluster_under_test import cluster_under_test
 from fencepost.harness.results.terminal import output
 from fencepost.harness.results.terminal.junit import JunitCase, remove_junit, write_junit

@@ -6,11 +6,6 @@ from pathlib import Path
 from typing import Any
 
 from fencepost.checkers.core.decision import INVALID, UNKNOWN, VALID
-from fencepost.harness.advice.cluster import releases
-from fencepost.harness.advice.cluster_files.described.description import Description
-from fencepost.harness.advice.cluster_files.described.facts import FactName
-from fencepost.harness.advice.cluster_files.reading.combined import read_cluster_files
-from fencepost.harness.advice.names import some
 from fencepost.harness.advice.planned.change import PlannedChange, planned_change
 from fencepost.harness.advice.planned.migration_progress import STAGE_WORDS, before_migration, is_migrating, progress_of
 from fencepost.harness.advice.planned.rehearsal import Harm, Rehearsal, StepFailure
@@ -21,11 +16,16 @@ from fencepost.harness.cli.configuration_files import named
 from fencepost.harness.cli.given import SimulationOptions
 from fencepost.harness.cli.options import typed_command
 from fencepost.harness.cli.run_spec import build_spec
+from fencepost.harness.cluster_files.described.description import Description
+from fencepost.harness.cluster_files.described.facts import FactName
+from fencepost.harness.cluster_files.reading.combined import read_cluster_files
 from fencepost.harness.results.runs.run import run, store_run
 from fencepost.harness.results.terminal import output
 from fencepost.harness.results.terminal.junit import JunitCase, write_junit
+from fencepost.harness.runtime.text.name_lists import some
 from fencepost.harness.runtime.text.plain import say
 from fencepost.harness.runtime.text.printer import Printer
+from fencepost.harness.simulation import release_defaults
 from fencepost.histories.errors import EXIT_CODES, InputError, StoreError
 from fencepost.histories.text.plurals import count
 from fencepost.model.procedures.steps import Action, Step
@@ -45,8 +45,8 @@ def read_change(
         raise InputError("--planned: give ZooKeeper's file with it too, even if that does not change")
     for description in (today, planned):
         description.release = options.kafka_version or description.release
-    release = releases.release_of(asked.spec.mode, options.kafka_version, asked.release)
-    spec = releases.with_release_defaults(asked.spec, release)
+    release = release_defaults.release_of(asked.spec.mode, options.kafka_version, asked.release)
+    spec = release_defaults.with_release_defaults(asked.spec, release)
     typed = [setting.name for setting in named("--broker-property", options.broker_property)]
     change = planned_change(spec, today, planned, typed, vouched)
     assumed = [] if release.source else [f"Kafka {release.name} is assumed; see --kafka-version"]

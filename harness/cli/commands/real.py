@@ -97,8 +97,8 @@ def zookeeper(options: RealZooKeeperOptions) -> int:
     Updates must be linearizable, a session must never see older state than before, and locks must be exclusive. Plain
     reads may be stale.
     """
-    from fencepost.harness.advice.cluster_files.reading.forms import Form
     from fencepost.harness.cli.configuration_files import properties_of
+    from fencepost.harness.cluster_files.reading.forms import Form
     from fencepost.harness.real.java.distributions import zookeeper_class_path
     from fencepost.harness.simulation.spec_checks import MAX_CLIENTS
     from fencepost.model.configuration.checked_zookeeper import read_zookeeper_properties

@@ -223,8 +223,8 @@ def _mode_of_release(options: RealKafkaOptions) -> str | None:
 
 
 def _existing(options: RealKafkaOptions, bootstrap_server: str) -> "partial[Any]":
-    from fencepost.harness.advice.cluster_files.described.description import Description
     from fencepost.harness.cli.configuration_files import read_configuration
+    from fencepost.harness.cluster_files.described.description import Description
     from fencepost.harness.real.kafka.connection.bootstrap import addresses
 
     refuse([option.name for option in _MANAGED], "cannot be used with --bootstrap-server, which starts no servers")
@@ -246,7 +246,7 @@ def _existing(options: RealKafkaOptions, bootstrap_server: str) -> "partial[Any]
 
 def _existing_target(command_config: Path | None, commands: dict[str, str], **others: Any) -> "RealTarget":
     """Read the security settings in the process of the run, because they do not pickle."""
-    from fencepost.harness.advice.cluster_files.reading.command_config import read_command_config
+    from fencepost.harness.cluster_files.reading.command_config import read_command_config
     from fencepost.harness.real.kafka.existing.cluster import ExistingTarget
     from fencepost.harness.real.kafka.existing.commands import Commands
 

@@ -15,9 +15,9 @@ from typing import Any
 
 import yaml
 
-from fencepost.harness.advice.cluster_files.described.slots import Slot, Syntax
-from fencepost.harness.advice.cluster_files.syntax.positions import file_of, position_of
 from fencepost.harness.advice.fixes.patch.document import Document, NotSafe, Splice
+from fencepost.harness.cluster_files.described.slots import Slot, Syntax
+from fencepost.harness.cluster_files.syntax.positions import file_of, position_of
 
 _LAYOUT = "the layout there is not understood"
 

@@ -15,13 +15,13 @@ from pathlib import Path
 from typing import Any
 
 from fencepost.harness.advice.assessing.changes import BROKERS, CONTROLLERS, FACTORS, ZOOKEEPERS
-from fencepost.harness.advice.cluster_files.described.slots import Slot, Syntax
-from fencepost.harness.advice.cluster_files.syntax.positions import file_of, position_of
 from fencepost.harness.advice.fixes.patch.adding import addition, written
 from fencepost.harness.advice.fixes.patch.document import Document, NotSafe, Splice
 from fencepost.harness.advice.fixes.patch.replacing import replacement, stated_key
 from fencepost.harness.advice.fixes.patch.setting_edits import Given, SettingEdit, setting_edits
 from fencepost.harness.advice.fixes.proposals import Proposal
+from fencepost.harness.cluster_files.described.slots import Slot, Syntax
+from fencepost.harness.cluster_files.syntax.positions import file_of, position_of
 from fencepost.model.configuration.cluster.precedence import MIN_ISR, TRANSACTIONS_MIN_ISR
 from fencepost.model.configuration.values import whole_number
 

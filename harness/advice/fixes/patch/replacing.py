@@ -7,8 +7,8 @@ only the 1 is replaced. A value that comes from a variable or an expression is r
 import re
 from typing import NamedTuple
 
-from fencepost.harness.advice.cluster_files.described.description import kafka_value
 from fencepost.harness.advice.fixes.patch.document import Document, NotSafe, Splice
+from fencepost.harness.cluster_files.described.description import kafka_value
 from fencepost.model.configuration.properties_file import Property
 
 _WORD = re.compile(r"[\w.-]+")

@@ -20,14 +20,14 @@ from fencepost.harness.advice.assessing.changes import (
     SettingChange,
 )
 from fencepost.harness.advice.cluster.subjects import AdviceSubject
-from fencepost.harness.advice.cluster_files.described.description import Description, values_of
-from fencepost.harness.advice.cluster_files.described.machines import Site
-from fencepost.harness.advice.cluster_files.described.remote_metadata import remote_metadata_topics
-from fencepost.harness.advice.cluster_files.described.slots import Slot
-from fencepost.harness.advice.cluster_files.described.topics import DescribedTopic
-from fencepost.harness.advice.cluster_files.syntax.positions import position_of
-from fencepost.harness.advice.names import some
 from fencepost.harness.advice.retention.findings import RetentionRisk
+from fencepost.harness.cluster_files.described.description import Description, values_of
+from fencepost.harness.cluster_files.described.machines import Site
+from fencepost.harness.cluster_files.described.remote_metadata import remote_metadata_topics
+from fencepost.harness.cluster_files.described.slots import Slot
+from fencepost.harness.cluster_files.described.topics import DescribedTopic
+from fencepost.harness.cluster_files.syntax.positions import position_of
+from fencepost.harness.runtime.text.name_lists import some
 from fencepost.harness.simulation.spec import config_of
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
 from fencepost.model.configuration.cluster.precedence import ELR, MIN_ISR, REPLICATION, TRANSACTIONS_MIN_ISR, UNCLEAN

@@ -10,11 +10,11 @@ from fencepost.checkers.core.decision import INVALID, Evidence
 from fencepost.harness.advice.answer.screen import MOST_LINES, WIDTH, Surroundings, screen
 from fencepost.harness.advice.answer.summary import Summary
 from fencepost.harness.advice.assessing.assessment import Advice, Assessment, AssessmentOptions
-from fencepost.harness.advice.cluster.releases import release_of
 from fencepost.harness.advice.cluster.subjects import AdviceSubject
 from fencepost.harness.advice.results.outcome import PERMANENT_US, UNTIL_REPAIRED_US, DataLoss, FailureOutcome
 from fencepost.harness.advice.results.rows import ROWS
 from fencepost.harness.advice.results.table import RowResult
+from fencepost.harness.simulation.release_defaults import release_of
 
 
 @pytest.mark.parametrize(

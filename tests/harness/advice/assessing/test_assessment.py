@@ -23,12 +23,7 @@ from fencepost.harness.advice.assessing import assessment
 from fencepost.harness.advice.assessing.changes import changed, needed, possible_changes
 from fencepost.harness.advice.cluster.flaws import exposures
 from fencepost.harness.advice.cluster.layout import layout_of
-from fencepost.harness.advice.cluster.releases import release_of, with_release_defaults
 from fencepost.harness.advice.cluster.subjects import AdviceSubject, subjects
-from fencepost.harness.advice.cluster_files.bitnami.deployed import read_helm
-from fencepost.harness.advice.cluster_files.bitnami.versions import ChartOptions
-from fencepost.harness.advice.cluster_files.described.placement import weak_partitions
-from fencepost.harness.advice.cluster_files.described.topics import DescribedTopic, Partition
 from fencepost.harness.advice.failures import scenario_run, simulator
 from fencepost.harness.advice.failures.random_runs import check_run
 from fencepost.harness.advice.failures.scenarios import (
@@ -44,7 +39,12 @@ from fencepost.harness.advice.failures.scenarios import (
 from fencepost.harness.advice.results.outcome import PERMANENT_US, DataLoss, FailureOutcome
 from fencepost.harness.advice.results.rows import ROWS
 from fencepost.harness.advice.results.table import RowResult
+from fencepost.harness.cluster_files.bitnami.deployed import read_helm
+from fencepost.harness.cluster_files.bitnami.versions import ChartOptions
+from fencepost.harness.cluster_files.described.placement import weak_partitions
+from fencepost.harness.cluster_files.described.topics import DescribedTopic, Partition
 from fencepost.harness.formats.yaml_tree import yaml_documents
+from fencepost.harness.simulation.release_defaults import release_of, with_release_defaults
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.model.bugs.catalogue import all_entries
 from fencepost.model.cluster.simulated_cluster import SimulatedCluster

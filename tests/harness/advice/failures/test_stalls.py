@@ -1,8 +1,8 @@
 """The stalls that `advise` measures follow from the user's settings."""
 
-from fencepost.harness.advice.cluster.releases import release_of
 from fencepost.harness.advice.failures.stalls import measure_stalls
 from fencepost.harness.advice.wording.stall_words import stall_data, stall_lines
+from fencepost.harness.simulation.release_defaults import release_of
 from fencepost.harness.simulation.spec import RunSpec
 
 CONSUMERS = {"session.timeout.ms": "10000", "heartbeat.interval.ms": "1000", "max.poll.interval.ms": "20000"}

@@ -7,11 +7,11 @@ from advice_clusters import cluster
 
 from fencepost.checkers.kafka.run.requested_faults import injected_faults
 from fencepost.harness.advice.assessing.changes import SettingChange
-from fencepost.harness.advice.cluster.releases import release_of, with_release_defaults
 from fencepost.harness.advice.cluster.subjects import AdviceSubject
 from fencepost.harness.advice.fixes.order import safe_order
 from fencepost.harness.advice.fixes.proposals import Proposal
 from fencepost.harness.results.runs.run import run
+from fencepost.harness.simulation.release_defaults import release_of, with_release_defaults
 from fencepost.harness.simulation.schedules.bug_reproductions import FOLDER, reproduction_from_data
 
 MINIMUM = "min.insync.replicas"

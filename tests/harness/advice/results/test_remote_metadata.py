@@ -3,9 +3,9 @@
 import pytest
 from advice_clusters import written
 
-from fencepost.harness.advice.cluster_files.described.remote_metadata import remote_metadata_topics
-from fencepost.harness.advice.cluster_files.reading.combined import read_cluster_files
 from fencepost.harness.advice.retention.forecast import RetentionOptions, forecast_of
+from fencepost.harness.cluster_files.described.remote_metadata import remote_metadata_topics
+from fencepost.harness.cluster_files.reading.combined import read_cluster_files
 from fencepost.model.broker.tiered.reads import RemoteReads
 
 NAME = "__remote_log_metadata"

@@ -8,11 +8,11 @@ import pytest
 from advice_clusters import written
 from answering_broker import answering_broker
 
-from fencepost.harness.advice.cluster_files.described.volumes import GIB, quantity_bytes
-from fencepost.harness.advice.cluster_files.reading.combined import read_cluster_files
-from fencepost.harness.advice.cluster_files.reports.live import read_running_cluster
 from fencepost.harness.advice.retention.findings import Harm
 from fencepost.harness.advice.retention.forecast import RetentionOptions, forecast_of
+from fencepost.harness.cluster_files.described.volumes import GIB, quantity_bytes
+from fencepost.harness.cluster_files.reading.combined import read_cluster_files
+from fencepost.harness.cluster_files.reports.live import read_running_cluster
 from fencepost.histories.errors import InputError
 
 STRIMZI = "---\napiVersion: kafka.strimzi.io/v1\nkind: {}\nmetadata: {{name: {}}}\nspec: {{{}}}\n"

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from fencepost.harness.advice.cluster_files.reading.command_config import read_command_config
+from fencepost.harness.cluster_files.reading.command_config import read_command_config
 from fencepost.histories.errors import InputError
 
 _JAAS = 'org.apache.kafka.common.security.plain.PlainLoginModule required username="alice" password="se\\\\"cret;";'
