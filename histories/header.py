@@ -179,7 +179,7 @@ class Header(_TypedObject):
     #: The steps of an operator's procedure, in words. Empty for any other run.
     steps: Sequence[str] = ()
 
-    # A user's program. The checkers' `Facts` and `ClientFacts` have the fields.
+    # A user's program. The checkers' `ApplicationHeader` and `ClientFacts` have the fields.
     application: Mapping[str, Any] | None = None
     client: Mapping[str, Any] | None = None
 

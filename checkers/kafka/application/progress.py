@@ -198,7 +198,8 @@ class ApplicationProgress:
             )
         if group_lag.set_back:
             self.notes.append(
-                f"a late commit of {group} set {', '.join(group_lag.set_back)} back, so a new consumer would repeat work"
+                f"a late commit of {group} set {', '.join(group_lag.set_back)} back, "
+                "so a new consumer would repeat work"
             )
 
     def _check_start(self, group_lag: GroupLag) -> None:

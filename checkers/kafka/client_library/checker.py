@@ -219,8 +219,8 @@ class ClientLibrary(BaseChecker):
     def _check_progress(self, role: Role) -> None:
         """Check that the role went on in the last period without faults, and in the last with one broker down.
 
-        In a period, every partition has a leader and enough replicas. A `RemainingWork` has what the role had not done by
-        its end (`waits`). Its `stall` is a wait that has reached the time limit.
+        In a period, every partition has a leader and enough replicas. A `RemainingWork` has what the role had not done
+        by its end (`waits`). Its `stall` is a wait that has reached the time limit.
         """
         found = periods(self._reports, self._facts.serving, self._facts.checked_us)
         last = {(RECOVERS if one.outage is None else FAILS_OVER)[role]: one for one in found}

@@ -1,7 +1,7 @@
 """Checks fencing in general for the epochs that clients bring: producer epochs and generations.
 
-The checker keeps the newest epoch that each node has `SeenEpoch` in each `Scope`, which is a kind of epoch and its subject,
-such as (producer epoch, "producer 7"). A seen epoch `fences` the older ones, and a write with such an epoch is
+The checker keeps the newest epoch that each node has `SeenEpoch` in each `Scope`, which is a kind of epoch and its
+subject, such as (producer epoch, "producer 7"). A seen epoch `fences` the older ones, and a write with such an epoch is
 reported.
 
 *NoStaleAuthority.* Whatever request caused it, a leader must not append a batch or a marker with an older producer

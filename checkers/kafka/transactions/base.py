@@ -2,8 +2,8 @@
 
 A transaction is written to several logs: those of its records, that of its offsets, and its coordinator's. If one of
 them has lost committed records in a way that Kafka allows, the transaction's guarantees cannot hold. So a checker
-describes each finding by a `FindingBasis`: the partitions and transactional ids that it rests on, and since which event.
-`cause_for` returns the loss, or the known flaw of Kafka, that affects this subject, if there is one.
+describes each finding by a `FindingBasis`: the partitions and transactional ids that it rests on, and since which
+event. `cause_for` returns the loss, or the known flaw of Kafka, that affects this subject, if there is one.
 """
 
 from collections.abc import Iterable

@@ -7,9 +7,9 @@ the flaw.
 Example: a producer sends EndTxn(abort) twice, because the first attempt times out. That attempt arrives during the next
 transaction, and aborts the records that it has written so far.
 
-A finding's `FindingBasis` names its transactional ids and the range of events that it rests on. Each `_late_...` function
-finds one kind of delayed request in a simulated run, and yields its event with a clause for the message. The first such
-event within the subject's range is the evidence.
+A finding's `FindingBasis` names its transactional ids and the range of events that it rests on. Each `_late_...`
+function finds one kind of delayed request in a simulated run, and yields its event with a clause for the message. The
+first such event within the subject's range is the evidence.
 
 A `Transaction` is what the client saw; it asked to end it at `ending_us`, in the way that `completion.end` names.
 `logs` has what the brokers wrote: the coordinators' `states`, and the records and markers of partitions

@@ -1,7 +1,7 @@
 """Watches an application while it runs, to know when to stop it: when it has caught up, or has stalled.
 
-Each look asks the checkers' `ApplicationProgress` where each consumer group stands (its *standing*), and lists the reasons to
-keep waiting, from which `waiting.awaited` decides:
+Each look asks the checkers' `ApplicationProgress` where each consumer group stands (its *standing*), and lists the
+reasons to keep waiting, from which `waiting.awaited` decides:
 
 1. `_known_work` yields what is certainly left, such as uncommitted records. No quiet time ends that.
 2. Only if there is none, `_possible_work` yields what may be left. The less can be seen, the longer the application
@@ -97,7 +97,7 @@ class ProgressWatch:
         self._has_stored_all = False
 
     def note_exits(self, exits: Sequence[tuple[int, int]]) -> None:
-        """Take all exits so far, as `Facts.exits` has them."""
+        """Take all exits so far, as `ApplicationHeader.exits` has them."""
         reader = self._history.reader
         if len(exits) != len(reader.facts.exits):
             reader.facts = replace(reader.facts, exits=exits)

@@ -119,7 +119,7 @@ class ApplicationSubject(SystemUnderTest):
 
     def case_of(self, config: CampaignConfig, seed: int) -> Case:
         run = self.run_of(seed)
-        # A scenario of `--schedule all` may miss for a harmless reason (its `why_not_applicable`), such as a job that ends first.
+        # A scenario of `--schedule all` may miss for a harmless reason, such as a job that ends first.
         may_miss = any(
             one.is_optional and one.name == run.name and SCENARIOS[one.name].why_not_applicable
             for one in self.schedules

@@ -1,8 +1,8 @@
 """The cases of the calls to a dependency. They go by their place in a piece of work.
 
 The `target` is one service, with its run without faults (`watched`). That run shows how many calls to a dependency,
-such as a database, one record takes. Each of these calls gets a row of cases. A `StepFault` is one way to fail it: the call
-is refused, its answer is lost or late, or the service is killed, stopped or paused around it.
+such as a database, one record takes. Each of these calls gets a row of cases. A `StepFault` is one way to fail it: the
+call is refused, its answer is lost or late, or the service is killed, stopped or paused around it.
 """
 
 import math

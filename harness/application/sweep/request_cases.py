@@ -1,7 +1,7 @@
 """The cases of one request: each class of error that is declared for it, its response, and its sender.
 
-The `target` is one service, with what its run without faults has shown. A `StepFault` is one way to fail a request: an error
-once or for long, a lost or a late response, or a kill, stop or pause just before or after it.
+The `target` is one service, with what its run without faults has shown. A `StepFault` is one way to fail a request: an
+error once or for long, a lost or a late response, or a kill, stop or pause just before or after it.
 
 The public functions differ in when the service sends the request, and so in the run that can reach it: during its work,
 only at its start, or only after another case's fault.
@@ -231,8 +231,8 @@ def _case(request: Request, step_fault: StepFault, run: Run) -> SweepCase:
 def _step_faults(target: SweptService, request: Request, hosts: Sequence[int]) -> Iterator[StepFault]:
     """Yield each way to fail a request that one of these hosts sends.
 
-    A `StepFault` has its name, a description, the area of the service's code that it tests, the fault, and the event that
-    triggers the fault. `target.long_us` outlasts the clients' timeouts.
+    A `StepFault` has its name, a description, the area of the service's code that it tests, the fault, and the event
+    that triggers the fault. `target.long_us` outlasts the clients' timeouts.
     """
     before, answered = f"{SENDING}:{request.name}", f"{ANSWERED}:{request.name}"
     # Most responses to Fetch are empty.

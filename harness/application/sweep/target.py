@@ -1,8 +1,8 @@
 """One service as a sweep sees it after the run without faults, and the runs and faults that are aimed at it.
 
 To build its runs, a sweep must know how often the service reaches each point, and how long a fault must last to outlast
-its timeouts. `SweptService` answers that from the run without faults. A `StepFault` is one way to fail a step, and one column of
-the sweep's grid.
+its timeouts. `SweptService` answers that from the run without faults. A `StepFault` is one way to fail a step, and one
+column of the sweep's grid.
 """
 
 from collections.abc import Iterator, Sequence

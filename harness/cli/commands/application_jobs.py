@@ -12,7 +12,7 @@ from fencepost.harness.search.campaign import available_cpus
 
 #: A case may have a second instance, and the machine has other work.
 _MEMORY_SHARE = 0.4
-#: A case sleeps more than the run without faults, which also loads Fencepost. `ConcurrencyLimit` sees what it really uses.
+#: A case sleeps more than the run without faults, which also loads Fencepost. `ConcurrencyLimit` measures its use.
 _CASE_CPU_SHARE = 0.5
 _LEAST_CPUS_FOR_CASE = 1 / 16
 

@@ -17,7 +17,7 @@ from fencepost.harness.formats.compose.dotenv import read_values
 from fencepost.harness.formats.compose.interpolation import interpolated_tree
 from fencepost.harness.formats.compose.long_syntax import Listed, long_form, path_in
 from fencepost.harness.formats.compose.merging import merged, tagged_paths, without, without_resets
-from fencepost.harness.formats.compose.service import Scope, Service
+from fencepost.harness.formats.compose.service import ComposeScope, Service
 from fencepost.harness.formats.yaml_tree import YamlText, at, list_at, mapping_at, text_at, yaml_documents
 from fencepost.model.configuration.properties_file import PropertyError, read_text
 
@@ -98,7 +98,7 @@ def read_project(sources: Sequence[Source], env_files: Sequence[Path] = (), home
     home: the folder whose `default_files` these are. Its `.env` wins over the one beside the first file.
     """
     folder = sources[0][0].parent
-    scope = _scope(Scope(folder, {}, ()), folder, env_files or dotenv_in(home or folder))
+    scope = _scope(ComposeScope(folder, {}, ()), folder, env_files or dotenv_in(home or folder))
     if not env_files and home not in (None, folder):
         scope = _scope(scope, folder, dotenv_in(folder))
     names = [interpolated_tree(text, scope.values) for _, document in sources if (text := text_at(document, "name"))]
@@ -121,8 +121,8 @@ def _is_rendered(document: Any) -> bool:
     return has_full_names and all(mapping_at(keys, "networks") or at(keys, "network_mode") for keys in services)
 
 
-def _scope(outer: Scope, folder: Path, files: Sequence[Path]) -> Scope:
-    return Scope(folder, read_values(files, outer.values) | dict(outer.values), (*files, *outer.files))
+def _scope(outer: ComposeScope, folder: Path, files: Sequence[Path]) -> ComposeScope:
+    return ComposeScope(folder, read_values(files, outer.values) | dict(outer.values), (*files, *outer.files))
 
 
 def _services_of(document: Any) -> dict[YamlText, Any]:
@@ -137,10 +137,10 @@ class _Loader:
 
     def __init__(self) -> None:
         self.files: set[Path] = set()
-        self.scopes: dict[str, Scope] = {}
+        self.scopes: dict[str, ComposeScope] = {}
         self._references = 0
 
-    def load(self, sources: Sequence[Source], scope: Scope, depth: int) -> dict[str, Any]:
+    def load(self, sources: Sequence[Source], scope: ComposeScope, depth: int) -> dict[str, Any]:
         """Return the merged sections of one project."""
         self.files.update(scope.files)
         model: dict[str, Any] = {}
@@ -152,7 +152,7 @@ class _Loader:
                 keys["environment"] = Listed(scope.passed_through(keys["environment"]))
         return model
 
-    def _document(self, written: Any, scope: Scope, depth: int) -> dict[str, Any]:
+    def _document(self, written: Any, scope: ComposeScope, depth: int) -> dict[str, Any]:
         document = interpolated_tree(without_resets(written), scope.values)
         model: dict[str, Any] = {section: mapping_at(document, section) for section in _SECTIONS}
         model["services"] = {name: long_form(keys, scope.folder) for name, keys in _services_of(document).items()}
@@ -165,7 +165,7 @@ class _Loader:
         self.scopes = dict.fromkeys(services, scope) | self.scopes
         return model | {"services": {name: self._extended(name, services, written, scope, depth) for name in services}}
 
-    def _included(self, entry: Any, scope: Scope, depth: int) -> dict[str, Any]:
+    def _included(self, entry: Any, scope: ComposeScope, depth: int) -> dict[str, Any]:
         names = list_at(entry, "path") if isinstance(entry, dict) else [entry]
         sources = [source for name in filter(text_at, names) for source in self._read(name, scope, depth)]
         if not sources:
@@ -175,7 +175,9 @@ class _Loader:
         files = [path_in(scope.folder, name) for name in filter(text_at, list_at(entry, "env_file"))]
         return self.load(sources, _scope(scope, folder, files or dotenv_in(folder)), depth + 1)
 
-    def _extended(self, name: YamlText, services: dict[YamlText, Any], written: Any, scope: Scope, depth: int) -> Any:
+    def _extended(
+        self, name: YamlText, services: dict[YamlText, Any], written: Any, scope: ComposeScope, depth: int
+    ) -> Any:
         keys = services[name]
         base = text_at(keys, "extends") or text_at(keys, "extends", "service")
         if base is None:
@@ -192,7 +194,7 @@ class _Loader:
         inherited = without(self._extended(base, services, written, scope, depth + 1), discarded)
         return merged(inherited, without(keys, [("extends",)]), ("services", name))
 
-    def _read(self, name: YamlText, scope: Scope, depth: int) -> list[Source]:
+    def _read(self, name: YamlText, scope: ComposeScope, depth: int) -> list[Source]:
         path = path_in(scope.folder, name)
         self._references += 1
         if depth >= _MOST_NESTED or self._references > _MOST_REFERENCES:

@@ -15,7 +15,7 @@ from fencepost.model.configuration.properties_file import Property
 
 
 @dataclass(frozen=True, slots=True, repr=False)
-class Scope:
+class ComposeScope:
     """The project, or an included one.
 
     folder: relative paths count from it.
@@ -47,8 +47,8 @@ class Service:
 
     name: YamlText
     keys: Mapping[str, Any]
-    scope: Scope
-    root: Scope
+    scope: ComposeScope
+    root: ComposeScope
 
     def texts_at(self, *path: str) -> list[str]:
         """Return the text or the texts under these keys."""

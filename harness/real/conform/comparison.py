@@ -1,9 +1,9 @@
 """Compares a real run with the range of what the model did under the same faults.
 
-`fencepost conform` simulates the real run with several seeds, and reduces each run to its `ObservedBehaviour`: how often each
-operation got each answer, and what came `After` each fault. A role is that of the controller or of a leader. Its
-*succession* is the sequence of its holders, such as (faulted, A, faulted): the leader is killed, another broker leads,
-and the first one returns. Real servers are only polled, so each role has a set of possible successions.
+`fencepost conform` simulates the real run with several seeds, and reduces each run to its `ObservedBehaviour`: how
+often each operation got each answer, and what came `After` each fault. A role is that of the controller or of a leader.
+Its *succession* is the sequence of its holders, such as (faulted, A, faulted): the leader is killed, another broker
+leads, and the first one returns. Real servers are only polled, so each role has a set of possible successions.
 
 These count as differences:
 

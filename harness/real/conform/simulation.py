@@ -1,8 +1,9 @@
 """Runs the model on the spec of a real run, with several seeds, in several processes.
 
 `fencepost conform` asks whether the simulated Kafka (the model) could have done what real servers did. The spec has the
-real run's cluster, operations and faults; the seed varies the latencies. Each simulation is reduced to its `ObservedBehaviour`: the
-clients' errors, and the leaders and recovery times after each fault. The caller compares the real run's with those.
+real run's cluster, operations and faults; the seed varies the latencies. Each simulation is reduced to its
+`ObservedBehaviour`: the clients' errors, and the leaders and recovery times after each fault. The caller compares the
+real run's with those.
 """
 
 from dataclasses import replace

@@ -186,7 +186,8 @@ class Session:
             before = self.run.events[position.events - 1] if position.events else None
             words = "nothing has happened yet"
             if before is not None:
-                words = f"previous event, at {seconds(before.time_us)}: {event_sentence(before, self._positions.history_index)}"
+                sentence = event_sentence(before, self._positions.history_index)
+                words = f"previous event, at {seconds(before.time_us)}: {sentence}"
             self._printer.line(time, (words, "dim"), hang=4)
         elif isinstance(at, Event):
             self._printer.line(

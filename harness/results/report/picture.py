@@ -103,7 +103,7 @@ def explained_violations(
         if violation.get("story"):
             steps = [_as_step(one) for one in violation["story"]]
         # The subject has the nodes and partitions that the violation is about.
-        subject = causes.subject(violation)
+        subject = causes.scope(violation)
         rule = user_rules.get(violation["rule"]) or find_rule(violation["rule"], violation.get("checker"))
         indexes = {index for step in steps for index in step["events"]}
         keys = {event.key for event in events if event.index in indexes}.union(

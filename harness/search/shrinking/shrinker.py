@@ -86,7 +86,7 @@ def _failure(result: RunResult, rule: str) -> FailedRun:
         detected_early=result.stopped_at is not None,
         injected={place: (fault.time_us, fault.node) for place, fault in faults.items()},
         harm=harm_of(violation, violations, result.events),
-        subject=frozenset(Causes(result.header, result.events).subject(violation).topics),
+        subject=frozenset(Causes(result.header, result.events).scope(violation).topics),
         messages={place: fault.message for place, fault in faults.items() if fault.message},
     )
 

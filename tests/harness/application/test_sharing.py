@@ -67,7 +67,7 @@ def test_servers_and_ports_that_the_run_does_not_own() -> None:
 def test_one_more_run_starts_for_each_interval_with_an_idle_cpu(monkeypatch: pytest.MonkeyPatch) -> None:
     now_s = idle_s = 0.0
     monkeypatch.setattr(concurrency_limit.time, "monotonic", lambda: now_s)
-    monkeypatch.setattr(room, "_idle_s", lambda: idle_s)
+    monkeypatch.setattr(concurrency_limit, "_idle_s", lambda: idle_s)
     gate = concurrency_limit.ConcurrencyLimit(least=2)
     now_s, idle_s = 1, 0.1
     assert [gate.admits(1), gate.admits(2)] == [True, False]

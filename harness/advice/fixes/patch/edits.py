@@ -1,7 +1,7 @@
 """Turns the proposals of `advise` into changes of the user's files, and says what must be done by hand.
 
-A proposal, such as min.insync.replicas=2, becomes one *wish* for each place that needs the value: a line to replace, or
-a slot. Each wish that can safely be fulfilled gives a `Splice`, a change of text at one position. The others keep the
+A proposal, such as min.insync.replicas=2, becomes one `SettingEdit` for each place that needs the value: a line to
+replace, or a slot. Each edit that is safe gives a `Splice`, a change of text at one position. The others keep the
 reason why not. An `Edit` reports either outcome.
 
 The patch must do no harm if it is applied alone. So it raises no minimum ISR without the replicas for it, and no
@@ -54,7 +54,7 @@ class Edit:
 class Patch:
     """The edits for some proposals, which are made together.
 
-    others: wishes that belong to no proposal.
+    others: edits that belong to no proposal.
     splices: what changes in each file.
     """
 

@@ -1,8 +1,8 @@
 """Finds the places in the user's input that one proposed change must reach.
 
 A change such as min.insync.replicas=2 may have to be made in the file of each broker, and in each topic that has its
-own value. Each such place gives a `SettingEdit`. It names the line to replace, or the slot where a new setting can be added,
-or else says what to do by hand, such as a command for a running cluster.
+own value. Each such place gives a `SettingEdit`. It names the line to replace, or the slot where a new setting can be
+added, or else says what to do by hand, such as a command for a running cluster.
 
 An *origin* is where something was read, such as "compose.yaml line 3".
 """

@@ -1,7 +1,7 @@
 """What a real application did with one input record: who fetched it, who committed past it, and who resumed where.
 
-The explanation of a violation shows these requests as its steps. `history_index` finds events in the finished history, and a
-remark is a sentence that is printed beside a step.
+The explanation of a violation shows these requests as its steps. `history_index` finds events in the finished history,
+and a remark is a sentence that is printed beside a step.
 """
 
 from collections.abc import Iterator

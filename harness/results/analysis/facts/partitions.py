@@ -184,7 +184,8 @@ def leader_start(history_index: HistoryIndex, event: ev.LeaderStart) -> Iterator
     if (before.role, before.epoch) != (LEADER, event.leader_epoch):
         yield from _unfit(history_index, event, event.key, [event.node])
     if outside := [member for member in event.isr if member not in event.replicas]:
-        words = f"{history_index.names.all(outside)} was in the ISR, but no longer among the replicas {list(event.replicas)}"
+        brokers = history_index.names.all(outside)
+        words = f"{brokers} was in the ISR, but no longer among the replicas {list(event.replicas)}"
         yield Remark(UNUSUAL, words)
 
 
@@ -246,7 +247,8 @@ def _never_leads(history_index: HistoryIndex, write: Event, partition: str, lead
         return
     requests = history_index.all(ev.ControlRequest, node=write.node)
     sent = {one.request: None for one in requests if one.to == leader and write.time_us <= one.time_us < until_us}
-    words = f"{history_index.names(leader)} did not become the leader of {partition} in the next {rounded_duration(_PATIENCE_US)}"
+    name = history_index.names(leader)
+    words = f"{name} did not become the leader of {partition} in the next {rounded_duration(_PATIENCE_US)}"
     if history_index.all(ev.ControlRequest):
         words += f"; in that time the controller sent it {joined(sent) if sent else 'no request'}"
     yield Remark(UNUSUAL + 1, words)

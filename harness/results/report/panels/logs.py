@@ -1,13 +1,13 @@
 """The replicas' logs of one partition side by side, at the decisive moments.
 
-A moment is a position in the history: that of the violation, or of a step that led to it. `history_index` gives the state
-there. A contrary step is one in which a node acted against the cluster's true state. Each card shows one moment.
+A moment is a position in the history: that of the violation, or of a step that led to it. `history_index` gives the
+state there. A contrary step is one in which a node acted against the cluster's true state. Each card shows one moment.
 
 All moments share their columns. A column is a range of offsets in which no log changes its epoch or ends.
 
 The result is JSON data for the HTML report. It lets the reader see, for example, that a new leader lacks a committed
-record. `history_index.logs(partition).at(index)` has each replica's log after that event, and `committed`: the records that have
-been committed so far. `history_index.metadata` has the controller's view.
+record. `history_index.logs(partition).at(index)` has each replica's log after that event, and `committed`: the records
+that have been committed so far. `history_index.metadata` has the controller's view.
 """
 
 from collections.abc import Mapping, Sequence

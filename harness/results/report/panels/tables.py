@@ -1,10 +1,12 @@
 """Tables with a column for each moment: who owned what in a group, a transaction's state, and who led which epoch.
 
 They are part of the HTML report. A moment is a position in the history: that of the violation, or of a step that led
-to it. `history_index` gives the state there. A table sets what each node believed beside what held, and marks wrong beliefs.
+to it. `history_index` gives the state there. A table sets what each node believed beside what held, and marks wrong
+beliefs.
 
-`history_index.last(before, Type, key=...)` is the latest such event with an index below `before`, and `history_index.earlier` yields all
-of them, the latest first. `history_index.successor(node, before)` is set if another controller has taken over from that node.
+`history_index.last(before, Type, key=...)` is the latest such event with an index below `before`, and
+`history_index.earlier` yields all of them, the latest first. `history_index.successor(node, before)` is set if another
+controller has taken over from that node.
 """
 
 from collections import Counter
