@@ -158,18 +158,18 @@ class Connection(Transport):
                 if server.powered:
                     self.refuse()
             elif correlation == _CLOSED:
-                server.schedule(0, server.end_stream, self)
+                server.schedule_message(self, server.end_stream, self)
             elif server.waiting is not None:
                 server.enqueue_message(server.deliver, message, Reply(self, correlation))
             elif server.paused:
-                server.schedule(0, server.deliver, message, Reply(self, correlation))
+                server.schedule_message(self, server.deliver, message, Reply(self, correlation))
             else:
                 server.deliver(message, Reply(self, correlation))
         elif (client := self.client).incarnation == self.client_incarnation:
             if client.waiting is not None:
                 client.enqueue_message(self.deliver_response, correlation, message)
             elif client.paused:
-                client.schedule(0, self.deliver_response, correlation, message)
+                client.schedule_message(self, self.deliver_response, correlation, message)
             else:
                 self.deliver_response(correlation, message)
 

@@ -25,7 +25,7 @@ from fencepost.model.kernel.disk import BROKEN, Disk
 from fencepost.model.kernel.long_poll import OnIdleEnd
 from fencepost.model.kernel.network import Network
 from fencepost.model.kernel.process import Process
-from fencepost.model.kernel.scheduler import ARGS, CALLBACK, Timer
+from fencepost.model.kernel.scheduler import CALLBACK, UnreadMessage
 from fencepost.model.kernel.simulation import Simulation
 
 #: A process ends within this time after its disk fails. It may still send responses until then.
@@ -126,14 +126,15 @@ class Node(Process):
             return
         self.paused = False
         self.observe("node-resumed")
-        backlog, self.backlog = self.backlog, []
-        timers = [entry for entry in backlog if entry[CALLBACK] is not None and not _is_message(entry)]
-        messages = [entry for entry in backlog if entry[CALLBACK] is not None and _is_message(entry)]
+        backlog = [entry for entry in self.backlog if entry[CALLBACK] is not None]
+        self.backlog = []
+        timers = [entry for entry in backlog if not isinstance(entry, UnreadMessage)]
+        messages = [entry for entry in backlog if isinstance(entry, UnreadMessage)]
         stream = self.simulation.streams(f"node {self.node_id}")
-        connections = stream.shuffled(list(dict.fromkeys(map(_connection_of, messages))))
-        places = {connection: place for place, connection in enumerate(connections)}
-        messages.sort(key=lambda entry: places[_connection_of(entry)])
-        for entry in timers + messages if stream.bits(1) else messages + timers:
+        connections = stream.shuffled(list(dict.fromkeys(message.connection for message in messages)))
+        reading_order = {connection: position for position, connection in enumerate(connections)}
+        messages.sort(key=lambda message: reading_order[message.connection])
+        for entry in [*timers, *messages] if stream.bits(1) else [*messages, *timers]:
             self.scheduler.reschedule(entry)
 
     def slow_down(self, delay_us: int) -> None:
@@ -304,16 +305,3 @@ class Node(Process):
         failpoint_hook = self.simulation.failpoint_hook
         if failpoint_hook is not None:
             failpoint_hook(name, self.node_id)
-
-
-def _is_message(entry: Timer) -> bool:
-    """Return whether a backlog entry arrived over the network. A timer may be a `partial`, which has no name."""
-    return getattr(entry[CALLBACK], "__name__", "") in ("deliver", "deliver_response", "end_stream")
-
-
-def _connection_of(message: Timer) -> Connection:
-    """Return the connection over which a message in the backlog arrived."""
-    callback, arguments = message[CALLBACK], message[ARGS]
-    if callback.__name__ == "deliver_response":
-        return callback.__self__  # type: ignore[no-any-return]
-    return arguments[1].connection if callback.__name__ == "deliver" else arguments[0]  # type: ignore[no-any-return]

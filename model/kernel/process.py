@@ -6,13 +6,13 @@ The monotonic clock of a process is the simulation's clock. Its wall clock diffe
 """
 
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Hashable
 from dataclasses import dataclass, field
 from heapq import heappush
 from operator import attrgetter
 from typing import TYPE_CHECKING, Any
 
-from fencepost.model.kernel.scheduler import Scheduler, Timer
+from fencepost.model.kernel.scheduler import CALLBACK, Scheduler, Timer, UnreadMessage
 
 #: Shorter delays stand for work on the same thread. They are not timers, so the timer lag does not apply.
 _SHORTEST_TIMER_US = 10_000
@@ -88,6 +88,15 @@ class Process:
         heappush(scheduler.heap, entry)
         return entry
 
+    def schedule_message(self, connection: Hashable, handler: Callable[..., None], *args: Any) -> None:
+        """Handle a message that has arrived over `connection` as soon as the node runs."""
+        delay_us = 0 if self.stalls is None else self.stalls.delayed_us(0)
+        scheduler = self.scheduler
+        scheduler.sequence += 1
+        entry = UnreadMessage([scheduler.now_us + delay_us, scheduler.sequence, handler, args, self, self.incarnation])
+        entry.connection = connection
+        heappush(scheduler.heap, entry)
+
     if TYPE_CHECKING:
 
         @property
@@ -106,6 +115,10 @@ class Process:
         self.waiting.append((callback, args))
         if len(self.waiting) == 1:
             self.schedule(self.message_us, self._take_next)
+
+    def takes_queued_message(self, entry: Timer) -> bool:
+        """Return whether a scheduled entry hands the first message of `waiting` to this slow node."""
+        return bool(entry[CALLBACK] == self._take_next)
 
     def _take_next(self) -> None:
         assert self.waiting is not None

@@ -13,7 +13,7 @@ Nearly every request is answered long before its timeout. Timeouts that are due 
 list, and only those that are not cancelled when the clock reaches the horizon go into the heap.
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Hashable
 from fractions import Fraction
 from heapq import heapify, heappop, heappush
 from typing import Any
@@ -27,6 +27,13 @@ TIME_US, SEQUENCE, CALLBACK, ARGS, NODE, INCARNATION = range(6)
 
 #: How far the horizon moves at a time. It does not affect the order of callbacks.
 _HORIZON_STEP_US = 100_000
+
+
+class UnreadMessage(list[Any]):
+    """A scheduled entry that reads a message from a socket. After a pause, each connection keeps its order."""
+
+    __slots__ = ("connection",)
+    connection: Hashable
 
 
 def cancel(timer: Timer | None) -> None:

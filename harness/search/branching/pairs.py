@@ -10,13 +10,11 @@ from typing import Any, NamedTuple
 from fencepost.harness.search.branching.work import Awaited, Work, work_of
 from fencepost.model.kernel.connection import Connection
 from fencepost.model.kernel.process import Process
-from fencepost.model.kernel.scheduler import ARGS, CALLBACK, NODE, Timer
+from fencepost.model.kernel.scheduler import ARGS, CALLBACK, NODE, Timer, UnreadMessage
 from fencepost.model.kernel.transport import TO_SERVER, Item
 
 #: Most work that is held open for longer than this ends by a timeout.
 _NEAR_US = 1_500_000
-#: The kernel's callbacks that hand over a message which had to wait. It has counted when it arrived.
-_DELIVERIES = ("deliver", "deliver_response", "_take_next")
 
 
 class Pair(NamedTuple):
@@ -72,10 +70,10 @@ class PairTracer:
             self._meet(connection.server if direction == TO_SERVER else connection.client, arrival)
 
     def ran(self, entry: Timer) -> None:
-        if entry[NODE] is not None:
-            name = _name_of(entry)
-            if name.rpartition(".")[2] not in _DELIVERIES:
-                self._meet(entry[NODE], name)
+        node = entry[NODE]
+        # A message that had to wait has counted when it arrived.
+        if node is not None and not isinstance(entry, UnreadMessage) and not node.takes_queued_message(entry):
+            self._meet(node, _name_of(entry))
 
     def _meet(self, node: Process, arrival: str) -> None:
         state = work_of(node)

@@ -16,7 +16,7 @@ from typing import Any
 from fencepost.harness.simulation.execution import Execution
 from fencepost.histories.event import Event
 from fencepost.model.kernel.connection import Connection
-from fencepost.model.kernel.scheduler import ARGS, CALLBACK, INCARNATION, NODE, SEQUENCE, Scheduler, Timer
+from fencepost.model.kernel.scheduler import ARGS, INCARNATION, NODE, SEQUENCE, Scheduler, Timer
 from fencepost.model.kernel.transport import TO_SERVER, Item, Transport
 
 #: The pseudo-step in which the cluster was built.
@@ -100,7 +100,7 @@ class Trace:
         if self._unread and node is not None:
             # The step reads a message that has waited if that is an argument of its callback. A slow node takes its
             # work from `waiting`, a queue of (callback, arguments).
-            is_queued = node.waiting and entry[CALLBACK].__name__ == "_take_next"
+            is_queued = node.waiting and node.takes_queued_message(entry)
             for argument in node.waiting[0][1] if is_queued else entry[ARGS]:
                 if (message := self._unread.pop((node.node_id, id(argument)), None)) is not None:
                     self._read(message)
