@@ -14,6 +14,7 @@ Not modelled: the leader recovery state.
 from fencepost.model.broker.partition_core import FOLLOWER, LEADER, NEVER_US, FollowerState
 from fencepost.model.broker.partition_log import PartitionLog
 from fencepost.model.broker.storage.replica_log import UNDEFINED
+from fencepost.model.kernel.fencing_checks import fencing_check
 from fencepost.model.metadata.image import PartitionRegistration
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.data import FetchRequest, FetchResponse
@@ -121,6 +122,7 @@ class Partition(PartitionLog):
 
     # --- being fetched from ---------------------------------------------------------------------------------------
 
+    @fencing_check
     def epoch_error(self, current_leader_epoch: int) -> str | None:
         """Return FENCED_LEADER_EPOCH or UNKNOWN_LEADER_EPOCH for another epoch; -1 skips the check."""
         if current_leader_epoch == -1 or current_leader_epoch == self.leader_epoch:

@@ -10,6 +10,7 @@ The checks are those of Kafka 4.2 and later. A leader accepts any sequence numbe
 from fencepost.model.broker.partition_core import VerificationGuard
 from fencepost.model.broker.partition_isr import PartitionIsr
 from fencepost.model.broker.storage.producer_state import ProducerEntry
+from fencepost.model.kernel.fencing_checks import fencing_check
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.records import MAX_SEQUENCE, RecordBatch
 
@@ -19,6 +20,7 @@ class PartitionProducers(PartitionIsr):
 
     # --- verification -------------------------------------------------------------------------------------------------
 
+    @fencing_check
     def is_fenced(self, producer_id: int, producer_epoch: int) -> bool:
         """Return whether this log has a newer epoch of the producer."""
         return producer_epoch < self.log.producers.epoch(producer_id)
@@ -130,6 +132,7 @@ class PartitionProducers(PartitionIsr):
         """Return whether a marker with the producer's current epoch finds nothing to end (KAFKA-19999)."""
         return batch.producer_id not in self.log.transactions.open
 
+    @fencing_check
     def is_coordinator_fenced(self, entry: ProducerEntry, coordinator_epoch: int) -> bool:
         """Return whether a newer coordinator has written a marker of this producer."""
         return coordinator_epoch < entry.coordinator_epoch

@@ -23,6 +23,7 @@ from fencepost.model.controller.configuration_control import ConfigurationContro
 from fencepost.model.controller.heartbeat_manager import NO_ACTIVE_BROKER, HeartbeatManager, HeartbeatState
 from fencepost.model.controller.replication_control import ReplicationControl
 from fencepost.model.controller.result import ApiError, Evidence, Result, refused
+from fencepost.model.kernel.fencing_checks import fencing_check
 from fencepost.model.metadata.image import BrokerRegistration, MetadataImage
 from fencepost.model.metadata.records import (
     BrokerRegistrationChangeRecord,
@@ -199,6 +200,7 @@ class ClusterControl:
         )
         return result
 
+    @fencing_check
     def is_stale_heartbeat(self, request: BrokerHeartbeatRequest, registration: BrokerRegistration) -> bool:
         """Return whether the sender is not the registered incarnation."""
         return request.broker_epoch != registration.broker_epoch

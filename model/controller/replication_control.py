@@ -21,6 +21,7 @@ from fencepost.model.controller.partition_change import (
 )
 from fencepost.model.controller.result import ApiError, Evidence, Result, refused
 from fencepost.model.kernel.composition import Composer
+from fencepost.model.kernel.fencing_checks import fencing_check
 from fencepost.model.metadata.image import MIGRATION_STATE, BrokerRegistration, MetadataImage, PartitionRegistration
 from fencepost.model.metadata.records import MIGRATION, NO_LEADER, NO_LEADER_CHANGE, OfflineReplicasRecord
 from fencepost.model.protocol import errors
@@ -169,19 +170,23 @@ class ReplicationControl:
             return errors.INELIGIBLE_REPLICA
         return None
 
+    @fencing_check
     def is_stale_broker_epoch(self, broker_id: int, broker_epoch: int) -> bool:
         """Return whether the sender is unregistered or registered with another epoch (KIP-380, KIP-631)."""
         registration = self._image.brokers.get(broker_id)
         return registration is None or registration.broker_epoch != broker_epoch
 
+    @fencing_check
     def error_for_epochs_ahead(self, request: AlterPartitionRequest, partition: PartitionRegistration) -> str | None:
         """Return NOT_CONTROLLER if the leader has newer epochs: this controller is probably deposed (KAFKA-14154)."""
         ahead = request.leader_epoch > partition.leader_epoch or request.partition_epoch > partition.partition_epoch
         return errors.NOT_CONTROLLER if ahead else None
 
+    @fencing_check
     def is_stale_leader_epoch(self, request: AlterPartitionRequest, partition: PartitionRegistration) -> bool:
         return request.leader_epoch < partition.leader_epoch
 
+    @fencing_check
     def is_stale_partition_epoch(self, request: AlterPartitionRequest, partition: PartitionRegistration) -> bool:
         """Return whether the request is based on an older state of the partition (compare-and-set)."""
         return request.partition_epoch < partition.partition_epoch
@@ -206,10 +211,12 @@ class ReplicationControl:
             or self.is_other_incarnation(broker_epoch, registration)
         )
 
+    @fencing_check
     def is_fenced_or_shutting_down(self, registration: BrokerRegistration) -> bool:
         """Return whether the broker is inactive (KIP-841)."""
         return not registration.active
 
+    @fencing_check
     def is_other_incarnation(self, broker_epoch: int, registration: BrokerRegistration) -> bool:
         """Return whether the leader saw another incarnation than the registered one; -1 is not checked (KIP-903)."""
         return broker_epoch not in (-1, registration.broker_epoch)

@@ -1,40 +1,29 @@
 """Counts how often each fencing check of the model refuses something. A check that never does was not tested.
 
-A fencing check is a method of a component that compares epochs, and returns True or an error code to refuse. Its name
-marks it, so a new check is counted without being registered.
+A fencing check is a method of a component that compares epochs, and returns True or an error code to refuse. It is
+marked with `@fencing_check`.
 """
 
 from collections import Counter
 from collections.abc import Callable
-from functools import cache
-from typing import Any
+from typing import Any, TypeVar
 
-#: The name of a fencing check begins with one of these.
-_NAMES = (
-    "is_stale",
-    "is_fenced",
-    "is_outdated",
-    "is_coordinator_fenced",
-    "is_other_generation",
-    "is_illegal_generation",
-    "is_other_incarnation",
-    "is_of_later_controller",
-    "is_claimed_since",
-    "is_behind_client",
-    "is_ahead_of_leader",
-    "epoch_error",
-    "error_for_epochs",
-)
+_Check = TypeVar("_Check", bound=Callable[..., Any])
 
 
-@cache
+def fencing_check(method: _Check) -> _Check:
+    """Mark a component's method as a fencing check, so that a campaign reports it if it never refuses anything."""
+    vars(method)["is_fencing_check"] = True
+    return method
+
+
 def _checks_of(component: type) -> dict[str, str]:
     """Return method -> the name of its check in results, such as `raft.core.is_stale_epoch`."""
     return {
         method: f"{owner.__module__.removeprefix('fencepost.model.')}.{method}"
         for owner in reversed(component.__mro__)
         for method, member in vars(owner).items()
-        if method.startswith(_NAMES) and callable(member)
+        if getattr(member, "is_fencing_check", False)
     }
 
 

@@ -11,6 +11,7 @@ import hashlib
 from functools import lru_cache
 from typing import Any, NamedTuple
 
+from fencepost.model.kernel.fencing_checks import fencing_check
 from fencepost.model.metadata import records
 
 #: The key in `scalars` for the state of the migration from ZooKeeper.
@@ -124,6 +125,7 @@ class MetadataImage:
         self._track_changes = track_changes
         self._changes: list[tuple[str, Any]] = []
 
+    @fencing_check
     def is_stale_incarnation(self, broker_id: int, broker_epoch: int) -> bool:
         """Return whether the broker is unfenced and has registered again since `broker_epoch`.
 

@@ -24,6 +24,7 @@ from typing import Any
 
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.kernel.composition import Composer
+from fencepost.model.kernel.fencing_checks import fencing_check
 from fencepost.model.kernel.node import Node
 from fencepost.model.metadata.image import MIGRATION_STATE, MetadataImage
 from fencepost.model.metadata.records import MIGRATION, PRE_MIGRATION
@@ -151,6 +152,7 @@ class MigrationDriver:
         if self.state == DUAL_WRITE:
             self._plan_step()
 
+    @fencing_check
     def is_outdated(self, epoch: int) -> bool:
         """Whether an event was queued in another quorum epoch."""
         return epoch != self._epoch

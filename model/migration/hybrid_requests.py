@@ -13,6 +13,7 @@ from typing import Any
 
 from fencepost.histories.partition_names import split_partition
 from fencepost.model.kernel.connection import Reply
+from fencepost.model.kernel.fencing_checks import fencing_check
 from fencepost.model.migration.quorum_registration import QuorumRegistration
 from fencepost.model.protocol.zk_controller import LeaderAndIsrRequest, UpdateMetadataRequest
 from fencepost.model.zk_broker.control_requests import ControlRequests
@@ -50,6 +51,7 @@ class HybridControlRequests(ControlRequests):
         self._is_from_quorum = request.is_kraft_controller
         return super()._rejection(request, is_stale)
 
+    @fencing_check
     def is_stale_broker_epoch(self, broker_epoch: int) -> bool:
         """Also reject KRaft requests before this process has registered: they were meant for the previous process.
 
@@ -59,6 +61,7 @@ class HybridControlRequests(ControlRequests):
             broker_epoch
         )
 
+    @fencing_check
     def is_stale_leader_epoch(self, leader_epoch: int, local_epoch: int) -> bool:
         """A KRaft controller may send changes with an equal leader epoch."""
         return (

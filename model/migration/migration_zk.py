@@ -16,6 +16,7 @@ Source: KafkaZkClient.tryRegisterKRaftControllerAsActiveController, retryMigrati
 from collections.abc import Callable, Sequence
 from typing import Any
 
+from fencepost.model.kernel.fencing_checks import fencing_check
 from fencepost.model.protocol import zookeeper as zk
 from fencepost.model.zk_controller import znodes
 from fencepost.model.zk_controller.controller_zk import ControllerZk
@@ -61,6 +62,7 @@ class MigrationZk(ControllerZk):
         operations.append(zk.CreateOp(znodes.CONTROLLER, own))
         self.ask([zk.MultiOp(tuple(operations))], self._on_claimed, new_epoch, then, context)
 
+    @fencing_check
     def is_claimed_since(self, found: znodes.ControllerZnode | None, own: znodes.ControllerZnode) -> bool:
         """Whether another KRaft controller of this or a later epoch holds /controller."""
         return found is not None and found != own and found.kraft_controller_epoch >= own.kraft_controller_epoch

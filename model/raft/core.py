@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from typing import Any, NamedTuple
 
 from fencepost.model.configuration.modelled import KafkaConfig
+from fencepost.model.kernel.fencing_checks import fencing_check
 from fencepost.model.kernel.node import Node
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.raft import RaftBatch, Voter, VoterSet
@@ -313,6 +314,7 @@ class ReplicaCore:
 
     # --- the leader and epoch in messages -------------------------------------------------------------------------
 
+    @fencing_check
     def is_stale_epoch(self, epoch: int) -> bool:
         """Return whether a message is from an older epoch."""
         return epoch < self.epoch

@@ -21,6 +21,7 @@ from fencepost.model.broker.replica_manager import ReplicaManager
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.controller.late_requests import NewestConnections
 from fencepost.model.kernel.connection import Reply
+from fencepost.model.kernel.fencing_checks import fencing_check
 from fencepost.model.kernel.node import Node
 from fencepost.model.kernel.process import WorkQueue
 from fencepost.model.protocol import errors
@@ -125,26 +126,32 @@ class ControlRequests:
         """
         return True
 
+    @fencing_check
     def is_stale_broker_epoch(self, broker_epoch: int) -> bool:
         """Whether the request was meant for an earlier incarnation of this broker (KIP-380). -1 means unknown."""
         return broker_epoch != -1 and broker_epoch < self._broker_epoch()
 
+    @fencing_check
     def is_stale_leader_and_isr(self, controller_epoch: int) -> bool:
         """Whether the LeaderAndIsr comes from a replaced controller."""
         return controller_epoch < self.controller_epoch
 
+    @fencing_check
     def is_stale_update_metadata(self, controller_epoch: int) -> bool:
         """Whether the UpdateMetadata comes from a replaced controller."""
         return controller_epoch < self.controller_epoch
 
+    @fencing_check
     def is_stale_stop_replica(self, controller_epoch: int) -> bool:
         """Whether the StopReplica comes from a replaced controller."""
         return controller_epoch < self.controller_epoch
 
+    @fencing_check
     def is_stale_leader_epoch(self, leader_epoch: int, local_epoch: int) -> bool:
         """Whether the leader epoch is not newer than the replica's own."""
         return leader_epoch <= local_epoch
 
+    @fencing_check
     def is_stale_stop(self, leader_epoch: int, local_epoch: int) -> bool:
         """Whether the replica has a newer leader epoch. A topic deletion or a request without epoch is never stale."""
         return leader_epoch not in (control.EPOCH_DURING_DELETE, control.NO_EPOCH) and leader_epoch < local_epoch

@@ -6,6 +6,7 @@ leaders. Then its replicas leave their ISRs.
 """
 
 from fencepost.model.kernel.connection import Reply
+from fencepost.model.kernel.fencing_checks import fencing_check
 from fencepost.model.protocol import errors
 from fencepost.model.protocol import zookeeper as zk
 from fencepost.model.protocol.zk_controller import (
@@ -206,6 +207,7 @@ class BrokerEvents:
             return errors.UNKNOWN_SERVER_ERROR
         return errors.STALE_BROKER_EPOCH if self.is_stale_shutdown(request.broker_epoch, known) else None
 
+    @fencing_check
     def is_stale_shutdown(self, broker_epoch: int, known_epoch: int) -> bool:
         """Whether the request comes from an earlier incarnation of the broker. A later one is accepted."""
         return broker_epoch < known_epoch

@@ -10,6 +10,7 @@ Unlike Kafka, the model also refuses to add a broker that is no replica (ZK-INTE
 from functools import partial
 
 from fencepost.model.kernel.connection import Reply
+from fencepost.model.kernel.fencing_checks import fencing_check
 from fencepost.model.protocol import errors
 from fencepost.model.protocol import zookeeper as zk
 from fencepost.model.protocol.controller import (
@@ -90,15 +91,18 @@ class IsrEvents:
             return errors.INELIGIBLE_REPLICA
         return None
 
+    @fencing_check
     def is_stale_broker_epoch(self, broker_id: int, broker_epoch: int) -> bool:
         """Whether the sender is unregistered, or registered with another epoch (KIP-380)."""
         return self._context.live_brokers.get(broker_id) != broker_epoch
 
+    @fencing_check
     def error_for_epochs_ahead(self, request: AlterPartitionRequest, current: LeaderAndIsr) -> str | None:
         """Return NOT_CONTROLLER if the leader has newer epochs: this controller is probably replaced (KAFKA-14154)."""
         ahead = request.leader_epoch > current.leader_epoch or request.partition_epoch > current.partition_epoch
         return errors.NOT_CONTROLLER if ahead else None
 
+    @fencing_check
     def is_stale_leader_epoch(self, request: AlterPartitionRequest, current: LeaderAndIsr) -> bool:
         return request.leader_epoch < current.leader_epoch
 
@@ -110,6 +114,7 @@ class IsrEvents:
             and request.leader_recovery_state == current.leader_recovery_state
         )
 
+    @fencing_check
     def is_stale_partition_epoch(self, request: AlterPartitionRequest, current: LeaderAndIsr) -> bool:
         """Whether the request is based on an older state of the partition."""
         return request.partition_epoch < current.partition_epoch

@@ -9,6 +9,7 @@ from collections.abc import Callable
 from typing import Any
 
 from fencepost.model.configuration.modelled import KafkaConfig
+from fencepost.model.kernel.fencing_checks import fencing_check
 from fencepost.model.kernel.node import Node
 from fencepost.model.protocol import errors
 from fencepost.model.protocol import zookeeper as zk
@@ -66,6 +67,7 @@ class ZkIsrManager:
             write = zk.SetDataOp(read.path, wanted, result.stat.version)
             self._client.request_all([write], self._on_written, request, wanted, callback, context)
 
+    @fencing_check
     def is_stale_version(self, request: AlterPartitionRequest, version: int) -> bool:
         """Whether the state has changed since the leader cached it ("Cached zkVersion not equal to that in ...")."""
         return request.partition_epoch != version

@@ -10,6 +10,7 @@ from collections.abc import Callable, Sequence
 from functools import partial
 
 from fencepost.model.configuration.modelled import KafkaConfig
+from fencepost.model.kernel.fencing_checks import fencing_check
 from fencepost.model.protocol import zookeeper as zk
 from fencepost.model.protocol.zk_controller import TopicPartition
 from fencepost.model.zk_controller import znodes
@@ -181,6 +182,7 @@ class PartitionStateMachine:
         reads.append(zk.GetDataOp(znodes.config_path("broker", "")))
         self._zk.ask(reads if topics else [], self._on_configs_read, tuple(topics), readable, elected)
 
+    @fencing_check
     def is_of_later_controller(self, state: LeaderAndIsr) -> bool:
         """Whether a later controller wrote the state. This controller is then replaced, and must not act on it."""
         return state.controller_epoch > self._context.epoch

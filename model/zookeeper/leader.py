@@ -9,6 +9,7 @@ heard from a quorum for too long. A learner that it does not list follows, but c
 from typing import Any
 
 from fencepost.model.kernel.connection import Connection, Reply
+from fencepost.model.kernel.fencing_checks import fencing_check
 from fencepost.model.kernel.process import WorkQueue
 from fencepost.model.protocol.zookeeper import CloseSessionOp, CreateSessionOp, Identity, Operation, SyncOp
 from fencepost.model.zookeeper import zab
@@ -114,6 +115,7 @@ class Leader:
         """Return whether a learner's acknowledgement ends when it connects again. It may have to truncate its log."""
         return True
 
+    @fencing_check
     def is_ahead_of_leader(self, acknowledgement: zab.AckEpoch) -> bool:
         """Return whether a learner's history is more recent than the leader's. Its log must not be truncated."""
         if acknowledgement.current_epoch is None:

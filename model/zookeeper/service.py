@@ -9,6 +9,7 @@ from typing import Any, Protocol
 
 from fencepost.model.configuration.modelled import ZooKeeperConfig
 from fencepost.model.kernel.connection import Connection, Reply
+from fencepost.model.kernel.fencing_checks import fencing_check
 from fencepost.model.kernel.node import Node
 from fencepost.model.kernel.process import WorkQueue
 from fencepost.model.protocol import zookeeper as zk
@@ -91,6 +92,7 @@ class ClientService:
 
     # --- safety checks ------------------------------------------------------------------------------------------------
 
+    @fencing_check
     def is_behind_client(self, last_zxid_seen: int) -> bool:
         """Return whether the client has seen a later zxid than this server. If so, it must not read from here."""
         return last_zxid_seen > self._tree.last_zxid

@@ -21,6 +21,7 @@ from fencepost.model.broker.groups.loader import GroupLoader
 from fencepost.model.broker.groups.partition import AnyGroup, GroupPartition, KeyValue, WaitingFetch, Write
 from fencepost.model.broker.groups.records import GroupKey, OffsetKey, OffsetValue
 from fencepost.model.kernel.connection import Reply
+from fencepost.model.kernel.fencing_checks import fencing_check
 from fencepost.model.kernel.scheduler import cancel
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.consumer_group import CONSUMER
@@ -83,6 +84,7 @@ class GroupOffsets(GroupLoader):
             return errors.ILLEGAL_GENERATION
         return errors.REBALANCE_IN_PROGRESS if group.state == COMPLETING_REBALANCE else None
 
+    @fencing_check
     def is_fenced_instance(self, group: Group, instance_id: str | None, member_id: str) -> bool:
         """Return whether the instance id now belongs to another member id (KIP-345)."""
         return instance_id is not None and group.static_members.get(instance_id, member_id) != member_id
@@ -91,6 +93,7 @@ class GroupOffsets(GroupLoader):
         """Return whether the sender of a commit is not a current member."""
         return member_id not in group.members or (instance_id is not None and instance_id not in group.static_members)
 
+    @fencing_check
     def is_illegal_generation(self, group: Group, generation: int) -> bool:
         """Return whether a commit has another generation than the group."""
         return generation != group.generation

@@ -12,6 +12,7 @@ from fencepost.model.broker.share.persister import state_partition
 from fencepost.model.broker.share.state_log import ShareStateLog, StateRecord, StateShard
 from fencepost.model.broker.share.state_records import ShareSnapshot, ShareUpdate, updated
 from fencepost.model.kernel.connection import Reply
+from fencepost.model.kernel.fencing_checks import fencing_check
 from fencepost.model.protocol import errors
 from fencepost.model.protocol import share_group as messages
 from fencepost.model.protocol.share_group import ShareKey, ShareState, ShareStateResponse
@@ -90,10 +91,12 @@ class ShareCoordinator(ShareStateLog):
 
     # --- checks that model/bugs overrides -----------------------------------------------------------------------------
 
+    @fencing_check
     def is_stale_leader(self, state: ShareState, leader_epoch: int) -> bool:
         """Return whether a later leader has read the state."""
         return leader_epoch < state.leader_epoch
 
+    @fencing_check
     def is_stale_state(self, state: ShareState, state_epoch: int) -> bool:
         """Return whether the state has been initialised again since that epoch."""
         return state_epoch < state.state_epoch

@@ -15,6 +15,7 @@ from fencepost.model.broker.groups.share_records import ShareGroup, ShareGroupKe
 from fencepost.model.broker.share.assignor import assign
 from fencepost.model.broker.share.persister import Persister, Responses
 from fencepost.model.kernel.connection import Reply
+from fencepost.model.kernel.fencing_checks import fencing_check
 from fencepost.model.kernel.node import Node
 from fencepost.model.metadata.image import MetadataImage
 from fencepost.model.protocol import errors
@@ -90,6 +91,7 @@ class ShareMembership:
         is_full = len(group.members) >= self._settings.of(request.group).group_share_max_size
         return errors.GROUP_MAX_SIZE_REACHED if is_full else None
 
+    @fencing_check
     def is_fenced_member(self, member: ShareMember, epoch: int) -> bool:
         """The previous epoch is accepted, because the response with the current one may have been lost."""
         return epoch not in (FIRST_EPOCH, FINAL_EPOCH, member.epoch, member.previous_epoch)

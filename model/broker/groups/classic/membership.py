@@ -26,6 +26,7 @@ from fencepost.model.broker.groups.partition import GroupPartition
 from fencepost.model.broker.groups.records import GroupKey, GroupValue
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.kernel.connection import Reply
+from fencepost.model.kernel.fencing_checks import fencing_check
 from fencepost.model.kernel.node import Node
 from fencepost.model.kernel.scheduler import cancel
 from fencepost.model.protocol import errors
@@ -64,6 +65,7 @@ class GroupMembership(GroupRebalance):
             observe_unfenced(self._node, group, request, member_id, instance_id, error, reply)
         return errors.UNKNOWN_SERVER_ERROR if error is None and member_id not in group.members else error
 
+    @fencing_check
     def is_other_generation(self, group: Group, generation: int) -> bool:
         """Return whether the member has another generation than the group, and so must rejoin."""
         return generation != group.generation

@@ -21,6 +21,7 @@ from fencepost.model.broker.groups.consumer_records import (
 from fencepost.model.broker.groups.consumer_state import ConsumerGroup
 from fencepost.model.broker.groups.partition import GroupPartition, Write
 from fencepost.model.kernel.connection import Reply
+from fencepost.model.kernel.fencing_checks import fencing_check
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.consumer_group import TopicIdPartition
 from fencepost.model.protocol.group import (
@@ -228,6 +229,7 @@ class ConsumerGroups(ConsumerHeartbeats):
     def _partition_by_id(self, topic: str, index: int) -> TopicIdPartition:
         return self._image.topics.get(topic, ""), index
 
+    @fencing_check
     def is_stale_epoch(self, member_epoch: int, epoch: int, since: list[int | None]) -> bool:
         """Return whether a commit's epoch is wrong. An older one passes if the member had the partitions by then.
 

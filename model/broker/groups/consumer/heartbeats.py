@@ -24,6 +24,7 @@ from fencepost.model.broker.groups.consumer_state import ConsumerGroup
 from fencepost.model.broker.groups.partition import GroupPartition, Write
 from fencepost.model.broker.groups.records import GroupKey
 from fencepost.model.kernel.connection import Reply
+from fencepost.model.kernel.fencing_checks import fencing_check
 from fencepost.model.protocol import errors, patterns
 from fencepost.model.protocol.consumer_group import (
     JOIN_EPOCH,
@@ -105,6 +106,7 @@ class ConsumerHeartbeats(ConsumerMembership):
         has_left = group.current[holder].epoch == STATIC_LEAVE_EPOCH
         return not has_left and group.members[holder].classic is None and holder != member_id
 
+    @fencing_check
     def is_fenced_epoch(self, current: CurrentAssignment, request: ConsumerGroupHeartbeatRequest) -> bool:
         """Return whether the request's epoch is wrong. A known member may always join again (KAFKA-19233)."""
         return request.member_epoch not in (JOIN_EPOCH, current.epoch) and not self.has_lost_response(current, request)
