@@ -10,6 +10,7 @@ from collections.abc import Mapping, Sequence
 from types import MappingProxyType
 from typing import Any, Literal, Self, dataclass_transform
 
+from fencepost.histories.modes import HistoryMode
 from fencepost.histories.tiered_storage import TIERED_BROKERS
 
 _NOTHING: Mapping[Any, Any] = MappingProxyType({})
@@ -93,7 +94,7 @@ class Header(_TypedObject):
     """What checkers know about a run besides its events. Times are microseconds."""
 
     #: `kraft`, `zk`, `migration`, or `zookeeper` for an ensemble without Kafka. Empty if it is not known.
-    mode: str = ""
+    mode: HistoryMode = ""
     seed: int | None = None
     #: The profile of a simulation's timeouts.
     profile: str | None = None

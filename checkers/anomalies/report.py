@@ -10,8 +10,8 @@ from inspect import signature
 from typing import Any, NamedTuple
 
 from fencepost.checkers.anomalies.function_names import Functions
-from fencepost.checkers.core.decision import VALID, Evidence, decide
-from fencepost.checkers.core.verdict_word import VerdictWord
+from fencepost.checkers.core.decision import Evidence, decide
+from fencepost.checkers.core.verdict import VALID, Verdict, verdict_word
 from fencepost.histories.errors import InputError
 from fencepost.histories.pairing import Call
 from fencepost.histories.text.escaping import printable
@@ -75,7 +75,7 @@ class AnomalyReport:
     evidence: what was checked, what was left out, and why the verdict cannot be `valid`.
     """
 
-    verdict: str
+    verdict: Verdict
     anomalies: list[Anomaly] = field(default_factory=list)
     counts: dict[str, int] = field(default_factory=dict)
     notes: list[str] = field(default_factory=list)
@@ -84,7 +84,7 @@ class AnomalyReport:
     evidence: Evidence = field(default_factory=Evidence)
 
     def __post_init__(self) -> None:
-        self.verdict = VerdictWord(self.verdict)
+        self.verdict = verdict_word(self.verdict)
 
     def __bool__(self) -> bool:
         """Only a valid history is true, so that `assert report` cannot pass by mistake."""

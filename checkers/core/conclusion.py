@@ -10,8 +10,9 @@ from dataclasses import dataclass
 from typing import Any, Self
 
 from fencepost.checkers.core.claims import Claim, ClaimKind
-from fencepost.checkers.core.decision import INVALID, NOTHING_CHECKED, UNKNOWN, Evidence, verdict_of
+from fencepost.checkers.core.decision import NOTHING_CHECKED, Evidence, verdict_of
 from fencepost.checkers.core.gaps import Gap, GapKind
+from fencepost.checkers.core.verdict import INVALID, UNKNOWN, Verdict
 
 #: The reason for which the claim about the schedule leaves out a generated fault.
 NOT_INJECTED = "not-injected"
@@ -36,7 +37,7 @@ class Conclusion:
     gaps: the reasons against VALID that are worth telling.
     """
 
-    verdict: str
+    verdict: Verdict
     claims: Sequence[Claim]
     gaps: Sequence[Gap]
     evidence: Evidence
@@ -66,7 +67,7 @@ class Conclusion:
         }
 
 
-def _root_causes(gaps: Sequence[Gap], verdict: str) -> list[Gap]:
+def _root_causes(gaps: Sequence[Gap], verdict: Verdict) -> list[Gap]:
     """Return the gaps without those that only follow from another gap or from a violation. Crashes come first."""
     ordered = sorted(dict.fromkeys(gaps), key=lambda gap: gap.kind.reported not in _OF_FENCEPOST)
     # A client that needs a feature which the simulation lacks fails in many ways, and that explains them all.

@@ -13,8 +13,7 @@ from typing import Any
 
 from fencepost.checkers.core.claims import Claim, ClaimId, ClaimKind, Status
 from fencepost.checkers.core.gaps import Gap, GapKind
-
-VALID, INVALID, UNKNOWN = "valid", "invalid", "unknown"
+from fencepost.checkers.core.verdict import INVALID, UNKNOWN, VALID, Verdict
 
 #: The reason for UNKNOWN if there is no gap, but nothing was checked.
 NOTHING_CHECKED = "nothing was tested: no observation could have contradicted a rule"
@@ -80,7 +79,7 @@ class Evidence:
         return claim
 
 
-def verdict_of(claims: Iterable[Claim]) -> str:
+def verdict_of(claims: Iterable[Claim]) -> Verdict:
     """Return INVALID if a claim was violated, VALID if none is open and a guarantee has held, and else UNKNOWN."""
     statuses = [(claim.status, claim.kind.is_guarantee) for claim in claims]
     if any(status == Status.VIOLATED for status, _ in statuses):
@@ -89,6 +88,6 @@ def verdict_of(claims: Iterable[Claim]) -> str:
     return VALID if is_settled and (Status.HELD, True) in statuses else UNKNOWN
 
 
-def decide(violated: bool, evidence: Evidence) -> str:
+def decide(violated: bool, evidence: Evidence) -> Verdict:
     """Return the verdict on a check with only one claim."""
     return verdict_of([evidence.as_claim(ClaimId(ClaimKind.CONSISTENCY), int(violated))])

@@ -9,15 +9,10 @@ A claim counts, for each rule, the checks that were made, violated or skipped. `
 from dataclasses import dataclass, field
 
 from fencepost.checkers.core.claims import Checks, Claim, checks_by_rule
-from fencepost.checkers.core.decision import INVALID as INVALID
-from fencepost.checkers.core.decision import UNKNOWN as UNKNOWN
-from fencepost.checkers.core.decision import VALID as VALID
 from fencepost.checkers.core.details import NO_DETAILS, Details
 from fencepost.checkers.core.outcomes import OutcomeCount
 from fencepost.checkers.core.story import StoryStep
-from fencepost.checkers.core.verdict_word import VerdictWord
-
-NOT_APPLICABLE = "not-applicable"
+from fencepost.checkers.core.verdict import INVALID, NOT_APPLICABLE, UNKNOWN, VALID, PartVerdict, verdict_word
 
 #: The number of findings of one rule that are kept with their message. Further ones are only counted.
 KEPT_PER_RULE = 20
@@ -127,10 +122,10 @@ class Result:
         return list(dict.fromkeys(gap.message for claim in self.claims for gap in claim.gaps))
 
     @property
-    def verdict(self) -> str:
+    def verdict(self) -> PartVerdict:
         """This checker's part in the verdict. It follows from the fields, so nothing can overwrite it."""
         if any(claim.violations for claim in self.claims):
-            return VerdictWord(INVALID)
+            return verdict_word(INVALID)
         if self.gaps:
-            return VerdictWord(UNKNOWN)
+            return verdict_word(UNKNOWN)
         return VALID if self.is_applicable else NOT_APPLICABLE

@@ -2,12 +2,18 @@
 
 from dataclasses import dataclass
 from enum import Enum
+from typing import Final
+
+from fencepost.histories.modes import HistoryMode
 
 #: The modes of a history's header. In ENSEMBLE mode there is only ZooKeeper, with clients of its own.
-KRAFT, ZK, MIGRATION, ENSEMBLE = "kraft", "zk", "migration", "zookeeper"
-KAFKA_MODES = (KRAFT, ZK, MIGRATION)
-WITH_QUORUM = (KRAFT, MIGRATION)
-WITH_ZOOKEEPER = (ZK, MIGRATION)
+KRAFT: Final = "kraft"
+ZK: Final = "zk"
+MIGRATION: Final = "migration"
+ENSEMBLE: Final = "zookeeper"
+KAFKA_MODES: Final = (KRAFT, ZK, MIGRATION)
+WITH_QUORUM: Final = (KRAFT, MIGRATION)
+WITH_ZOOKEEPER: Final = (ZK, MIGRATION)
 
 
 class Assumption(Enum):
@@ -41,5 +47,5 @@ class Rule:
     name: str
     statement: str
     source: str
-    modes: tuple[str, ...] = KAFKA_MODES
+    modes: tuple[HistoryMode, ...] = KAFKA_MODES
     assumes: tuple[Assumption, ...] = INTACT_METADATA

@@ -15,8 +15,8 @@ from collections.abc import Collection, Iterable, Sequence
 
 from fencepost.checkers.core.claims import Claim, ClaimId, ClaimKind, Claims
 from fencepost.checkers.core.conclusion import Conclusion
-from fencepost.checkers.core.decision import INVALID, UNKNOWN, VALID
 from fencepost.checkers.core.gaps import Gap, GapKind
+from fencepost.checkers.core.verdict import INVALID, UNKNOWN, VALID, Verdict
 from fencepost.histories.text.plurals import count
 
 #: By default, at most this share of the runs may be set aside.
@@ -65,7 +65,7 @@ class Series:
         self._examples: dict[GapKind, Gap] = {}
         self._first_unknown: Gap | None = None
 
-    def add(self, verdict: str, gaps: Sequence[Gap] = (), claims: Iterable[Claim] = (), name: str = "") -> None:
+    def add(self, verdict: Verdict, gaps: Sequence[Gap] = (), claims: Iterable[Claim] = (), name: str = "") -> None:
         """Count a run.
 
         name: such as "seed 7"; it comes before the run's gap if that makes the series UNKNOWN.

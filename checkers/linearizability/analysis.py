@@ -4,8 +4,7 @@ from collections.abc import Callable, Hashable
 from dataclasses import dataclass
 from typing import Any
 
-from fencepost.checkers.core.decision import VALID
-from fencepost.checkers.core.verdict_word import VerdictWord
+from fencepost.checkers.core.verdict import VALID, Verdict, verdict_word
 from fencepost.checkers.linearizability.counterexample import Counterexample, count_operations, part_prefix, plain_value
 from fencepost.histories.text.escaping import printable
 
@@ -58,8 +57,10 @@ class Analysis:
 
     __slots__ = ("_found", "operations", "verdict")
 
-    def __init__(self, verdict: str, operations: int, found: AnalysisDetails | Callable[[], AnalysisDetails]) -> None:
-        self.verdict: str = VerdictWord(verdict)
+    def __init__(
+        self, verdict: Verdict, operations: int, found: AnalysisDetails | Callable[[], AnalysisDetails]
+    ) -> None:
+        self.verdict: Verdict = verdict_word(verdict)
         self.operations, self._found = operations, found
 
     def __bool__(self) -> bool:

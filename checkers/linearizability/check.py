@@ -15,7 +15,8 @@ from functools import cache, partial
 from typing import Literal
 
 from fencepost.checkers.core.budget import Budget, Exhausted, Unlimited, paced
-from fencepost.checkers.core.decision import INVALID, UNKNOWN, Evidence, decide
+from fencepost.checkers.core.decision import Evidence, decide
+from fencepost.checkers.core.verdict import INVALID, UNKNOWN
 from fencepost.checkers.linearizability import compiled
 from fencepost.checkers.linearizability.analysis import Analysis, AnalysisDetails, Undecided
 from fencepost.checkers.linearizability.counterexample import Counterexample

@@ -16,10 +16,11 @@ from types import UnionType
 from typing import Any
 
 from fencepost.checkers.core.claims import Claim, ClaimId, ClaimKind
-from fencepost.checkers.core.findings import VALID, Result
+from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.routing import Handler
 from fencepost.checkers.core.rule import ENSEMBLE, KAFKA_MODES, KRAFT, MIGRATION, ZK
+from fencepost.checkers.core.verdict import VALID
 from fencepost.checkers.kafka.checker import BaseChecker, HistorySource, View
 from fencepost.checkers.kafka.migration.merged_log import MergedMetadataLog
 from fencepost.checkers.kafka.migration.views import EventView, header_for_mode, quorum_view, zookeeper_view
@@ -30,6 +31,7 @@ from fencepost.checkers.suite.requested import user_rules_of
 from fencepost.checkers.suite.user_checker import UserChecker
 from fencepost.histories.event import FAULT, Event
 from fencepost.histories.header import RELAYED_KAFKA, Header
+from fencepost.histories.modes import HistoryMode
 from fencepost.histories.user_rule import UserRule, with_code
 from fencepost.histories.vocabulary import APPLICATION_OPERATIONS, ENSEMBLE_OPERATIONS, OPERATIONS
 
@@ -157,7 +159,7 @@ class _Group:
     def __init__(
         self,
         header: Header,
-        mode: str,
+        mode: HistoryMode,
         kinds: Iterable[type[BaseChecker]],
         policy: Policy,
         event_view: EventView | None = None,
@@ -326,7 +328,7 @@ def _target(header: Header) -> HistorySource:
     return HistorySource.REAL_KAFKA if header.is_real_kafka else HistorySource.SIMULATION
 
 
-def _has_rules_for(kind: type[BaseChecker], mode: str) -> bool:
+def _has_rules_for(kind: type[BaseChecker], mode: HistoryMode) -> bool:
     """If the mode is not known, every rule is checked."""
     return mode not in KAFKA_MODES or not kind.rules or any(mode in rule.modes for rule in kind.rules)
 

@@ -16,6 +16,7 @@ from fencepost.checkers.suite.accounts import ByKind, all_of
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.header import Header
+from fencepost.histories.modes import HistoryMode
 from fencepost.histories.vocabulary.declaration import Declared
 
 
@@ -32,7 +33,7 @@ class Trace(NamedTuple):
     cause: type[Declared]
     effects: tuple[type[Declared], ...]
     when: Callable[[Any], object] = lambda event: True
-    modes: tuple[str, ...] = ()
+    modes: tuple[HistoryMode, ...] = ()
     unless: Callable[[ByKind], bool] = lambda events: False
 
 

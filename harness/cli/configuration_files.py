@@ -27,6 +27,7 @@ from fencepost.harness.simulation.schedules.schedule_file import GivenSchedule, 
 from fencepost.harness.simulation.spec_checks import check_shape
 from fencepost.harness.simulation.step_reading import is_procedure
 from fencepost.histories.errors import InputError
+from fencepost.histories.modes import Mode
 from fencepost.histories.text.suggestions import nearest
 from fencepost.model.bugs.affected import numbers_of
 from fencepost.model.configuration.checked import (
@@ -137,7 +138,7 @@ def properties_of(path: Path, form: Form) -> list[Property]:
     return file.properties
 
 
-def mode_of_nodes(nodes: Iterable[Node]) -> str | None:
+def mode_of_nodes(nodes: Iterable[Node]) -> Mode | None:
     """Return the mode that the nodes' files imply, or None. Raises PropertyError if they imply different modes."""
     modes = {mode: source for source, properties in nodes if (mode := mode_of_file(properties)) is not None}
     if len(modes) > 1:
@@ -148,7 +149,7 @@ def mode_of_nodes(nodes: Iterable[Node]) -> str | None:
     return next(iter(modes), None)
 
 
-def mode_of(options: ClusterOptions, description: Description, schedule: GivenSchedule | None) -> str:
+def mode_of(options: ClusterOptions, description: Description, schedule: GivenSchedule | None) -> Mode:
     """Return the mode from --mode, the files or the schedule. Raises InputError if they contradict each other."""
     asked, nodes = options.mode, description.nodes
     files = mode_of_nodes(nodes)
@@ -166,7 +167,7 @@ def mode_of(options: ClusterOptions, description: Description, schedule: GivenSc
     return mode or "kraft" if schedule is None else mode_for(schedule.data, mode, schedule.source)
 
 
-def simulated_release(chosen: str | None, configuration: Configuration, mode: str) -> tuple[str | None, list[str]]:
+def simulated_release(chosen: str | None, configuration: Configuration, mode: Mode) -> tuple[str | None, list[str]]:
     """Return the release of --kafka-version, or else the nearest to that of the files, with a remark if it is another.
 
     Raises InputError if the model does not have the chosen one.
@@ -189,7 +190,7 @@ def _with_patch(name: str, given: str) -> str:
     return f"{name}.{numbers[2]}" if numbers[:2] == numbers_of(name) and any(numbers[2:3]) else name
 
 
-def shape_of(options: ClusterOptions, mode: str, configuration: Configuration, clients: int) -> Shape:
+def shape_of(options: ClusterOptions, mode: Mode, configuration: Configuration, clients: int) -> Shape:
     """Return the node counts from the options, or else from the files. Raises InputError if they disagree."""
     files = configuration.cluster
     source = configuration.source
@@ -233,7 +234,7 @@ def shape_of(options: ClusterOptions, mode: str, configuration: Configuration, c
     return shape
 
 
-def read_configuration(options: ClusterOptions, description: Description, mode: str) -> Configuration:
+def read_configuration(options: ClusterOptions, description: Description, mode: Mode) -> Configuration:
     """Read all files and properties. Raises PropertyError with one line for each problem."""
     wrong: list[str] = []
 
@@ -272,7 +273,7 @@ def read_configuration(options: ClusterOptions, description: Description, mode: 
     return configuration
 
 
-def _read_brokers(options: ClusterOptions, description: Description, mode: str) -> GivenCluster:
+def _read_brokers(options: ClusterOptions, description: Description, mode: Mode) -> GivenCluster:
     """Return the cluster of the files, with the settings of --broker-property in place of theirs."""
     cluster = given_cluster(description, mode, options.brokers is not None) if description.nodes else GivenCluster()
     given, typed = cluster.given, read_server_properties(named("--broker-property", options.broker_property))
@@ -285,7 +286,7 @@ def _read_brokers(options: ClusterOptions, description: Description, mode: str) 
     return cluster
 
 
-def _read_ensemble(path: Path | None, description: Description, mode: str) -> GivenZooKeeper:
+def _read_ensemble(path: Path | None, description: Description, mode: Mode) -> GivenZooKeeper:
     if path is not None:
         description.zookeeper_properties = properties_of(path, Form.ZOOKEEPER)
         description.zookeeper_files.append(description.zookeeper_properties)
@@ -306,7 +307,7 @@ def consumer_options(options: ClusterOptions) -> tuple[list[Property], list[Prop
     return (given, []) if any(near and near[0] not in current for near in names) else ([], given)
 
 
-def _read_client(options: ClusterOptions, scope: str, given: list[Property], mode: str) -> GivenProperties:
+def _read_client(options: ClusterOptions, scope: str, given: list[Property], mode: Mode) -> GivenProperties:
     """Return a client's file with the properties of the command line, which must be known and replace the file's."""
     path = options.producer_properties if scope == "producer" else options.consumer_properties
     release = RELEASE_OF_MODE[mode]

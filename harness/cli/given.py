@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Self, TypeVar, dataclass_transform
 
 from fencepost.harness.cli.options import DEFAULT_CLIENTS, DEFAULT_STORE
+from fencepost.histories.modes import Mode
 
 if TYPE_CHECKING:
     from fencepost.histories.user_rule import UserRule
@@ -56,7 +57,7 @@ class VerdictOptions(Options):
 class ClusterOptions(Options):
     """The servers and the clients, with their settings."""
 
-    mode: str | None = None
+    mode: Mode | None = None
     kafka_version: str | None = None
     kafka_home: Path | None = None
     controllers: int | None = None

@@ -49,6 +49,7 @@ from fencepost.harness.simulation.step_reading import is_procedure
 from fencepost.histories.errors import InputError
 from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.group_partitions import INTERNAL_TOPICS
+from fencepost.histories.modes import Mode
 from fencepost.histories.tiered_storage import TIERED_BROKERS, TIERED_TOPIC
 from fencepost.histories.user_rule import require_code
 from fencepost.histories.workload import Op
@@ -190,7 +191,7 @@ def build_spec(
 
 
 def _spec(
-    seed: int, mode: str, options: SimulationOptions, configuration: Configuration, schedule: GivenSchedule | None
+    seed: int, mode: Mode, options: SimulationOptions, configuration: Configuration, schedule: GivenSchedule | None
 ) -> RunSpec:
     shape = _with_racks(shape_of(options, mode, configuration, options.clients), configuration)
     check_selection(options.faults, mode, schedule is not None)
@@ -396,7 +397,7 @@ def _profile(options: SimulationOptions) -> str:
     return {None: SHORTENED, "kafka-defaults": AS_CONFIGURED}.get(options.profile, "campaign")
 
 
-def check_selection(selection: str, mode: str, has_schedule: bool) -> None:
+def check_selection(selection: str, mode: Mode, has_schedule: bool) -> None:
     """Raise InputError if --faults names an unknown kind or is combined with --schedule."""
     try:
         selected_kinds(selection, mode)

@@ -19,10 +19,10 @@ from collections.abc import Hashable, Sequence
 from hypothesis import currently_in_test_context, event, reject, settings
 
 from fencepost.checkers.core.claims import Claim
-from fencepost.checkers.core.decision import UNKNOWN, VALID
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.notes import shared_notes
 from fencepost.checkers.core.series import OF_GENERATED_EXAMPLES, Series
+from fencepost.checkers.core.verdict import UNKNOWN, VALID, Verdict
 from fencepost.harness.property.context import Desirable, Examples, FencepostWarning, context
 from fencepost.harness.property.session import SessionSummary
 from fencepost.histories.text.escaping import printable
@@ -77,7 +77,7 @@ def desire(subject: Hashable, is_tested: bool, note: str) -> None:
         expect(Desirable(subject), note)
 
 
-def note_run(verdict: str, claims: Sequence[Claim]) -> None:
+def note_run(verdict: Verdict, claims: Sequence[Claim]) -> None:
     """Count a run of a fixture for the summary at the end of the session."""
     context.summary = context.summary or SessionSummary()
     context.summary.add(verdict, claims)

@@ -10,7 +10,7 @@ from io import StringIO
 from typing import Any
 
 from fencepost.checkers.core.claims import Claim, Claims
-from fencepost.checkers.core.decision import VALID
+from fencepost.checkers.core.verdict import VALID, Verdict
 from fencepost.harness.results.terminal import guarantees
 from fencepost.harness.results.terminal.screen import Screen
 from fencepost.harness.runtime.text.printer import Printer
@@ -28,7 +28,7 @@ class SessionSummary:
         self.valid = self.others = self._faults = 0
         self._claims = Claims()
 
-    def add(self, verdict: str, claims: Sequence[Claim]) -> None:
+    def add(self, verdict: Verdict, claims: Sequence[Claim]) -> None:
         """Count a run."""
         if verdict == VALID:
             self.valid += 1

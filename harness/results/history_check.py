@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from fencepost.checkers.core.decision import Evidence
-from fencepost.checkers.core.verdict_word import VerdictWord
+from fencepost.checkers.core.verdict import Verdict, verdict_word
 from fencepost.checkers.linearizability.analysis import Analysis, AnalysisDetails, Undecided
 from fencepost.checkers.linearizability.check import Engine
 from fencepost.checkers.linearizability.operation import Model
@@ -39,7 +39,7 @@ class HistoryResult:
     data: the full report, as `fencepost check --json` prints it.
     """
 
-    verdict: str
+    verdict: Verdict
     evidence: Evidence
     violations: list[dict[str, Any]]
     data: dict[str, Any]
@@ -130,7 +130,7 @@ def check_history(
     finally:
         if not was_frozen:
             gc.unfreeze()  # reading freezes all objects, and the caller's garbage must be collected again
-    data["verdict"] = VerdictWord(data["verdict"])
+    data["verdict"] = verdict_word(data["verdict"])
     analysis = None if outcome.searched is None or not outcome.is_recording else outcome.searched.analysis
     return HistoryResult(data["verdict"], Evidence(**data["evidence"]), data["violations"], data, analysis)
 

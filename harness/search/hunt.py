@@ -22,6 +22,7 @@ from fencepost.harness.search.results import Campaign, CampaignConfig
 from fencepost.harness.search.shrinking import shrink_failures
 from fencepost.harness.search.shrinking.shrinker import Shrinker, Shrunk
 from fencepost.harness.simulation.spec import RunSpec
+from fencepost.histories.modes import Mode
 from fencepost.model.bugs.registry import KnownBug
 from fencepost.nemesis.generators.selection import ALL
 
@@ -43,7 +44,7 @@ class BugSearchResult:
     """
 
     bug: KnownBug
-    mode: str
+    mode: Mode
     runs: int
     cpu_seconds: float
     rule: str | None
@@ -80,7 +81,7 @@ def hunt(
     shrinking: Callable[[Shrinker], None],
     *,
     branches: int = 0,
-    mode: str = "kraft",
+    mode: Mode = "kraft",
     first_seeds: Sequence[int] = (0,),
     most_runs: int | None = None,
     shrinks: bool = True,

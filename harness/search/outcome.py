@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any
 from fencepost.checkers.core.claims import Claim, ClaimKind
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.notes import note_from_data, note_to_data
+from fencepost.checkers.core.verdict import Verdict
 from fencepost.checkers.suite.layers import lowest_first
 from fencepost.harness.results.analysis.coverage import Coverage
 from fencepost.harness.results.analysis.outages.measurement import Outage
@@ -55,7 +56,7 @@ class SeedOutcome:
     """
 
     seed: int
-    verdict: str
+    verdict: Verdict
     digest: str = ""
     violations: list[dict[str, Any]] = field(default_factory=list)
     excused: list[dict[str, Any]] = field(default_factory=list)

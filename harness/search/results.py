@@ -18,6 +18,7 @@ from fencepost.checkers.core.conclusion import Conclusion
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.notes import shared_notes
 from fencepost.checkers.core.series import OF_GENERATED_FAULTS, OF_SCENARIOS, Series
+from fencepost.checkers.core.verdict import Verdict
 from fencepost.harness.results.analysis.coverage import Coverage
 from fencepost.harness.results.analysis.outages.totals import OutageStats
 from fencepost.harness.runtime.text.words import joined
@@ -282,12 +283,12 @@ class Campaign:
             for why, number in sorted(checks.skipped.items())
         ]
 
-    def count(self, verdict: str) -> int:
+    def count(self, verdict: Verdict) -> int:
         """Return the number of seeds with that verdict."""
         return self.series.verdicts[verdict]
 
     @property
-    def verdict(self) -> str:
+    def verdict(self) -> Verdict:
         """`invalid` if any run is invalid; otherwise `valid` only if no claim is open."""
         return self.conclusion().verdict
 

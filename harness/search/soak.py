@@ -17,6 +17,7 @@ from pathlib import Path
 from typing import Any
 
 from fencepost import __version__
+from fencepost.checkers.core.verdict import VERDICTS
 from fencepost.harness.runtime.pool import MakePool, Pool
 from fencepost.harness.search import journal
 from fencepost.harness.search.campaign import Progress, run_campaign
@@ -24,8 +25,9 @@ from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign, CampaignConfig
 from fencepost.harness.simulation.as_released import exact_release
 from fencepost.harness.simulation.json_fields import Check, FieldReader, is_a, one_of, whole, whole_numbers
-from fencepost.harness.simulation.spec import DEFAULT_DURATION_US, MODES, WORKLOADS
+from fencepost.harness.simulation.spec import DEFAULT_DURATION_US, WORKLOADS
 from fencepost.histories.errors import InputError, StoreError
+from fencepost.histories.modes import MODES, Mode
 from fencepost.histories.text.durations import duration
 from fencepost.histories.text.plurals import count
 
@@ -33,7 +35,6 @@ from fencepost.histories.text.plurals import count
 FORMAT = 1
 #: The number of seeds in a line of the log, which is the most that an interruption can lose.
 BATCH_SEEDS = 100
-_VERDICTS = ("valid", "invalid", "unknown")
 _LINE_START = '{"commit": "'
 #: Lower seeds are used by other campaigns, the tests and the manual.
 FIRST_SEED = 100_000
@@ -47,7 +48,7 @@ class SeedRange:
     """
 
     commit: str
-    mode: str
+    mode: Mode
     first: int
     seeds: int
     verdicts: dict[str, int] = field(default_factory=dict)
@@ -79,10 +80,10 @@ class Total:
     unnoted: the number of seeds whose expected losses the log does not record.
     """
 
-    mode: str
+    mode: Mode
     commit: str
     duration_us: int
-    verdicts: Counter[str] = field(default_factory=lambda: Counter(dict.fromkeys(_VERDICTS, 0)))
+    verdicts: Counter[str] = field(default_factory=lambda: Counter(dict.fromkeys(VERDICTS, 0)))
     excused: Counter[str] = field(default_factory=Counter)
     unnoted: int = 0
     as_released: str = ""
@@ -167,7 +168,7 @@ _CHECKS: dict[str, Check] = {
 }
 
 
-def next_seed(ledger: Ledger, mode: str) -> int:
+def next_seed(ledger: Ledger, mode: Mode) -> int:
     """Return the seed after the highest that was run in that mode."""
     return max((batch.first + batch.seeds for batch in ledger.batches if batch.mode == mode), default=FIRST_SEED)
 
@@ -210,7 +211,7 @@ def _batch_of(campaign: Campaign, commit: str) -> SeedRange:
         mode=config.spec.mode,
         first=config.first,
         seeds=campaign.done,
-        verdicts={verdict: campaign.count(verdict) for verdict in _VERDICTS},
+        verdicts={verdict: campaign.count(verdict) for verdict in VERDICTS},
         failing=[outcome.seed for outcome in campaign.all_outcomes() if outcome.verdict != "valid"],
         digest=campaign.digest,
         excused=dict(campaign.expected_losses),

@@ -16,6 +16,7 @@ from typing import NamedTuple, Self
 from fencepost.checkers.core.gaps import GapKind
 from fencepost.checkers.core.series import is_by_chance
 from fencepost.harness.search.outcome import SeedOutcome
+from fencepost.histories.modes import HistoryMode
 
 
 class StorePolicy(NamedTuple):
@@ -93,7 +94,7 @@ class SystemInfo(NamedTuple):
     """
 
     name: str
-    mode: str
+    mode: HistoryMode
     bugs: Sequence[str] = ()
     draw_from: str | None = None
     is_exact: bool = False

@@ -33,6 +33,7 @@ from fencepost.harness.simulation.workload import (
     without_load,
 )
 from fencepost.histories.header import Header
+from fencepost.histories.modes import Mode
 from fencepost.histories.recorder import Recorder
 from fencepost.histories.workload import Op
 from fencepost.model.bugs.catalogue import composer_with
@@ -79,7 +80,7 @@ def make_cluster(
 _CLUSTERS: dict[str, type[SimulatedCluster]] = {"kraft": KRaftCluster, "zk": ZkCluster, "migration": MigrationCluster}
 
 
-def branches_of(mode: str) -> list[str]:
+def branches_of(mode: Mode) -> list[str]:
     """Return the names of the observations that a run in this mode can record."""
     return _CLUSTERS[mode].observations()
 

@@ -11,6 +11,7 @@ sequence of faults are not counted, and have no feature.
 from collections.abc import Collection
 from enum import Enum, auto
 
+from fencepost.histories.modes import Mode
 from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.core.fault_timing import Stressed
 from fencepost.nemesis.generators.registry import ROUND, SINGLE_SEED
@@ -96,7 +97,7 @@ _STRESSED = {
 }
 
 
-def features_of(mode: str, seed: int) -> list[Feature]:
+def features_of(mode: Mode, seed: int) -> list[Feature]:
     """Return the features that a seed uses if it generates its cluster."""
     rounds, turn = divmod(seed, len(ROUND))
     if ROUND[turn] == SINGLE_SEED:
@@ -109,7 +110,7 @@ def features_of(mode: str, seed: int) -> list[Feature]:
     ]
 
 
-def kinds_of_features(mode: str, features: Collection[Feature] = tuple(Feature)) -> tuple[str, ...]:
+def kinds_of_features(mode: Mode, features: Collection[Feature] = tuple(Feature)) -> tuple[str, ...]:
     """Return the kinds of fault that these features add to `--faults all`; by default, those of any seed."""
     return tuple(kind for feature, kinds in _KINDS[mode].items() if feature in features for kind in kinds)
 

@@ -5,6 +5,7 @@ from dataclasses import dataclass, replace
 
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.errors import InputError
+from fencepost.histories.modes import Mode
 from fencepost.model.configuration.cluster.precedence import UNCLEAN, Version
 from fencepost.model.configuration.effective import SHORTENED_BY
 from fencepost.model.configuration.known import KAFKA_VERSION, RELEASE_OF_MODE
@@ -28,7 +29,7 @@ class Release:
 
     name: str
     version: Version
-    mode: str
+    mode: Mode
     source: str | None = None
 
     @property
@@ -37,7 +38,7 @@ class Release:
         return self.version >= _FOUR
 
 
-def release_of(mode: str, option: str | None, in_files: str | None) -> Release:
+def release_of(mode: Mode, option: str | None, in_files: str | None) -> Release:
     """The release of --kafka-version, else that of the files, else the model's. Raises InputError."""
     mode = "zk" if mode == "migration" else mode
     name = (option or in_files or RELEASE_OF_MODE[mode]).strip()

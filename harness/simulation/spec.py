@@ -20,6 +20,7 @@ from fencepost.harness.simulation.stored_list import StoredList
 from fencepost.histories.errors import InputError
 from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.header import Header
+from fencepost.histories.modes import Mode
 from fencepost.histories.text.durations import as_us
 from fencepost.histories.tiered_storage import STORE_ID, TIERED_BROKERS, TIERED_TOPIC, is_on
 from fencepost.histories.user_rule import UserRule, with_code
@@ -49,7 +50,6 @@ from fencepost.nemesis.kinds.store import STORE_KINDS
 from fencepost.nemesis.schedule.reading import parse_fault
 
 VERSION = 1
-MODES = ("kraft", "zk", "migration")
 #: The kinds of generated workload.
 PLAIN, TRANSACTIONS, SHARE, TIERED = "plain", "transactions", "share", "tiered"
 WORKLOADS = (PLAIN, TRANSACTIONS, SHARE, TIERED)
@@ -98,7 +98,7 @@ class RunSpec:
     """
 
     seed: int
-    mode: str = "kraft"
+    mode: Mode = "kraft"
     profile: str = "campaign"
     shape: Shape = field(default_factory=Shape)
     duration_us: int = 0

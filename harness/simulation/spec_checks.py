@@ -8,6 +8,7 @@ from fencepost.harness.simulation.workload import EXTRA_TOPICS, TOPICS
 from fencepost.histories.errors import InputError
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.header import FIRST_CLIENT_ID
+from fencepost.histories.modes import Mode
 from fencepost.histories.text.plurals import count
 from fencepost.histories.text.suggestions import did_you_mean
 from fencepost.histories.tiered_storage import OF_METADATA_TOPIC, REMOTE_METADATA_TOPIC
@@ -55,7 +56,7 @@ def check_shape(shape: Shape, where: str) -> None:
         )
 
 
-def check_racks(shape: Shape, mode: str, where: str) -> None:
+def check_racks(shape: Shape, mode: Mode, where: str) -> None:
     """Raise InputError for racks that do not fit the nodes, or with which Kafka would create no topic."""
     nodes = (
         (shape.brokers, "broker"),
@@ -115,7 +116,7 @@ def reports_rebalances(config: EffectiveConfig, workload: Sequence[Op]) -> bool:
     return config.client.configures_groups or any(operation.has_member_settings for operation in workload)
 
 
-def check_groups(config: EffectiveConfig, mode: str, workload: Sequence[Op]) -> None:
+def check_groups(config: EffectiveConfig, mode: Mode, workload: Sequence[Op]) -> None:
     """Raise InputError if the consumers could never join."""
     client, kafka = config.client, config.kafka
     if client.uses_consumer_protocol or any(operation.protocol == CONSUMER for operation in workload):

@@ -17,16 +17,12 @@ from fencepost.harness.simulation.json_fields import (
     whole,
     whole_numbers,
 )
-from fencepost.harness.simulation.spec import (
-    MODES,
-    ON_ZOOKEEPER,
-    VERSION,
-    RunSpec,
-)
+from fencepost.harness.simulation.spec import ON_ZOOKEEPER, VERSION, RunSpec
 from fencepost.harness.simulation.spec_checks import RACK_FIELDS
 from fencepost.harness.simulation.spec_validation import check_spec, in_stored_form
 from fencepost.harness.simulation.step_reading import stored_procedure
 from fencepost.histories.errors import InputError
+from fencepost.histories.modes import MODES, Mode
 from fencepost.histories.user_rule import UserRule
 from fencepost.model.configuration.effective import (
     PROFILES,
@@ -86,7 +82,7 @@ def spec_from_data(data: Any, where: str) -> RunSpec:
     return spec
 
 
-def _shape(data: dict[str, Any], mode: str, where: str) -> Shape:
+def _shape(data: dict[str, Any], mode: Mode, where: str) -> Shape:
     """Read the numbers, ids and racks of the nodes. A count that the mode does not have is refused as unknown."""
     reader = FieldReader(data, where, "shape")
     default = Shape()

@@ -7,6 +7,7 @@ from fencepost.harness.simulation.spec import RunSpec, config_of
 from fencepost.harness.simulation.step_reading import is_of_zookeeper
 from fencepost.histories.errors import InputError
 from fencepost.histories.header import FIRST_CLIENT_ID
+from fencepost.histories.modes import Mode
 from fencepost.histories.tiered_storage import STORE_ID
 from fencepost.model.configuration.effective import EffectiveConfig
 from fencepost.model.procedures.settings import (
@@ -112,7 +113,7 @@ def _check_ids(node_ids: Sequence[int], where: str) -> None:
             )
 
 
-def _check_mode(step: Step, mode: str, where: str) -> None:
+def _check_mode(step: Step, mode: Mode, where: str) -> None:
     modes = ["kraft", "zk", "migration"]
     if step.action is Action.STOP_QUORUM or step.until is Condition.DUAL_WRITES:
         modes = ["migration"]

@@ -6,6 +6,7 @@ A run has five phases: a warm-up, the fault phase, the heal, the recovery period
 from dataclasses import dataclass, replace
 
 from fencepost.histories.header import RecoveryPart
+from fencepost.histories.modes import Mode
 from fencepost.histories.tiered_storage import CATCH_UP_ROUNDS
 from fencepost.model.configuration.effective import SHORTENED, EffectiveConfig
 from fencepost.model.configuration.shape import Shape
@@ -24,7 +25,7 @@ def latencies(profile: str, steady: bool = False) -> Latencies:
     return replace(_LATENCIES.get(profile, Latencies()), jitter=not steady)
 
 
-def quiet_us(mode: str, effective: EffectiveConfig) -> int:
+def quiet_us(mode: Mode, effective: EffectiveConfig) -> int:
     """Return the length of the recovery period: the sum of all parts of `recovery_us`."""
     return sum(recovery_us(mode, effective).values())
 
@@ -39,7 +40,7 @@ def steps_us(shape: Shape, effective: EffectiveConfig) -> int:
     return (2 * shape.brokers + shape.controllers) * restart_us
 
 
-def recovery_us(mode: str, effective: EffectiveConfig) -> dict[RecoveryPart, int]:
+def recovery_us(mode: Mode, effective: EffectiveConfig) -> dict[RecoveryPart, int]:
     """Return the longest time for each part of a recovery. The bounds of all liveness rules are sums of these.
 
     connections: requests time out on the half-open connections that a fault left.
@@ -124,7 +125,7 @@ class Phases:
         return self.final_us + FINAL_ROUNDS * (self.end_us - self.final_us)
 
 
-def phases(mode: str, duration_us: int, effective: EffectiveConfig, shape: Shape = _SHAPE) -> Phases:
+def phases(mode: Mode, duration_us: int, effective: EffectiveConfig, shape: Shape = _SHAPE) -> Phases:
     """Return the phases of a run whose fault phase ends at `duration_us`."""
     warm_up_us = min(duration_us // 10, 2 * effective.kafka.broker_session_timeout_us)
     final_us = duration_us + quiet_us(mode, effective)

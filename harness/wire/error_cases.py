@@ -11,6 +11,7 @@ from typing import NamedTuple
 
 from fencepost.harness.wire.broker.api import Api, RequestContext, RequestFrame
 from fencepost.harness.wire.requests import APIS
+from fencepost.histories.modes import Mode
 from fencepost.nemesis.core.faults import Fault
 from fencepost.nemesis.kinds.protocol import Fail
 
@@ -60,7 +61,7 @@ def cases_by_title(request: str) -> list[ErrorCase]:
     return [case for api in APIS.values() if api.title == request for case in error_cases(api)]
 
 
-def possible_cases(frame: RequestFrame, mode: str, has_member_epoch: bool = False) -> list[ErrorCase]:
+def possible_cases(frame: RequestFrame, mode: Mode, has_member_epoch: bool = False) -> list[ErrorCase]:
     """Return the cases that this request can meet, with its version, its fields and its group's protocol."""
     errors, request = frame.api.errors, frame.message
     # An error of both classes is abortable in a transaction, and final outside one.

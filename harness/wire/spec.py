@@ -18,6 +18,7 @@ from fencepost.harness.wire.contents import ContentSpec
 from fencepost.harness.wire.payloads.schemas import PayloadSchema
 from fencepost.histories.errors import InputError
 from fencepost.histories.group_partitions import INTERNAL_TOPICS
+from fencepost.histories.modes import Mode
 from fencepost.model.broker.groups.settings import GROUP_BOUNDS
 from fencepost.model.configuration.checked import read_server_properties, read_topic_properties
 from fencepost.model.configuration.known import server_fields
@@ -149,7 +150,7 @@ def wire_spec(
     topics: Iterable[Topic] = (),
     properties: Mapping[str, str] | None = None,
     faults: Iterable[dict[str, Any]] = (),
-    mode: str = "kraft",
+    mode: Mode = "kraft",
     first_broker_id: int = 1,
     kafka_version: str | None = None,
 ) -> WireSpec:

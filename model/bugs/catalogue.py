@@ -3,8 +3,10 @@
 from collections.abc import Mapping, Sequence
 from functools import cache
 from importlib import import_module
+from typing import Literal
 
 from fencepost.histories.errors import InputError
+from fencepost.histories.modes import Mode
 from fencepost.histories.text.suggestions import did_you_mean
 from fencepost.model.bugs.registry import KnownBug
 from fencepost.model.kernel.composition import Composer
@@ -48,7 +50,7 @@ def all_bugs() -> dict[str, KnownBug]:
     return {bug_id: bug for bug_id, bug in all_entries().items() if bug.rules}
 
 
-def find_bug(bug_id: str, mode: str) -> KnownBug:
+def find_bug(bug_id: str, mode: Literal[Mode, "any"]) -> KnownBug:
     """Return the bug with that id. Raises InputError if it is unknown or belongs to another mode."""
     bugs = all_entries()
     bug = bugs.get(bug_id)
@@ -64,7 +66,7 @@ def find_bug(bug_id: str, mode: str) -> KnownBug:
     return bug
 
 
-def consumer_config_with(bug_ids: Sequence[str], mode: str, given: Mapping[str, str]) -> dict[str, str]:
+def consumer_config_with(bug_ids: Sequence[str], mode: Mode, given: Mapping[str, str]) -> dict[str, str]:
     """Return the `given` properties of the old consumer, plus those that these bugs need.
 
     Raises InputError if a bug is unknown or the properties conflict.
@@ -72,12 +74,12 @@ def consumer_config_with(bug_ids: Sequence[str], mode: str, given: Mapping[str, 
     return _config_with({bug_id: find_bug(bug_id, mode).consumer_config for bug_id in bug_ids}, given)
 
 
-def consumer_properties_with(bug_ids: Sequence[str], mode: str, given: Mapping[str, str]) -> dict[str, str]:
+def consumer_properties_with(bug_ids: Sequence[str], mode: Mode, given: Mapping[str, str]) -> dict[str, str]:
     """Like `consumer_config_with`, for current consumers."""
     return _config_with({bug_id: find_bug(bug_id, mode).consumer_properties for bug_id in bug_ids}, given)
 
 
-def kafka_config_with(bug_ids: Sequence[str], mode: str, given: Mapping[str, str]) -> dict[str, str]:
+def kafka_config_with(bug_ids: Sequence[str], mode: Mode, given: Mapping[str, str]) -> dict[str, str]:
     """Return the `given` properties of brokers and controllers, plus those that these bugs need.
 
     Raises InputError if a bug is unknown or the properties conflict.
@@ -94,7 +96,7 @@ def _config_with(needed: Mapping[str, tuple[tuple[str, str], ...]], given: Mappi
     return config
 
 
-def composer_with(bug_ids: Sequence[str], mode: str, flaws: Sequence[str] = ()) -> Composer:
+def composer_with(bug_ids: Sequence[str], mode: Mode, flaws: Sequence[str] = ()) -> Composer:
     """Return the composer that switches these bugs on.
 
     flaws: the ids of a release's flaws. They need no mode and no setting.

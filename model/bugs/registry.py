@@ -2,8 +2,9 @@
 
 import inspect
 from dataclasses import dataclass
-from typing import NamedTuple
+from typing import Literal, NamedTuple
 
+from fencepost.histories.modes import Mode
 from fencepost.model.bugs.affected import NO_RELEASE, Affected, Condition
 
 
@@ -29,7 +30,7 @@ class KnownBug:
     """
 
     bug_id: str
-    mode: str
+    mode: Literal[Mode, "any"]
     what_went_wrong: str
     source: str
     rules: tuple[str, ...]

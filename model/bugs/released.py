@@ -2,6 +2,7 @@
 
 from typing import NamedTuple
 
+from fencepost.histories.modes import Mode
 from fencepost.model.bugs.affected import Affected, Evidence
 from fencepost.model.bugs.catalogue import all_entries
 from fencepost.model.bugs.registry import KnownBug
@@ -12,7 +13,7 @@ class Flaw(NamedTuple):
 
     bug: KnownBug
     release: str
-    mode: str
+    mode: Mode
 
     @property
     def affected(self) -> Affected:
@@ -63,7 +64,7 @@ class Flaw(NamedTuple):
         }
 
 
-def flaws_of(release: str, mode: str) -> list[Flaw]:
+def flaws_of(release: str, mode: Mode) -> list[Flaw]:
     """Return the flaws of a release such as "4.3.1" and of its ZooKeeper, those with the strongest evidence first."""
     flaws = [
         flaw
@@ -74,6 +75,6 @@ def flaws_of(release: str, mode: str) -> list[Flaw]:
     return sorted(flaws, key=lambda flaw: list(Evidence).index(flaw.affected.evidence))
 
 
-def missing_fixes(release: str, mode: str) -> int:
+def missing_fixes(release: str, mode: Mode) -> int:
     """Return how many of the repaired model's fixes a release lacks."""
     return sum(flaw.is_repaired for flaw in flaws_of(release, mode))

@@ -3,6 +3,7 @@
 from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
+from fencepost.histories.modes import Mode
 from fencepost.model.configuration.checked import AboutDefaultReplicas, NoEffect, TooFewBrokersForGroups
 from fencepost.model.configuration.cluster.unmodelled import OF_BROKERS, is_unmodelled
 from fencepost.model.configuration.effective import AS_CONFIGURED, SHORTENED, EffectiveConfig
@@ -110,7 +111,7 @@ def interaction_warnings(config: EffectiveConfig, given: Mapping[str, str], brok
     return found
 
 
-def unmodelled_risks(properties: Iterable[Property], mode: str, scope: str = "broker") -> dict[str, str]:
+def unmodelled_risks(properties: Iterable[Property], mode: Mode, scope: str = "broker") -> dict[str, str]:
     """Return name -> effect for a file's unmodelled properties that might change the verdict.
 
     scope: broker, producer or consumer.

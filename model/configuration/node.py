@@ -4,6 +4,7 @@ import contextlib
 from collections.abc import Iterable
 from dataclasses import dataclass
 
+from fencepost.histories.modes import Mode
 from fencepost.model.configuration.checked import GivenProperties, classify_file
 from fencepost.model.configuration.known import DYNAMIC_QUORUM, RELEASE_OF_MODE, RELEASES, definitions, reading_release
 from fencepost.model.configuration.properties_file import Property, PropertyError
@@ -36,7 +37,7 @@ class NodeShape:
     metadata_directory: int = 0
 
 
-def mode_of(properties: Iterable[Property]) -> str | None:
+def mode_of(properties: Iterable[Property]) -> Mode | None:
     """Return a file's mode: `kraft` if it has process.roles, `zk` if it has only zookeeper.connect, or None."""
     values = {item.name: item.value for item in properties}
     if values.get("process.roles"):
@@ -45,7 +46,7 @@ def mode_of(properties: Iterable[Property]) -> str | None:
 
 
 def read_server_file(
-    properties: Iterable[Property], mode: str, version: str | None = None
+    properties: Iterable[Property], mode: Mode, version: str | None = None
 ) -> tuple[GivenProperties, NodeShape]:
     """Read a file like the release that the mode follows, or a KRaft file like a later one (`reading_release`).
 
@@ -74,7 +75,7 @@ def read_server_file(
     raise refused_by_followed
 
 
-def read_as(properties: Iterable[Property], mode: str, release: str) -> tuple[GivenProperties, NodeShape]:
+def read_as(properties: Iterable[Property], mode: Mode, release: str) -> tuple[GivenProperties, NodeShape]:
     """Read a file like one release of Kafka. Raises PropertyError like `read_server_file`."""
     given = classify_file(properties, "broker", release)
     voters = _voters(given)

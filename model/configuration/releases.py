@@ -11,6 +11,7 @@ from dataclasses import dataclass, replace
 from typing import NamedTuple
 
 from fencepost.histories.errors import InputError
+from fencepost.histories.modes import Mode
 from fencepost.model.configuration.known import GROUP_PROTOCOLS, KAFKA_VERSION, TRANSACTION_VERSION, version_of
 
 SHARE_FEATURE = "share.version"
@@ -40,7 +41,7 @@ class Release:
     """
 
     name: str
-    modes: tuple[str, ...]
+    modes: tuple[Mode, ...]
     metadata_version: int
     features: Mapping[str, Levels]
     defaults: Mapping[str, str]
@@ -158,7 +159,7 @@ def nearest_release(version: tuple[int, int], given: Mapping[str, str]) -> Relea
     return next((one for one in reversed(fitting) if (version_of(one.name) or version) <= version), fitting[0])
 
 
-def named_release(version: str, mode: str, option: str = "--kafka-version") -> Release:
+def named_release(version: str, mode: Mode, option: str = "--kafka-version") -> Release:
     """Return the release that a user has named. Raises InputError if the table lacks it, or it lacks the mode."""
     release = listed_release(version)
     if release is None:
@@ -169,6 +170,6 @@ def named_release(version: str, mode: str, option: str = "--kafka-version") -> R
     return release
 
 
-def release_in(properties: Mapping[str, str], mode: str) -> Release | None:
+def release_in(properties: Mapping[str, str], mode: Mode) -> Release | None:
     """Return the release that a spec's properties name, if any. Raises InputError like `named_release`."""
     return named_release(properties[KAFKA_VERSION], mode, KAFKA_VERSION) if KAFKA_VERSION in properties else None

@@ -6,6 +6,7 @@ tests/support/wire_exchanges/settings.py has what real brokers answer.
 import re
 from collections.abc import Callable, Mapping
 
+from fencepost.histories.modes import Mode
 from fencepost.histories.tiered_storage import AS_WHOLE_LOG, TIERED_BROKERS, TIERED_TOPIC, is_on
 from fencepost.model.configuration.known import LOG_PROPERTIES, Definition, definitions
 from fencepost.model.configuration.properties_file import Property, PropertyError
@@ -24,7 +25,7 @@ _LAGS = {
 _ONLY_IN_KRAFT = ("remote.log.copy.disable", "remote.log.delete.on.disable")
 
 
-def check_topic(own: Mapping[str, str], release: str, mode: str, broker_value: BrokerValue, where: str) -> None:
+def check_topic(own: Mapping[str, str], release: str, mode: Mode, broker_value: BrokerValue, where: str) -> None:
     """Raise PropertyError if brokers refuse a topic with these settings."""
     for name, value in own.items():
         item = Property(name, value.strip(), where)

@@ -4,6 +4,7 @@ from collections.abc import Callable, Sequence
 from copy import deepcopy
 from dataclasses import replace
 
+from fencepost.histories.modes import Mode
 from fencepost.model.cluster.kafka_node import KafkaNode
 from fencepost.model.cluster.simulated_cluster import SimulatedCluster
 from fencepost.model.configuration.effective import EffectiveConfig
@@ -43,7 +44,7 @@ class Hosts:
     def __init__(
         self,
         cluster: SimulatedCluster,
-        mode: str,
+        mode: Mode,
         procedure: Procedure,
         composer: Composer,
         config_of: Callable[[NodeSettings], EffectiveConfig],

@@ -5,6 +5,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from functools import lru_cache
 
+from fencepost.histories.modes import Mode
 from fencepost.model.configuration.shape import Shape
 from fencepost.model.procedures.steps import Changes, Procedure, Role
 
@@ -66,7 +67,7 @@ class NodeSettings:
         return {name: value for name, value in merged.items() if value is not None and name not in MEMBERSHIP}
 
 
-def first_settings(procedure: Procedure, mode: str, shape: Shape, is_dynamic: bool) -> dict[int, NodeSettings]:
+def first_settings(procedure: Procedure, mode: Mode, shape: Shape, is_dynamic: bool) -> dict[int, NodeSettings]:
     """Return the settings of each node before the first step. The controllers of a migration are among them."""
     zookeepers = () if mode == "kraft" else shape.zookeeper_ids()
     controllers = () if mode == "zk" else shape.controller_ids()

@@ -6,13 +6,14 @@ All network partitions are built from `cut` and `uncut` of directed links.
 from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import Any, Protocol
 
+from fencepost.histories.modes import Mode
 from fencepost.histories.workload import Op
 
 #: The name of each mode in messages.
 MODE_WORDS = {"kraft": "KRaft", "zk": "ZooKeeper", "migration": "migration"}
 
 
-def supports_mode(modes: Collection[str], mode: str) -> bool:
+def supports_mode(modes: Collection[Mode], mode: Mode) -> bool:
     """Return whether a feature of `modes` exists in `mode`. A migration has the features of all modes."""
     return mode in modes or (mode == "migration" and bool(modes))
 

@@ -3,6 +3,7 @@
 A general point has the form `family:name`, such as `received:VoteRequest`, `observed:leader-start` or `synced:state`.
 """
 
+from fencepost.histories.modes import Mode
 from fencepost.histories.vocabulary import OBSERVATIONS
 
 SENT, RECEIVED, OBSERVED, SYNCING, SYNCED = "sent:", "received:", "observed:", "syncing:", "synced:"
@@ -112,7 +113,7 @@ MESSAGES = {
 }
 
 
-def general_points(mode: str) -> tuple[str, ...]:
+def general_points(mode: Mode) -> tuple[str, ...]:
     """Return all general points of a mode."""
     return (
         *(family + message for message in MESSAGES[mode] for family in (SENT, RECEIVED)),

@@ -4,7 +4,9 @@ A node reaches a failpoint in the middle of a handler. The fault is injected rig
 """
 
 from dataclasses import dataclass
+from typing import Final
 
+from fencepost.histories.modes import Mode
 from fencepost.nemesis.core.cluster import supports_mode
 
 #: How often a failpoint is reached. Generators wait for more occurrences of a frequent one.
@@ -21,10 +23,12 @@ class Point:
     name: str
     meaning: str
     often: str = SELDOM
-    modes: tuple[str, ...] = ("kraft", "zk")
+    modes: tuple[Mode, ...] = ("kraft", "zk")
 
 
-_KRAFT, _ZK, _MIGRATION = ("kraft",), ("zk",), ("migration",)
+_KRAFT: Final = ("kraft",)
+_ZK: Final = ("zk",)
+_MIGRATION: Final = ("migration",)
 
 _TABLE = (
     Point("raft.became-candidate", "a controller has raised the epoch and synced its vote for itself", SELDOM, _KRAFT),
@@ -208,6 +212,6 @@ PARTITION_POINTS = (
 MIGRATION_POINTS = tuple(name for name in POINTS if name.startswith("migration."))
 
 
-def points_of(mode: str) -> tuple[str, ...]:
+def points_of(mode: Mode) -> tuple[str, ...]:
     """Return the failpoints that a schedule may use in this mode: those it can reach, and those of the generators."""
     return tuple(name for name, point in POINTS.items() if supports_mode(point.modes, mode) or name in PARTITION_POINTS)

@@ -4,6 +4,7 @@ from dataclasses import dataclass, replace
 from enum import Enum, auto
 
 from fencepost.histories.group_partitions import SHARE_TOPIC, TRANSACTIONS_TOPIC
+from fencepost.histories.modes import Mode
 from fencepost.nemesis.core.targets import RandomSource
 
 #: The shortest timeout that generators use: about the time of a few messages and fsyncs.
@@ -51,7 +52,7 @@ class FaultTiming:
     stressed: tuple[Stressed, ...] = ()
 
     @property
-    def side(self) -> str:
+    def side(self) -> Mode:
         """The mode whose nodes the faults target: `kraft` or `zk`."""
         return "zk" if self.quorum == "zookeepers" else "kraft"
 

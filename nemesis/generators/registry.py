@@ -6,6 +6,7 @@ table (swarm testing; Groce et al., ISSTA 2012), so that no entry always masks a
 
 from dataclasses import dataclass
 
+from fencepost.histories.modes import Mode
 from fencepost.nemesis.core.fault_timing import Stressed
 from fencepost.nemesis.generators import bursts, groups, returns
 from fencepost.nemesis.generators.generator import Generator, chain, during, mix, repeat, scripted, sometimes
@@ -83,7 +84,7 @@ class Entry:
     name: str
     weight: int
     generate: Generator
-    modes: tuple[str, ...] = ("kraft", "zk")
+    modes: tuple[Mode, ...] = ("kraft", "zk")
     turns: int = 0
     quorum_weight: int | None = None
 
@@ -173,12 +174,11 @@ def _name(sequence: FaultSequence) -> str:
 
 def _sequences(*rows: tuple[FaultSequence, int, int, int, int]) -> tuple[Entry, ...]:
     """Return the entries for rows of a sequence, its weight and turns in KRaft mode, and those in ZooKeeper mode."""
-    return tuple(
-        Entry(_name(row[0]), weight, scripted(row[0]), (mode,), turns)
-        for row in rows
-        for mode, weight, turns in (("kraft", row[1], row[2]), ("zk", row[3], row[4]))
-        if weight != _NO
-    )
+    entries = []
+    for sequence, kraft_weight, kraft_turns, zk_weight, zk_turns in rows:
+        entries.append(Entry(_name(sequence), kraft_weight, scripted(sequence), ("kraft",), kraft_turns))
+        entries.append(Entry(_name(sequence), zk_weight, scripted(sequence), ("zk",), zk_turns))
+    return tuple(entry for entry in entries if entry.weight != _NO)
 
 
 #: In a row of sequences: it does not apply to this mode.

@@ -15,6 +15,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
+from fencepost.histories.modes import Mode
 from fencepost.nemesis.core.cluster import supports_mode
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.faults import Fault, Trigger, sorted_by_time
@@ -53,12 +54,12 @@ CORE_ZOOKEEPER_KINDS = ("expire-session", "slow-controller", "delete-controller"
 REMAINING = tuple(kind.name for kind in KINDS.values() if "remains" in kind.may)
 
 
-def core_kinds(mode: str) -> tuple[str, ...]:
+def core_kinds(mode: Mode) -> tuple[str, ...]:
     """Return the kinds of `--faults core` in this mode."""
     return (*CORE_KINDS, *CORE_ZOOKEEPER_KINDS) if mode == "zk" else CORE_KINDS
 
 
-def selected_kinds(selection: str, mode: str) -> tuple[str, ...]:
+def selected_kinds(selection: str, mode: Mode) -> tuple[str, ...]:
     """Return the kinds that a value of `--faults` allows. Raises FaultError for an unknown kind or the wrong mode."""
     selection, is_catastrophic = _without_catastrophic(selection)
     if is_catastrophic:

@@ -25,6 +25,7 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any, ClassVar, TypeVar
 
 from fencepost.histories.fault_traits import TRAITS, Trait
+from fencepost.histories.modes import Mode
 from fencepost.nemesis.core.cluster import Cluster
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.faults import Fault, Trigger
@@ -172,7 +173,7 @@ class Kind:
     ignores: ClassVar[tuple[str, ...]] = ()
     has_target: ClassVar[bool] = True
     default_target: ClassVar[Mapping[str, Any] | None] = None
-    modes: ClassVar[tuple[str, ...]] = ("kraft", "zk")
+    modes: ClassVar[tuple[Mode, ...]] = ("kraft", "zk")
     only_if_named: ClassVar[bool] = False
     hits_together: ClassVar[bool] = False
     heal_rank: ClassVar[int] = 2

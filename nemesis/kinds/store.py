@@ -2,6 +2,7 @@
 
 from typing import Any, ClassVar
 
+from fencepost.histories.modes import Mode
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.targets import RandomSource
 from fencepost.nemesis.kinds.kind import Injection, Link, kind
@@ -11,7 +12,7 @@ from fencepost.nemesis.kinds.partitions import WholeClusterKind, links_between
 class StoreKind(WholeClusterKind):
     """Acts on the links between all brokers and the store. It counts as a fault of the store, not of the brokers."""
 
-    modes: ClassVar[tuple[str, ...]] = ("kraft",)
+    modes: ClassVar[tuple[Mode, ...]] = ("kraft",)
     only_if_named = True
 
     def links(self, injection: Injection) -> list[Link]:

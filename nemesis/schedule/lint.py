@@ -8,6 +8,7 @@ failpoints are resolved during the run.
 from collections.abc import Mapping, Sequence
 
 from fencepost.histories.fault_traits import Trait, has_trait
+from fencepost.histories.modes import Mode
 from fencepost.histories.partition_names import split_partition
 from fencepost.histories.text import flags
 from fencepost.histories.text.durations import duration
@@ -137,7 +138,7 @@ def _groups_of(fault: Fault, topology: Topology) -> set[str]:
     return {"client": {"clients"}, "broker": {"brokers"}}.get(role, set())
 
 
-def _unknown_log(fault: Fault, partitions: Mapping[str, int], mode: str) -> str | None:
+def _unknown_log(fault: Fault, partitions: Mapping[str, int], mode: Mode) -> str | None:
     """Return the problem if the fault names a topic, partition or log that does not exist."""
     named = [(f"{name}: partition", target["partition"]) for name, target in targets_of(fault) if "partition" in target]
     if fault.partition is not None:

@@ -5,6 +5,7 @@ from dataclasses import replace
 from typing import Any
 
 from fencepost.histories.errors import InputError
+from fencepost.histories.modes import Mode
 from fencepost.histories.text.suggestions import did_you_mean
 from fencepost.nemesis.core.aliases import KIND_ALIASES
 from fencepost.nemesis.core.cluster import supports_mode
@@ -18,7 +19,7 @@ from fencepost.nemesis.kinds import KINDS
 _COMMON = ("kind", "name", "at_us", "at_point", "duration_us", "until", "target", "draws", "asked", "beyond")
 
 
-def kinds_of(mode: str) -> tuple[str, ...]:
+def kinds_of(mode: Mode) -> tuple[str, ...]:
     """Return the kinds that generated schedules use by default in this mode."""
     return tuple(name for name, kind in KINDS.items() if supports_mode(kind.modes, mode) and not kind.only_if_named)
 

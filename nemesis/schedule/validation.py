@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from fencepost.histories.header import FIRST_CLIENT_ID
+from fencepost.histories.modes import Mode
 from fencepost.histories.text.suggestions import did_you_mean
 from fencepost.nemesis.core.cluster import MODE_WORDS, supports_mode
 from fencepost.nemesis.core.events import (
@@ -37,7 +38,7 @@ class Topology:
     steps: the number of steps, if the schedule is a procedure.
     """
 
-    mode: str
+    mode: Mode
     controllers: tuple[int, ...]
     brokers: tuple[int, ...]
     zookeepers: tuple[int, ...]
@@ -95,7 +96,7 @@ def check_schedule(faults: Sequence[Fault], topology: Topology, where: str) -> N
             raise FaultError(f"{where}: fault {index}: {wrong}")
 
 
-def _wrong_mode(fault: Fault, mode: str, steps: int) -> str | None:
+def _wrong_mode(fault: Fault, mode: Mode, steps: int) -> str | None:
     """Return the problem if the kind, the failpoint or a role does not exist in this mode."""
     kind = KINDS[fault.kind]
     if kind.modes and not supports_mode(kind.modes, mode):
@@ -171,7 +172,7 @@ def _impossible_target(fault: Fault) -> str | None:
     return None
 
 
-def _modes(modes: Sequence[str]) -> str:
+def _modes(modes: Sequence[Mode]) -> str:
     return " or ".join(MODE_WORDS[mode] for mode in modes)
 
 

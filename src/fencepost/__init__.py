@@ -26,7 +26,7 @@ PYTEST_DONT_REWRITE
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
-    from fencepost.histories.user_rule import Check, user_rule
+    from fencepost.checkers.core.verdict import Verdict
     from fencepost.harness.results.debugger.cluster_state import ClusterState, PartitionState
     from fencepost.harness.results.debugger.stored_run import StoredRun, open_run
     from fencepost.harness.results.history_check import HistoryResult, check_history
@@ -36,23 +36,55 @@ if TYPE_CHECKING:
     from fencepost.histories.errors import FencepostError
     from fencepost.histories.event import Event
     from fencepost.histories.history import History, read_history
+    from fencepost.histories.modes import Mode
+    from fencepost.histories.user_rule import Check, user_rule
     from fencepost.model.configuration.shape import Shape
 
 __version__ = "0.4.0"
 __all__ = [
-    "ClusterState", "Event", "FencepostError", "History", "HistoryResult", "PartitionState", "RunResult", "RunSpec",
-    "Shape", "StoredRun", "check_history", "open_run", "read_history", "run", "spec_from_data", "store_run",
-    "Check", "user_rule",
+    "Check",
+    "ClusterState",
+    "Event",
+    "FencepostError",
+    "History",
+    "HistoryResult",
+    "Mode",
+    "PartitionState",
+    "RunResult",
+    "RunSpec",
+    "Shape",
+    "StoredRun",
+    "Verdict",
+    "check_history",
+    "open_run",
+    "read_history",
+    "run",
+    "spec_from_data",
+    "store_run",
+    "user_rule",
 ]
 
 _HOMES = {
-    "Check": "histories.user_rule", "user_rule": "histories.user_rule",
-    "ClusterState": "harness.results.debugger.cluster_state", "Event": "histories.event",
-    "FencepostError": "histories.errors", "History": "histories.history",
-    "PartitionState": "harness.results.debugger.cluster_state", "RunResult": "harness.results.runs.run", "RunSpec": "harness.simulation.spec",
-    "Shape": "model.configuration.shape", "StoredRun": "harness.results.debugger.stored_run", "open_run": "harness.results.debugger.stored_run",
-    "read_history": "histories.history", "run": "harness.results.runs.run", "spec_from_data": "harness.simulation.spec_reading",
-    "store_run": "harness.results.runs.run", "HistoryResult": "harness.results.history_check", "check_history": "harness.results.history_check",
+    "Mode": "histories.modes",
+    "Verdict": "checkers.core.verdict",
+    "Check": "histories.user_rule",
+    "user_rule": "histories.user_rule",
+    "ClusterState": "harness.results.debugger.cluster_state",
+    "Event": "histories.event",
+    "FencepostError": "histories.errors",
+    "History": "histories.history",
+    "PartitionState": "harness.results.debugger.cluster_state",
+    "RunResult": "harness.results.runs.run",
+    "RunSpec": "harness.simulation.spec",
+    "Shape": "model.configuration.shape",
+    "StoredRun": "harness.results.debugger.stored_run",
+    "open_run": "harness.results.debugger.stored_run",
+    "read_history": "histories.history",
+    "run": "harness.results.runs.run",
+    "spec_from_data": "harness.simulation.spec_reading",
+    "store_run": "harness.results.runs.run",
+    "HistoryResult": "harness.results.history_check",
+    "check_history": "harness.results.history_check",
 }
 
 

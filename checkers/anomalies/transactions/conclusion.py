@@ -28,7 +28,7 @@ from fencepost.checkers.anomalies.transactions.consistency import (
     impossible,
     weakest,
 )
-from fencepost.checkers.core.decision import VALID
+from fencepost.checkers.core.verdict import VALID
 
 #: The level that histories are checked against unless another is requested.
 DEFAULT_MODELS = ("strict-serializable",)

@@ -12,6 +12,7 @@ from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import OBSERVE, Event
 from fencepost.histories.header import Header
+from fencepost.histories.modes import HistoryMode
 
 #: Every zxid is at least this.
 _FIRST_ZXID = 2**32
@@ -35,7 +36,7 @@ class MigrationChecker(BaseChecker):
         return header.mode == MIGRATION or header.is_migration
 
 
-def header_for_mode(header: Header, mode: str, absent: str) -> Header:
+def header_for_mode(header: Header, mode: HistoryMode, absent: str) -> Header:
     """Return the header of a run in `mode`, without the observations whose names begin with `absent`."""
     offered = header.observations
     kept = None if offered is None else [name for name in offered if not name.startswith(absent)]

@@ -12,7 +12,7 @@ import textwrap
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
-from fencepost.checkers.core.decision import INVALID, UNKNOWN, VALID
+from fencepost.checkers.core.verdict import INVALID, UNKNOWN, VALID, Verdict
 from fencepost.harness.advice.answer.summary import Summary
 from fencepost.harness.advice.assessing.assessment import Advice
 from fencepost.harness.advice.failures.pauses import pause_limits
@@ -56,7 +56,7 @@ class AnswerLine:
     """
 
     text: str
-    verdict: str | None = None
+    verdict: Verdict | None = None
     is_heading: bool = False
     is_command: bool = False
 

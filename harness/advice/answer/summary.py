@@ -9,7 +9,7 @@ The exit code follows the gates, or all rows without any. The headline must not 
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
-from fencepost.checkers.core.decision import INVALID, UNKNOWN, VALID
+from fencepost.checkers.core.verdict import INVALID, UNKNOWN, VALID, Verdict
 from fencepost.harness.advice.assessing.assessment import Advice
 from fencepost.harness.advice.assessing.changes import CONTROLLERS, FACTORS, ZOOKEEPERS
 from fencepost.harness.advice.cluster.flaws import removed_replica_warning
@@ -73,7 +73,7 @@ class Summary:
     """
 
     risk: str
-    verdict: str
+    verdict: Verdict
     headline: str
     needed: tuple[str, ...]
     optional: tuple[str, ...]
@@ -212,7 +212,7 @@ def _risk(advice: Advice) -> str:
     return next((risk for risk, applies in levels if applies), NONE)
 
 
-def _headline(advice: Advice, risk: str, has_actions: bool) -> tuple[str, str]:
+def _headline(advice: Advice, risk: str, has_actions: bool) -> tuple[Verdict, str]:
     """Return the verdict, and a line that agrees with the exit code."""
     gate, problem = advice.gate_verdict, _problem(advice, risk)
     passes = " The gates pass." if gate == VALID else ""
@@ -224,7 +224,8 @@ def _headline(advice: Advice, risk: str, has_actions: bool) -> tuple[str, str]:
         return INVALID, "A gate fails, and some rows are UNKNOWN."
     if gate == INVALID:
         return INVALID, f"A gate fails, although {_WORDS[risk]}."
-    verdict, start = (UNKNOWN, "Change advised") if has_actions else (VALID, "No change needed")
+    verdict: Verdict = UNKNOWN if has_actions else VALID
+    start = "Change advised" if has_actions else "No change needed"
     if advice.left_out:
         start += " for the chosen rows"
     if risk == NOT_ASSESSED:

@@ -15,6 +15,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
+from fencepost.checkers.core.verdict import Verdict
 from fencepost.harness.advice.assessing.changes import BROKERS, FACTORS, SettingChange, changed
 from fencepost.harness.advice.assessing.improvements import Improvement, Search
 from fencepost.harness.advice.assessing.problems import Circumstances, Problem, problems, with_problems
@@ -143,13 +144,13 @@ class Advice:
         return table
 
     @property
-    def verdict(self) -> str:
+    def verdict(self) -> Verdict:
         """Whether the data survives every row."""
         table = self.table
         return verdict_of(table, table)
 
     @property
-    def gate_verdict(self) -> str | None:
+    def gate_verdict(self) -> Verdict | None:
         """Whether the rows of the gates pass in every group; None without gates."""
         plan = self.plan
         return verdict_of(self.table, plan.must_survive, plan.must_stay_writable) if plan.gated else None

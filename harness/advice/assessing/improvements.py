@@ -11,7 +11,7 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
 
-from fencepost.checkers.core.decision import UNKNOWN
+from fencepost.checkers.core.verdict import UNKNOWN
 from fencepost.harness.advice.assessing.changes import (
     CONTROLLERS,
     ZOOKEEPERS,

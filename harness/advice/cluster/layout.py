@@ -14,6 +14,7 @@ from dataclasses import dataclass
 
 from fencepost.harness.advice.cluster.subjects import AdviceSubject
 from fencepost.harness.simulation.spec import config_of
+from fencepost.histories.modes import Mode
 from fencepost.model.configuration.shape import Shape
 
 
@@ -103,14 +104,14 @@ def _place(factor: int, brokers: Sequence[int], racks: dict[int, str | None], wa
     return chosen
 
 
-def has_quorum_racks(shape: Shape, mode: str) -> bool:
+def has_quorum_racks(shape: Shape, mode: Mode) -> bool:
     """Whether the files say in which racks the controllers or ZooKeeper servers are."""
     if mode != "kraft":
         return any(shape.zookeeper_racks)
     return any(shape.racks if shape.combined else shape.controller_racks)
 
 
-def _quorum_racks(shape: Shape, mode: str, members: int, racks: Sequence[str | None]) -> tuple[str | None, ...]:
+def _quorum_racks(shape: Shape, mode: Mode, members: int, racks: Sequence[str | None]) -> tuple[str | None, ...]:
     """Return the racks from the files, or else spread the members so that no rack has half of them."""
     if not members:
         return ()

@@ -1,12 +1,13 @@
 """A cluster for benchmarks: its topics exist before it starts, and it is observed and administered from outside."""
 
 from collections.abc import Callable
-from typing import Any
+from typing import Any, Final
 
 from fencepost.harness.advice.compare import assumptions
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.errors import FencepostError
 from fencepost.histories.event import CLASSES, OBSERVE, Event
+from fencepost.histories.modes import Mode
 from fencepost.histories.recorder import Recorder
 from fencepost.model.broker.partition_core import LEADER
 from fencepost.model.cluster.initial_topics.ensemble import write_zookeeper_topics
@@ -22,9 +23,9 @@ from fencepost.model.kernel.composition import Composer
 from fencepost.model.kernel.node import Node
 from fencepost.model.protocol.controller import AdminRequest
 
-MODES = ("zk", "kraft")
+MODES: tuple[Mode, ...] = ("zk", "kraft")
 #: The migration from ZooKeeper to KRaft is both a measurement and a mode.
-MIGRATION = "migration"
+MIGRATION: Final = "migration"
 SECOND_US = 1_000_000
 #: The virtual time after which a measurement is considered stuck.
 TIMEOUT_US = 7_200 * SECOND_US
@@ -33,7 +34,7 @@ REST_US = 30 * SECOND_US
 PROBE_ID = 2001
 
 
-def modes_of(what: str) -> tuple[str, ...]:
+def modes_of(what: str) -> tuple[Mode, ...]:
     """Return the modes in which a measurement is made."""
     return (MIGRATION,) if what == MIGRATION else MODES
 
@@ -109,7 +110,7 @@ class Benchmark:
     reload_us: the time that the first controller needed from its election until it was ready; 0 with KRaft.
     """
 
-    def __init__(self, mode: str, partitions: int, seed: int, release: Release | None = None) -> None:
+    def __init__(self, mode: Mode, partitions: int, seed: int, release: Release | None = None) -> None:
         self.mode = mode
         self.partitions = partitions
         self.reload_us = 0
@@ -175,7 +176,7 @@ class Benchmark:
 
 
 def _make_cluster(
-    mode: str, partitions: int, seed: int, release: Release | None, recorder: ListeningRecorder
+    mode: Mode, partitions: int, seed: int, release: Release | None, recorder: ListeningRecorder
 ) -> SimulatedCluster:
     kafka, client, world = assumptions.kafka_config(release), ClientConfig(), assumptions.world()
     brokers = tuple(range(1, 1 + assumptions.BROKERS))

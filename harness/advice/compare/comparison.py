@@ -20,6 +20,7 @@ from fencepost.harness.advice.compare.migration import standard_cluster, time_mi
 from fencepost.harness.runtime.forking import CAN_FORK, run_in_fork
 from fencepost.harness.runtime.pool import Pool, report
 from fencepost.histories.errors import FencepostError
+from fencepost.histories.modes import Mode
 from fencepost.model.configuration.known import RELEASE_OF_MODE
 from fencepost.model.configuration.releases import Release
 
@@ -49,7 +50,7 @@ class ComparisonConfig:
     release: Release | None = None
 
     @property
-    def releases(self) -> dict[str, str]:
+    def releases(self) -> dict[Mode, str]:
         """The name of the release of each mode."""
         return {"zk": RELEASE_OF_MODE["zk"], "kraft": self.release.name if self.release else RELEASE_OF_MODE["kraft"]}
 
@@ -57,7 +58,7 @@ class ComparisonConfig:
 class WorkItem(NamedTuple):
     """The work of one process: one cluster."""
 
-    mode: str
+    mode: Mode
     partitions: int
     what: tuple[str, ...]
     seed: int
@@ -71,7 +72,7 @@ class Measured(NamedTuple):
     """
 
     what: str
-    mode: str
+    mode: Mode
     partitions: int
     repetitions: tuple[Figures, ...]
 
@@ -95,7 +96,7 @@ class Comparison:
     started: float = 0.0
     ended: float = 0.0
 
-    def figures(self, what: str, mode: str, partitions: int) -> Figures:
+    def figures(self, what: str, mode: Mode, partitions: int) -> Figures:
         """Return the mean figures of one measurement."""
         return next(
             each.figures_us

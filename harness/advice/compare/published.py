@@ -13,6 +13,7 @@ from typing import NamedTuple
 
 from fencepost.harness.advice.compare.benchmark import MODES
 from fencepost.harness.advice.compare.comparison import Comparison
+from fencepost.histories.modes import Mode
 from fencepost.histories.text.durations import measured_duration
 
 #: Results are extrapolated to at most this multiple of the largest measured number of partitions.
@@ -33,7 +34,7 @@ class PublishedFigure(NamedTuple):
     here: Callable[[Comparison], str | None]
 
 
-def growth_us(comparison: Comparison, what: str, mode: str, figure: str, since: str | None) -> float | None:
+def growth_us(comparison: Comparison, what: str, mode: Mode, figure: str, since: str | None) -> float | None:
     """Return the microseconds per additional partition: the slope between the smallest and the largest cluster.
 
     since: an earlier figure of the measurement from which time is counted; None for its start.
@@ -50,7 +51,7 @@ def growth_us(comparison: Comparison, what: str, mode: str, figure: str, since: 
 
 
 def extrapolated_us(
-    comparison: Comparison, what: str, mode: str, figure: str, since: str | None, partitions: int
+    comparison: Comparison, what: str, mode: Mode, figure: str, since: str | None, partitions: int
 ) -> float | None:
     """Extrapolate a figure to a number of partitions, with the slope of `growth_us`. None if that is too far."""
     slope_us = growth_us(comparison, what, mode, figure, since)

@@ -10,9 +10,10 @@ happened to be injected is set aside.
 from dataclasses import replace
 
 from fencepost.checkers.core.claims import ClaimKind, Count
-from fencepost.checkers.core.decision import INVALID, Evidence
+from fencepost.checkers.core.decision import Evidence
 from fencepost.checkers.core.findings import Violation
 from fencepost.checkers.core.gaps import GapKind
+from fencepost.checkers.core.verdict import INVALID
 from fencepost.checkers.kafka.record_rules import ACKED
 from fencepost.checkers.kafka.replication.committed_records import COMPLETENESS, NOWHERE
 from fencepost.checkers.kafka.run.requested_faults import injected_faults

@@ -8,7 +8,7 @@ from dataclasses import dataclass, replace
 from enum import IntEnum
 from typing import NamedTuple
 
-from fencepost.checkers.core.decision import INVALID, UNKNOWN, VALID
+from fencepost.checkers.core.verdict import INVALID, UNKNOWN, VALID, Verdict
 from fencepost.harness.cluster_files.described.description import (
     IDENTITY,
     Description,
@@ -69,7 +69,7 @@ class MigrationProgress:
     doubts: Sequence[str]
 
     @property
-    def verdict(self) -> str:
+    def verdict(self) -> Verdict:
         """Whether the next step can succeed."""
         return INVALID if self.obstacles else UNKNOWN if self.doubts else VALID
 

@@ -5,8 +5,8 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import NamedTuple
 
-from fencepost.checkers.core.decision import INVALID, UNKNOWN, VALID
 from fencepost.checkers.core.gaps import GapKind
+from fencepost.checkers.core.verdict import INVALID, UNKNOWN, VALID, Verdict
 from fencepost.checkers.kafka.procedures.course import STEP_KEY
 from fencepost.checkers.kafka.procedures.data import KEEPS_DATA, KEEPS_OFFSETS
 from fencepost.checkers.kafka.procedures.outcome import NO_SPLIT, STEP_ENDS, WORKS
@@ -79,7 +79,7 @@ class Rehearsal:
         )
 
     @property
-    def verdict(self) -> str:
+    def verdict(self) -> Verdict:
         """Whether the change is safe."""
         return INVALID if self.decisive or self.change.contradictions else UNKNOWN if self.gaps else VALID
 

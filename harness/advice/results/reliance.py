@@ -11,7 +11,7 @@ it.
 from collections.abc import Collection
 from dataclasses import replace
 
-from fencepost.checkers.core.decision import VALID
+from fencepost.checkers.core.verdict import VALID
 from fencepost.harness.advice.cluster.deployment import DeploymentFacts
 from fencepost.harness.advice.results.rows import (
     EXPIRED_RECORDS,

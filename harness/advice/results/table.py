@@ -10,8 +10,9 @@ gap. Otherwise it is UNKNOWN.
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 
-from fencepost.checkers.core.decision import UNKNOWN, Evidence, decide
+from fencepost.checkers.core.decision import Evidence, decide
 from fencepost.checkers.core.series import OF_GENERATED_FAULTS, Series
+from fencepost.checkers.core.verdict import UNKNOWN, Verdict
 from fencepost.checkers.kafka.run.requested_faults import NO_FAULT_INJECTED
 from fencepost.harness.advice.results.outcome import UNTIL_REPAIRED_US, DataLoss, FailureOutcome
 
@@ -118,12 +119,12 @@ class RowResult:
         return None if self.controller_us is None or self.doubts_about_downtime else True
 
     @property
-    def verdict(self) -> str:
+    def verdict(self) -> Verdict:
         """Whether the data survives."""
         return decide(bool(self.loss), self.evidence)
 
     @property
-    def writable(self) -> str:
+    def writable(self) -> Verdict:
         """Whether writes resume without a repair."""
         evidence = Evidence(gaps=[*self.evidence.gaps, *self.write_caveats])
         evidence.check("runs that tried to write", sum(outcome.writes_us is not None for outcome in self.outcomes))
@@ -151,7 +152,7 @@ def merged(tables: Sequence[Table], names: Iterable[str]) -> dict[str, RowResult
     return rows
 
 
-def verdict_of(table: Table, must_survive: Iterable[str], must_stay_writable: Iterable[str] = ()) -> str:
+def verdict_of(table: Table, must_survive: Iterable[str], must_stay_writable: Iterable[str] = ()) -> Verdict:
     """One verdict for these rows. Every row needs its own evidence."""
     evidence, violated = Evidence(), False
     for name in must_survive:

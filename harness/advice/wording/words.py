@@ -10,7 +10,7 @@ The simulation shortens all timeouts, so downtimes are multiplied by `times` aga
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from fencepost.checkers.core.decision import INVALID, UNKNOWN, VALID
+from fencepost.checkers.core.verdict import INVALID, UNKNOWN, VALID, Verdict
 from fencepost.harness.advice.assessing.assessment import Advice, Assessment
 from fencepost.harness.advice.assessing.changes import CONTROLLERS, PLACEMENT, PRICES, SettingChange
 from fencepost.harness.advice.assessing.improvements import COPY_LEFT, OFFSETS_KEPT, RECORDS_KEPT, Improvement
@@ -50,7 +50,7 @@ class Section:
 
     heading: str = ""
     answer: str = ""
-    verdict: str | None = None
+    verdict: Verdict | None = None
     rows: Sequence[Sequence[str]] = ()
     lines: Sequence[tuple[str, str]] = ()
 

@@ -52,6 +52,7 @@ from fencepost.harness.wire.execution import WireExecution
 from fencepost.harness.wire.server import LOOPBACK, WireServer
 from fencepost.harness.wire.spec import WireSpec
 from fencepost.histories.errors import InputError
+from fencepost.histories.modes import Mode
 from fencepost.nemesis.core.faults import Fault
 
 
@@ -93,7 +94,7 @@ class LiveCluster:
         topics: Iterable[str] | Mapping[str, int] = (),
         *,
         seed: int = 1,
-        mode: str = "kraft",
+        mode: Mode = "kraft",
         brokers: int = 3,
         properties: Mapping[str, object] | None = None,
         topic_config: Mapping[str, object] | None = None,

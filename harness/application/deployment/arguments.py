@@ -26,6 +26,7 @@ from fencepost.harness.wire.payloads.ids import read_place
 from fencepost.harness.wire.spec import WIRE_PROPERTIES, Topic, WireSpec, wire_spec
 from fencepost.histories.errors import InputError
 from fencepost.histories.fault_traits import Trait, has_trait
+from fencepost.histories.modes import Mode
 from fencepost.histories.text import flags
 from fencepost.histories.text.durations import read_duration
 from fencepost.histories.text.plurals import count
@@ -43,7 +44,7 @@ _AUTHORIZATION = ("authorizer.class.name", "super.users", "allow.everyone.if.no.
 _LONGEST_S = 365 * 86_400
 
 
-def read_broker_file(path: Path | str | None, mode: str) -> tuple[dict[str, str], list[str]]:
+def read_broker_file(path: Path | str | None, mode: Mode) -> tuple[dict[str, str], list[str]]:
     """Return the settings of a broker's file that the cluster uses, and remarks."""
     if path is None:
         return {}, []

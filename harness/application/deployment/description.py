@@ -25,6 +25,7 @@ from fencepost.harness.application.processes.command_secrets import secrets_in_c
 from fencepost.harness.runtime.shell import ShellCommand
 from fencepost.harness.wire.server import LOOPBACK
 from fencepost.harness.wire.spec import Topic
+from fencepost.histories.modes import Mode
 
 MOST_INSTANCES = 32
 
@@ -52,7 +53,7 @@ class ClusterOptions:
     """
 
     topics: tuple[Topic, ...] = ()
-    mode: str = "kraft"
+    mode: Mode = "kraft"
     kafka_version: str | None = None
     brokers: int = 3
     controllers: int = 3

@@ -18,6 +18,7 @@ from fencepost.harness.wire.broker.census import has_fetch_sessions
 from fencepost.harness.wire.dependency_calls import POINTS
 from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
+from fencepost.histories.modes import Mode
 from fencepost.histories.partition_names import topic_of
 from fencepost.histories.vocabulary import (
     OWN_CLIENT_ID,
@@ -69,7 +70,7 @@ class Profile:
     timeouts_us: tuple[int, ...] = ()
     brokers: tuple[int, ...] = (1, 2, 3)
     has_spare_broker: bool = True
-    mode: str = "kraft"
+    mode: Mode = "kraft"
     committing: tuple[str, ...] = ()
     groups: tuple[WorkingGroup, ...] = ()
     steps: Mapping[tuple[str, int], int] = field(default_factory=dict)

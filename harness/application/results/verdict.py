@@ -16,6 +16,7 @@ from typing import Any
 
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.gaps import Gap, GapKind
+from fencepost.checkers.core.verdict import Verdict
 from fencepost.checkers.kafka.application.rules import VERIFIED
 from fencepost.checkers.suite.conclusion import OWN_CHECKERS
 from fencepost.harness.application.deployment.course import Course, Outputs, final_header
@@ -61,7 +62,7 @@ class ApplicationResult:
     _lag: Lag
 
     @property
-    def verdict(self) -> str:
+    def verdict(self) -> Verdict:
         """`valid`, `invalid` or `unknown`. Only `valid` is true."""
         return self._run.verdict
 

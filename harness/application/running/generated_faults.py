@@ -15,6 +15,7 @@ from typing import NamedTuple
 from fencepost.harness.application.results.profile import Profile
 from fencepost.harness.wire.generated_faults import PROTOCOL_KINDS, protocol_faults
 from fencepost.histories.fault_traits import Trait, kinds_with
+from fencepost.histories.modes import Mode
 from fencepost.nemesis.core.events import APPLICATION, EXITED, FAULT_BEGAN, FAULT_ENDED
 from fencepost.nemesis.core.fault_timing import FaultTiming, log_uniform
 from fencepost.nemesis.core.faults import Fault, Trigger
@@ -80,7 +81,7 @@ class _Episode(NamedTuple):
     effects: tuple[str, ...] = ()
 
 
-def application_kinds(selection: str, mode: str) -> tuple[str, ...]:
+def application_kinds(selection: str, mode: Mode) -> tuple[str, ...]:
     """Return the kinds that a value of `--faults` allows. Raises FaultError."""
     kinds: list[str] = []
     for name in map(str.strip, selection.split(",")):

@@ -15,6 +15,7 @@ from fencepost.checkers.core.claims import Claim, ClaimKind
 from fencepost.checkers.core.conclusion import Conclusion
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.series import OF_SCENARIOS, Series, is_accepted, is_by_chance
+from fencepost.checkers.core.verdict import NOT_APPLICABLE, NOT_RUN, PartVerdict
 from fencepost.checkers.kafka.application.header import ApplicationHeader
 from fencepost.harness.application.deployment.scenarios import GROUPS, SCENARIOS, TRANSACTIONS, Schedule
 from fencepost.harness.application.results.profile import profile_of
@@ -37,7 +38,6 @@ from fencepost.harness.search.shrinking.reduced import Reduced
 from fencepost.harness.search.subject import Case, Round, StorePolicy, SystemInfo
 from fencepost.histories.errors import InputError
 
-NOT_APPLICABLE, NOT_RUN = "not-applicable", "not-run"
 _ALL_APIS = {api for scenario in SCENARIOS.values() if scenario.requires for api in scenario.requires.apis}
 
 
@@ -128,7 +128,7 @@ class ScheduleOutcome:
         return is_accepted(gaps) and is_by_chance(gaps, OF_SCENARIOS)
 
     @property
-    def verdict(self) -> str:
+    def verdict(self) -> PartVerdict:
         """`valid`, `invalid`, `unknown`, `not-applicable` or `not-run`."""
         if self.not_applicable:
             return NOT_APPLICABLE

@@ -40,6 +40,7 @@ from fencepost.harness.cli.options import (
 from fencepost.harness.cli.values import FLAG, PATH, TIME, Choice, IntRange, Name, Text
 from fencepost.harness.runtime.text.plain import say
 from fencepost.histories.errors import InputError
+from fencepost.histories.modes import Mode
 from fencepost.nemesis.core.faults import Fault, at_time
 
 if TYPE_CHECKING:
@@ -547,7 +548,7 @@ def _read_arguments(options: ApplicationOptions) -> tuple[list[Schedule], dict[s
     }
 
 
-def _schedules(text: str, mode: str | None) -> tuple[list[Schedule], str | None]:
+def _schedules(text: str, mode: Mode | None) -> tuple[list[Schedule], Mode | None]:
     """Return the schedules of one `--schedule`, and the mode, which a file may fix. Raises InputError."""
     from fencepost.harness.simulation.schedules.schedule_file import examples, given_schedule, mode_for, own_mode
     from fencepost.histories.text.suggestions import did_you_mean

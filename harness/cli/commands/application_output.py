@@ -16,12 +16,13 @@ from typing import Any
 
 from fencepost.checkers.core.conclusion import Conclusion
 from fencepost.checkers.core.notes import shared_notes
+from fencepost.checkers.core.verdict import NOT_APPLICABLE, NOT_RUN, Verdict
 from fencepost.checkers.policy.causes import ALLOWED
 from fencepost.harness.application.results import summary
 from fencepost.harness.application.results.durations import add_durations
 from fencepost.harness.application.results.outcome_rows import add_outcomes
 from fencepost.harness.application.running.plan import Plan
-from fencepost.harness.application.running.scenario_runs import NOT_APPLICABLE, NOT_RUN, ScheduleOutcome, combine
+from fencepost.harness.application.running.scenario_runs import ScheduleOutcome, combine
 from fencepost.harness.application.shrinking.reduction import Attempt, reduce_failure
 from fencepost.harness.cli.commands import ending
 from fencepost.harness.cli.commands.application_options import ApplicationOptions
@@ -243,7 +244,7 @@ def _add_total(screen: Screen, outcomes: Sequence[ScheduleOutcome], conclusion: 
         screen.listed("unknown", [gap.message for gap in conclusion.gaps])
 
 
-def _add_left_to_sweep(screen: Screen, outcomes: Sequence[ScheduleOutcome], verdict: str) -> None:
+def _add_left_to_sweep(screen: Screen, outcomes: Sequence[ScheduleOutcome], verdict: Verdict) -> None:
     """After `--schedule all`, say what even that has not tried."""
     if any(outcome.is_of_all for outcome in outcomes):
         left = "each request's errors, unusual input, moved partitions (--sweep)"
@@ -341,7 +342,7 @@ def junit_cases(outcomes: Sequence[ScheduleOutcome], conclusion: Conclusion) -> 
         elif outcome.is_accepted and conclusion.verdict != "unknown":
             yield junit.JunitCase(outcome.name, junit.SKIPPED, "set aside by --accept", seconds=seconds)
         elif outcome.data is None:
-            yield junit.JunitCase(outcome.name, outcome.verdict, data["gaps"][0]["message"])
+            yield junit.JunitCase(outcome.name, "unknown", data["gaps"][0]["message"])
         else:
             case = junit.case_of(outcome.name, data, data["replay"] or "the run was not stored", seconds)
             yield case._replace(

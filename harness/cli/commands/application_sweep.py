@@ -17,6 +17,7 @@ from typing import Any
 import click
 
 from fencepost.checkers.core.conclusion import Conclusion
+from fencepost.checkers.core.verdict import Verdict
 from fencepost.harness.application.processes.footprint import watching_footprint
 from fencepost.harness.application.processes.output_tail import without_secrets
 from fencepost.harness.application.results import summary
@@ -164,7 +165,7 @@ def _add_rows(done: Campaign, grid: Grid, conclusion: Conclusion, page: Path | N
         screen.heading("Cases are left. To continue, repeat the command with --resume.")
 
 
-def _rows_that_fit(causes: int, verdict: str) -> int:
+def _rows_that_fit(causes: int, verdict: Verdict) -> int:
     if causes > 1:
         return _ROWS_BESIDE_SEVERAL
     return _ROWS_BESIDE_ONE if causes or verdict == "unknown" else _ROWS_ALONE

@@ -16,6 +16,7 @@ from fencepost.harness.cli.options import (
 )
 from fencepost.harness.cli.values import FLAG, TIME, Name, Text
 from fencepost.histories.errors import EXIT_UNKNOWN, EXIT_VALID, InputError
+from fencepost.histories.modes import Mode
 
 if TYPE_CHECKING:
     from fencepost.model.bugs.registry import KnownBug
@@ -24,7 +25,7 @@ _bug_id = click.argument("bug_id", type=Name("id", completion.bug_ids, "KAFKA-12
 
 
 class BugListOptions(Options):
-    mode: str | None = None
+    mode: Mode | None = None
     kafka_version: str | None = None
     as_json: bool
 
@@ -57,10 +58,10 @@ def bugs(options: BugListOptions) -> int:
     return EXIT_VALID
 
 
-def _list_flaws(version: str, mode: str, as_json: bool) -> None:
+def _list_flaws(version: str, mode: Mode, as_json: bool) -> None:
     from fencepost.harness.cli.commands.flaw_output import print_flaws
     from fencepost.harness.simulation.release_defaults import release_of
-    from fencepost.harness.simulation.spec import MODES
+    from fencepost.histories.modes import MODES
     from fencepost.model.bugs.affected import numbers_of
     from fencepost.model.bugs.released import flaws_of
 
@@ -134,7 +135,7 @@ def _known(bug_id: str) -> "KnownBug":
 
 class HuntOptions(VerdictOptions):
     ids: tuple[str, ...]
-    mode: str | None = None
+    mode: Mode | None = None
     kafka_version: str | None = None
     workload_kind: str = ""
     budget: int
@@ -208,7 +209,7 @@ def hunt(options: HuntOptions) -> int:
     return EXIT_UNKNOWN if interrupted or any(one.rule is None for one in done) else EXIT_VALID
 
 
-def _of_release(hunted: "list[KnownBug]", version: str, mode: str) -> "list[KnownBug]":
+def _of_release(hunted: "list[KnownBug]", version: str, mode: Mode) -> "list[KnownBug]":
     """Return the bugs whose mode and features a release has, and name the others. Raises InputError if none is left."""
     from fencepost.model.configuration.releases import named_release
 

@@ -29,6 +29,7 @@ from fencepost.harness.cli.options import (
 )
 from fencepost.harness.cli.values import PATH
 from fencepost.histories.errors import EXIT_CODES, FencepostError, InputError
+from fencepost.histories.modes import Mode
 
 if TYPE_CHECKING:
     from fencepost.harness.runtime.concurrency_limit import ConcurrencyLimit
@@ -195,7 +196,7 @@ def run_cases(
 
 
 class SoakOptions(VerdictOptions, ModelOptions):
-    mode: str
+    mode: Mode
     kafka_version: str | None = None
     workload_kind: str = ""
     runs: int

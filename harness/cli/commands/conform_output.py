@@ -4,7 +4,7 @@ from dataclasses import asdict
 from pathlib import Path
 from typing import Any
 
-from fencepost.checkers.core.findings import INVALID, VALID
+from fencepost.checkers.core.verdict import INVALID, VALID
 from fencepost.harness.real.conform.comparison import ERRORS, RECOVERIES, ROLES, ModelComparison
 from fencepost.harness.real.conform.real_run import RealRun
 from fencepost.harness.runtime.text.printer import Printer

@@ -10,6 +10,7 @@ from fencepost.harness.cli import options as shared
 from fencepost.harness.cli.given import Options, reads
 from fencepost.harness.cli.values import Choice
 from fencepost.histories.errors import EXIT_VALID
+from fencepost.histories.modes import MODES, Mode
 from fencepost.nemesis.core.cluster import supports_mode
 
 WHAT = ("kinds", "targets", "points", "examples")
@@ -17,7 +18,7 @@ WHAT = ("kinds", "targets", "points", "examples")
 
 class FaultListOptions(Options):
     what: str
-    mode: str | None = None
+    mode: Mode | None = None
     as_json: bool
 
 
@@ -93,7 +94,7 @@ def _points() -> list[dict[str, Any]]:
     from fencepost.nemesis.core.events import general_points, meaning_of
     from fencepost.nemesis.core.failpoints import POINTS
 
-    in_mode = {mode: general_points(mode) for mode in ("kraft", "zk")}
+    in_mode = {mode: general_points(mode) for mode in MODES if mode != "migration"}
     rows = [("points", point.name, point.modes, point.meaning) for point in POINTS.values()]
     for name in general_points("migration"):
         rows.append(

@@ -11,6 +11,7 @@ from fencepost.harness.runtime.text.printer import Printer
 from fencepost.harness.runtime.text.words import joined
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign
+from fencepost.histories.modes import Mode
 from fencepost.histories.text.plurals import count
 from fencepost.model.bugs.affected import Evidence, shipped_zookeeper
 from fencepost.model.bugs.released import Flaw
@@ -22,7 +23,7 @@ _HEADINGS = {
 }
 
 
-def print_flaws(flaws: Sequence[Flaw], release: str, mode: str, as_json: bool) -> None:
+def print_flaws(flaws: Sequence[Flaw], release: str, mode: Mode, as_json: bool) -> None:
     """Print the flaws of a release, by their evidence."""
     if as_json:
         print_json([{"bug_id": flaw.bug.bug_id, **flaw.to_data()} for flaw in flaws])

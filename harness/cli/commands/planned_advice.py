@@ -5,7 +5,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from fencepost.checkers.core.decision import INVALID, UNKNOWN, VALID
+from fencepost.checkers.core.verdict import INVALID, UNKNOWN, VALID, Verdict
 from fencepost.harness.advice.planned.change import PlannedChange, planned_change
 from fencepost.harness.advice.planned.migration_progress import STAGE_WORDS, before_migration, is_migrating, progress_of
 from fencepost.harness.advice.planned.rehearsal import Harm, Rehearsal, StepFailure
@@ -171,7 +171,7 @@ def print_progress(description: Description, form: str, junit: Path | None) -> i
 
 
 def _answer(
-    name: str, verdict: str, sections: Sequence[Section], data: dict[str, Any], form: str, junit: Path | None
+    name: str, verdict: Verdict, sections: Sequence[Section], data: dict[str, Any], form: str, junit: Path | None
 ) -> int:
     headline = sections[0].heading
     if form == "json":

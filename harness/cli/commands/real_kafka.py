@@ -35,6 +35,7 @@ from fencepost.harness.cli.options import (
 )
 from fencepost.harness.cli.values import FLAG, PATH, Choice, IntRange, Text
 from fencepost.histories.errors import InputError
+from fencepost.histories.modes import Mode
 
 if TYPE_CHECKING:
     from fencepost.harness.cli.configuration_files import Configuration
@@ -192,7 +193,7 @@ def _managed(options: RealKafkaOptions) -> "tuple[partial[Any], int | None]":
     return make_target, options.duration
 
 
-def _upgrade(given: str, mode: str, class_path: str) -> str:
+def _upgrade(given: str, mode: Mode, class_path: str) -> str:
     """Return the class path for --upgrade-to. Raises InputError if Kafka does not support that upgrade."""
     from fencepost.harness.real.java.class_paths import class_path_in, release_of
     from fencepost.harness.real.java.distributions import kafka_class_path
@@ -208,7 +209,7 @@ def _upgrade(given: str, mode: str, class_path: str) -> str:
     return upgrade
 
 
-def _mode_of_release(options: RealKafkaOptions) -> str | None:
+def _mode_of_release(options: RealKafkaOptions) -> Mode | None:
     """Return --mode, or ZooKeeper mode for a release whose KRaft is missing or a preview. Raises InputError."""
     from fencepost.harness.real.java.class_paths import class_path_in, is_before, release_of
 
@@ -276,7 +277,7 @@ def _with_patch(version: str) -> str:
     return next((one for one in _RELEASES.values() if one.startswith(f"{version}.")), f"{version}.0")
 
 
-def class_path_for(options: ClusterOptions, mode: str) -> str:
+def class_path_for(options: ClusterOptions, mode: Mode) -> str:
     """Return the class path that --kafka-version and --kafka-home choose. Raises InputError."""
     from fencepost.harness.real.java.class_paths import is_before, release_of
     from fencepost.harness.real.java.distributions import kafka_class_path

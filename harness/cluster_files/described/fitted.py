@@ -23,6 +23,7 @@ from fencepost.harness.cluster_files.described.description import (
 from fencepost.harness.cluster_files.described.facts import FactName, FactSource, NotApplied, merged_facts
 from fencepost.harness.simulation.spec_checks import MAX_BROKERS, MAX_CONTROLLERS
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
+from fencepost.histories.modes import Mode
 from fencepost.model.configuration.checked import AboutEnsemble, AboutRacks, EphemeralStorage, NoEffect, WouldNotStart
 from fencepost.model.configuration.cluster.precedence import (
     MIN_ISR,
@@ -42,7 +43,7 @@ _DEFAULT_OFFSETS_REPLICATION = 3
 _USUAL_NODES = 3
 
 
-def given_cluster(description: Description, mode: str, has_broker_count: bool) -> GivenCluster:
+def given_cluster(description: Description, mode: Mode, has_broker_count: bool) -> GivenCluster:
     """The cluster of that mode. Adds to the description's notes, and fits the replicas of its topics.
 
     has_broker_count: the user gave the number of brokers, so it is not taken from the placement of replicas.

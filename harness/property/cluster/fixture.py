@@ -21,10 +21,10 @@ from hypothesis import currently_in_test_context
 from hypothesis.errors import HypothesisException
 
 from fencepost.checkers.core.claims import ClaimKind
-from fencepost.checkers.core.findings import VALID
 from fencepost.checkers.core.gaps import GapKind
 from fencepost.checkers.core.notes import Note, NoteKind
 from fencepost.checkers.core.series import OF_GENERATED_EXAMPLES, is_by_chance
+from fencepost.checkers.core.verdict import VALID, Verdict
 from fencepost.checkers.kafka.run.requested_faults import NO_FAULT_INJECTED, injected_faults
 from fencepost.checkers.suite.layers import lowest_first
 from fencepost.harness.property.cluster.failed_runs import is_shown, store_failed_run
@@ -91,7 +91,7 @@ class ClusterRun:
         return self._result
 
     @property
-    def verdict(self) -> str:
+    def verdict(self) -> Verdict:
         """`valid`, `invalid` or `unknown`. Only `valid` is true."""
         return self.result.verdict
 

@@ -20,6 +20,7 @@ from fencepost.harness.simulation.schedules.schedule_file import (
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.harness.simulation.spec_validation import check_spec
 from fencepost.histories.errors import InputError
+from fencepost.histories.modes import Mode
 from fencepost.histories.text.flags import Interface, spelled_for
 from fencepost.nemesis.core.faults import Fault
 
@@ -27,7 +28,7 @@ from fencepost.nemesis.core.faults import Fault
 Faults = Iterable[Fault | Mapping[str, Any]] | Mapping[str, Any]
 
 
-def read_faults(faults: Faults, mode: str, where: str) -> list[dict[str, Any]]:
+def read_faults(faults: Faults, mode: Mode, where: str) -> list[dict[str, Any]]:
     """Return the faults in the format of a spec. Hand-written ones are marked `asked`: they must be injected.
 
     Raises InputError for a fault that cannot be read.

@@ -65,6 +65,7 @@ from fencepost.harness.simulation.workload import membership
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import COMPLETIONS, Event
 from fencepost.histories.group_partitions import INTERNAL_TOPICS
+from fencepost.histories.modes import Mode
 from fencepost.histories.partition_names import split_partition, topic_of
 from fencepost.histories.text.suggestions import did_you_mean
 from fencepost.histories.user_rule import UserRule
@@ -107,7 +108,7 @@ class ClusterMachine(RuleBasedStateMachine):
     Set a rule to None to remove it. Raises InputError for an invalid attribute.
     """
 
-    mode: str = "kraft"
+    mode: Mode = "kraft"
     brokers: int = SHAPE.brokers
     controllers: int = SHAPE.controllers
     zookeepers: int = SHAPE.zookeepers

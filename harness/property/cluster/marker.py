@@ -13,10 +13,11 @@ from fencepost.harness.property.examples import warn
 from fencepost.harness.property.overrides import as_tuple
 from fencepost.harness.results.runs.rule_files import load_rules
 from fencepost.harness.simulation.as_released import as_released
-from fencepost.harness.simulation.spec import MODES, WORKLOADS, RunSpec, config_of
+from fencepost.harness.simulation.spec import WORKLOADS, RunSpec, config_of
 from fencepost.harness.simulation.spec_checks import check_shape
 from fencepost.harness.simulation.spec_validation import check_spec
 from fencepost.histories.errors import FencepostError, InputError
+from fencepost.histories.modes import MODES, Mode
 from fencepost.histories.text.durations import read_duration
 from fencepost.histories.text.suggestions import did_you_mean
 from fencepost.histories.user_rule import UserRule
@@ -31,7 +32,7 @@ from fencepost.model.configuration.shape import Shape
 class _Arguments:
     """Those of the marker."""
 
-    mode: str = "kraft"
+    mode: Mode = "kraft"
     seeds: int | Iterable[int] = 1
     brokers: int = SHAPE.brokers
     controllers: int = SHAPE.controllers

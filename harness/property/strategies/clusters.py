@@ -14,8 +14,9 @@ from hypothesis import strategies as st
 from fencepost.harness.property.context import context
 from fencepost.harness.property.defaults import DURATION_US, QUORUM, SHAPE, ClusterSettings, GeneratedCluster
 from fencepost.harness.runtime.frameworks.of_hypothesis import after_example
-from fencepost.harness.simulation.spec import MODES, RunSpec
+from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.errors import InputError
+from fencepost.histories.modes import MODES, Mode
 from fencepost.histories.text.durations import read_duration
 from fencepost.nemesis.core.faults import Fault
 
@@ -54,7 +55,7 @@ def end_us(faults: Iterable[Fault]) -> int:
     return last_us
 
 
-def marked_spec(mode: str | None, cluster: GeneratedCluster) -> RunSpec:
+def marked_spec(mode: Mode | None, cluster: GeneratedCluster) -> RunSpec:
     """Return the cluster that a strategy generates for: that of the running test, with the strategy's arguments."""
     if mode not in (None, *MODES):
         raise InputError(f"mode={mode!r:.60}: must be {' or '.join(MODES)}")

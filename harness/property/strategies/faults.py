@@ -29,6 +29,7 @@ from fencepost.harness.simulation.spec import RunSpec, config_of
 from fencepost.harness.simulation.timing import phases
 from fencepost.histories.errors import InputError
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
+from fencepost.histories.modes import Mode
 from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.core.events import MESSAGES, SENT
 from fencepost.nemesis.core.failpoints import PARTITION_POINTS, QUORUM_POINTS, ZK_QUORUM_POINTS
@@ -85,7 +86,7 @@ class GeneratedTarget(dict[str, Any]):
     """A target that a strategy generated. If no node matches it, the fault is skipped and the test does not fail."""
 
 
-def targets(mode: str = "kraft", topics: Sequence[str] = TOPICS) -> st.SearchStrategy[dict[str, Any]]:
+def targets(mode: Mode = "kraft", topics: Sequence[str] = TOPICS) -> st.SearchStrategy[dict[str, Any]]:
     """Generate a fault's target: a role, which is resolved to a node when the fault is injected."""
     check_topics(topics)
     partitions = (*partition_names(tuple(topics)), _OFFSETS_PARTITION)
@@ -98,7 +99,7 @@ def targets(mode: str = "kraft", topics: Sequence[str] = TOPICS) -> st.SearchStr
     ).map(GeneratedTarget)
 
 
-def triggers(mode: str = "kraft", from_us: int = BEGIN_US) -> st.SearchStrategy[Trigger]:
+def triggers(mode: Mode = "kraft", from_us: int = BEGIN_US) -> st.SearchStrategy[Trigger]:
     """Generate a trigger: the n-th hit of a failpoint after `from_us`."""
     return st.sampled_from(
         [Trigger(point, count, from_us, is_generated=True) for count in _COUNTS for point in _points(mode)]
@@ -108,7 +109,7 @@ def triggers(mode: str = "kraft", from_us: int = BEGIN_US) -> st.SearchStrategy[
 @st.composite
 def faults(
     draw: st.DrawFn,
-    mode: str | None = None,
+    mode: Mode | None = None,
     duration: str | None = None,
     topics: Sequence[str] = TOPICS,
     kinds: Sequence[str] | None = None,
@@ -175,7 +176,7 @@ def fault_at(
     return Fault(kind, length_us, None, Trigger(point, hit, at_us), draws=0, **fields)
 
 
-def mild_faults(at_us: int, mode: str, topics: Sequence[str], kinds: Sequence[str] | None) -> Iterator[Fault]:
+def mild_faults(at_us: int, mode: Mode, topics: Sequence[str], kinds: Sequence[str] | None) -> Iterator[Fault]:
     """Yield a few short faults of each kind, the mildest first, on the targets that most clusters have."""
     variants = _variants(mode, _kinds(kinds, mode), _points(mode))
     roles = (
@@ -197,7 +198,7 @@ def mild_faults(at_us: int, mode: str, topics: Sequence[str], kinds: Sequence[st
             yield Fault(kind, _DURATION_US, at_us, **fields)
 
 
-def _kinds(kinds: Sequence[str] | None, mode: str) -> tuple[str, ...]:
+def _kinds(kinds: Sequence[str] | None, mode: Mode) -> tuple[str, ...]:
     if kinds is None:
         return kinds_of(mode)
     if isinstance(kinds, str) or not kinds:
@@ -216,7 +217,7 @@ def later(fault: Fault, by_us: int) -> Fault:
 
 
 @cache
-def _variants(mode: str, kinds: tuple[str, ...], points: tuple[str, ...]) -> list[_Variant]:
+def _variants(mode: Mode, kinds: tuple[str, ...], points: tuple[str, ...]) -> list[_Variant]:
     """List the variants to sample from, the simplest first. Repetitions make a variant more likely."""
     fields = {kind: _own_fields(kind, mode) for kind in KINDS}
     longest = max(map(len, fields.values()))
@@ -247,7 +248,7 @@ def _at_points(kind: str, points: tuple[str, ...]) -> Iterator[_Variant]:
         yield _Variant(kind, {"target": {"role": "here"}} if targets_here else {}, point, hit)
 
 
-def _own_fields(kind: str, mode: str) -> list[dict[str, Any]]:
+def _own_fields(kind: str, mode: Mode) -> list[dict[str, Any]]:
     """Return every combination of example values for the fields that a kind needs, the mildest first."""
     quorum = "zookeepers" if mode == "zk" else "controllers"
     needs = KINDS[kind].needs
@@ -256,13 +257,13 @@ def _own_fields(kind: str, mode: str) -> list[dict[str, Any]]:
     return [dict(zip(needs, reversed(chosen), strict=True)) for chosen in product(*reversed(values))]
 
 
-def _points(mode: str) -> tuple[str, ...]:
+def _points(mode: Mode) -> tuple[str, ...]:
     return (*PARTITION_POINTS, *(ZK_QUORUM_POINTS if mode == "zk" else QUORUM_POINTS))
 
 
 @st.composite
 def stories(
-    draw: st.DrawFn, mode: str | None = None, duration: str | None = None, topics: Sequence[str] = TOPICS
+    draw: st.DrawFn, mode: Mode | None = None, duration: str | None = None, topics: Sequence[str] = TOPICS
 ) -> list[Fault]:
     """Generate one episode of the nemesis, general or hand-written: a few faults that belong together."""
     cluster = draw_cluster(draw, duration, topics)
@@ -314,7 +315,7 @@ def failovers(
 @st.composite
 def schedules(
     draw: st.DrawFn,
-    mode: str | None = None,
+    mode: Mode | None = None,
     duration: str | None = None,
     topics: Sequence[str] = TOPICS,
     kinds: Sequence[str] | None = None,

@@ -19,6 +19,7 @@ from fencepost.harness.property.strategies.faults import FAILOVER_SHARE, failove
 from fencepost.harness.property.strategies.operations import USUAL, ClientOperation, bursts, operation_at, steady_load
 from fencepost.harness.property.strategies.random_source import SEEDS, part_of
 from fencepost.harness.runtime.frameworks.of_hypothesis import draw_chance
+from fencepost.histories.modes import Mode
 from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.core.faults import Fault, sorted_by_time
 
@@ -40,7 +41,7 @@ class FaultsAndWorkload(NamedTuple):
 @st.composite
 def faults_and_workloads(
     draw: st.DrawFn,
-    mode: str | None = None,
+    mode: Mode | None = None,
     clients: int | None = None,
     brokers: int | None = None,
     duration: str | None = None,

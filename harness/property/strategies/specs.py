@@ -17,6 +17,7 @@ from fencepost.harness.property.strategies.operations import framed, workloads
 from fencepost.harness.property.untraced import untraced
 from fencepost.harness.results.runs.run import injects_no_fault
 from fencepost.harness.simulation.spec import RunSpec
+from fencepost.histories.modes import Mode
 from fencepost.histories.text.durations import read_duration
 from fencepost.model.configuration.shape import Shape
 
@@ -34,7 +35,7 @@ _VALUES = {
 
 @st.composite
 def shapes(
-    draw: st.DrawFn, mode: str = "kraft", max_brokers: int = 3, max_quorum: int = 3, max_clients: int = 3
+    draw: st.DrawFn, mode: Mode = "kraft", max_brokers: int = 3, max_quorum: int = 3, max_clients: int = 3
 ) -> Shape:
     """Generate a cluster's size, up to these limits. The quorum or ensemble has 1, 3, 5 or 7 members."""
     quorum = draw(st.sampled_from([size for size in (1, 3, 5, 7) if size <= max_quorum]))
@@ -64,7 +65,7 @@ def configurations(draw: st.DrawFn, brokers: int = SHAPE.brokers) -> dict[str, s
 @st.composite
 def specs(
     draw: st.DrawFn,
-    mode: str = "kraft",
+    mode: Mode = "kraft",
     duration: str | None = None,
     topics: Sequence[str] = TOPICS,
     bugs: Sequence[str] = (),

@@ -27,7 +27,7 @@ from typing import Any, NamedTuple
 
 from hypothesis import currently_in_test_context
 
-from fencepost.checkers.core.decision import INVALID
+from fencepost.checkers.core.verdict import INVALID
 from fencepost.checkers.linearizability import (
     Analysis,
     Model,

@@ -22,7 +22,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from itertools import chain
 
-from fencepost.checkers.core.findings import INVALID, UNKNOWN, VALID
+from fencepost.checkers.core.verdict import INVALID, UNKNOWN, VALID, Verdict
 from fencepost.harness.real.conform.facts import POLLING_DELAY_US, After, ObservedBehaviour, Succession, answer_of
 from fencepost.harness.real.conform.real_run import REPEATED, RealRun, downtimes
 from fencepost.histories.event import INVOKE, OK, Event
@@ -65,7 +65,7 @@ class ModelComparison:
     not_compared: list[str] = field(default_factory=list)
 
     @property
-    def verdict(self) -> str:
+    def verdict(self) -> Verdict:
         """Valid if the model could have done it."""
         if self.differences:
             return INVALID

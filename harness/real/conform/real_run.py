@@ -13,7 +13,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 from statistics import median_low
-from typing import Any
+from typing import Any, cast
 
 from fencepost.checkers.kafka.run.gaps import is_recovery_checked
 from fencepost.checkers.state.timeline import CONTROLLER, ENSEMBLE, Timeline
@@ -30,6 +30,7 @@ from fencepost.histories.event import FAULT, INVOKE, Event
 from fencepost.histories.fault_traits import Trait, kinds_with
 from fencepost.histories.header import Header
 from fencepost.histories.history import read_history
+from fencepost.histories.modes import Mode
 from fencepost.histories.partition_names import index_of, split_partition, topic_of
 from fencepost.histories.store import HISTORY, SPEC, read_json, run_file
 from fencepost.histories.workload import Op
@@ -99,7 +100,7 @@ def read_real_run(run_directory: Path) -> RealRun:
     roles, downtime = roles_in(history.events), downtimes(history.events)
     spec = RunSpec(
         seed=0,
-        mode=str(header.mode),
+        mode=cast("Mode", header.mode),
         profile=AS_CONFIGURED,
         shape=_shape(header),
         duration_us=heal.time_us + STARTED_US,

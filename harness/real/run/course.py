@@ -32,6 +32,7 @@ from fencepost.harness.simulation.spec_validation import check_duration
 from fencepost.histories.errors import FencepostError, InputError, StoreError
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
+from fencepost.histories.modes import HistoryMode, Mode
 from fencepost.nemesis.core.events import is_general
 from fencepost.nemesis.core.faults import Fault
 from fencepost.nemesis.core.fields import FaultError
@@ -51,8 +52,8 @@ class RealTarget(Protocol):
     """
 
     name: str
-    mode: str
-    kinds_mode: str
+    mode: HistoryMode
+    kinds_mode: Mode
     nodes: str
     place: str
     setup: dict[str, Any]

@@ -9,6 +9,7 @@ from dataclasses import replace
 
 from fencepost.harness.real.run.cluster import RealCluster
 from fencepost.histories.fault_traits import Trait, has_trait
+from fencepost.histories.modes import Mode
 from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.faults import Fault, sorted_by_time
@@ -25,7 +26,7 @@ _EPISODE_US = 6_000_000
 _FEW_KINDS = 4
 
 
-def kinds_for(cluster: RealCluster, selection: str, mode: str) -> tuple[str, ...]:
+def kinds_for(cluster: RealCluster, selection: str, mode: Mode) -> tuple[str, ...]:
     """Return the kinds of fault to generate for `selection`, the value of --faults.
 
     Kinds that are named one by one are all returned. The sets `all` and `core` lose the kinds that this cluster cannot

@@ -4,6 +4,7 @@ import shlex
 from dataclasses import dataclass, field
 from typing import Any
 
+from fencepost.histories.modes import HistoryMode
 from fencepost.nemesis.core.faults import Fault, schedule_data
 
 VERSION = 1
@@ -29,7 +30,7 @@ class RealRunSpec:
     """
 
     target: str
-    mode: str
+    mode: HistoryMode
     nodes: str
     seed: int
     duration_us: int

@@ -19,6 +19,7 @@ from fencepost.harness.real.zookeeper.session import TIMEOUT_S
 from fencepost.harness.real.zookeeper.staleness import staleness
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
+from fencepost.histories.modes import HistoryMode, Mode
 from fencepost.histories.text.durations import seconds
 from fencepost.histories.text.plurals import count
 from fencepost.histories.vocabulary import ZkState
@@ -43,11 +44,12 @@ class ZooKeeperTarget:
     own: the settings of the user's zoo.cfg.
     """
 
-    name = mode = "zookeeper"
+    name = "zookeeper"
+    mode: HistoryMode = "zookeeper"
     place = "on this machine"
     sandbox = Sandbox
     #: The simulation mode whose kinds of fault apply.
-    kinds_mode = "zk"
+    kinds_mode: Mode = "zk"
     #: Long enough for a busy machine.
     recovery_us = 90_000_000
 

@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from fencepost.checkers.core.budget import Budget
-from fencepost.checkers.core.decision import INVALID
+from fencepost.checkers.core.verdict import INVALID
 from fencepost.checkers.linearizability.check import linearizable
 from fencepost.checkers.linearizability.evidence import EvidenceTally
 from fencepost.checkers.linearizability.models import make_model

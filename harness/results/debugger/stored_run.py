@@ -12,8 +12,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
-from fencepost.checkers.core.findings import UNKNOWN
-from fencepost.checkers.core.verdict_word import VerdictWord
+from fencepost.checkers.core.verdict import UNKNOWN, Verdict, verdict_word
 from fencepost.harness.results.analysis.causes.trace import Trace
 from fencepost.harness.results.debugger.checkpoints import Checkpoints
 from fencepost.harness.results.debugger.cluster_state import ClusterState
@@ -62,7 +61,7 @@ class StoredRun:
         crash = results.get("crash")
         if isinstance(crash, dict):
             self.notes.append(f"the model crashed at the end of this run: {crash.get('error')}")
-        self.verdict: str = VerdictWord(results.get("verdict", UNKNOWN))
+        self.verdict: Verdict = verdict_word(results.get("verdict", UNKNOWN))
         self.violations: list[dict[str, Any]] = results.get("violations", [])
         self.has_application = "application" in results
         #: The simulator raised an exception in the stored run, so the same is expected of each replay.

@@ -9,6 +9,7 @@ from itertools import islice, takewhile
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from fencepost.checkers.core.verdict import Verdict
 from fencepost.checkers.linearizability.models.reading import hashable
 from fencepost.checkers.linearizability.operation import Operation
 from fencepost.checkers.linearizability.orders import LegalOrder, PartModel, legal_orders
@@ -54,7 +55,7 @@ class _Key(NamedTuple):
     """One part of the history. `failing` and `related` are numbers of its rows."""
 
     name: str | None
-    verdict: str
+    verdict: Verdict
     message: str | None
     rows: list[_Row]
     initial: str
@@ -162,7 +163,7 @@ class _KeyWriter:
         model = PartModel(self._searched.model, part)
         numbers = {operation: number for number, (_, operation) in enumerate(shown) if operation is not None}
         counterexample = self._searched.counterexamples.get(part)
-        verdict = "unknown" if counterexample or self._undecided & {part, None} else "valid"
+        verdict: Verdict = "unknown" if counterexample or self._undecided & {part, None} else "valid"
         message, failing, related, orders = None, None, [], []
         if counterexample is not None and part in self._located:
             verdict, message, failing = "invalid", self._located[part].words(part), counterexample.operation

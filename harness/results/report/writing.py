@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from fencepost.checkers.core.findings import INVALID
+from fencepost.checkers.core.verdict import INVALID
 from fencepost.checkers.suite.layers import lowest_first
 from fencepost.harness.results.analysis.history_index import TRAFFIC
 from fencepost.harness.results.report.page import packed, page

@@ -22,6 +22,7 @@ from fencepost.harness.simulation.generated_cluster import (
 )
 from fencepost.harness.simulation.setting_ranges import CONSUMER_RANGES, PRODUCER_RANGES
 from fencepost.harness.simulation.spec import RunSpec, config_of
+from fencepost.histories.modes import HistoryMode
 from fencepost.histories.text.plurals import count
 from fencepost.model.configuration.effective import AS_CONFIGURED, SHORTENED, SHORTENED_BY
 from fencepost.model.configuration.key_settings import OWN_PRODUCERS, Setting, interaction_warnings, key_settings
@@ -48,7 +49,7 @@ class ClusterUnderTest:
     model: whether it has the flaws of its release; None for real servers.
     """
 
-    mode: str
+    mode: HistoryMode
     release: str
     nodes: str
     is_own: bool

@@ -11,7 +11,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from fencepost.checkers.core.findings import INVALID, UNKNOWN, VALID
+from fencepost.checkers.core.verdict import INVALID, UNKNOWN, VALID, Verdict
 from fencepost.checkers.suite.requested import user_rules_of
 from fencepost.harness.results.analysis.known_state import state_at
 from fencepost.harness.results.runs.fingerprint import written_by
@@ -68,7 +68,7 @@ class Replay:
     breaking: list[Event]
 
     @property
-    def verdict(self) -> str:
+    def verdict(self) -> Verdict:
         """`valid` if the runs are identical, `invalid` if they differ with the same model, otherwise `unknown`."""
         if self.difference is None and self.refused is None:
             return VALID

@@ -13,10 +13,10 @@ from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast
 
 from fencepost.checkers.core.claims import Claim
 from fencepost.checkers.core.conclusion import Conclusion
-from fencepost.checkers.core.decision import INVALID, UNKNOWN, VALID, Evidence
+from fencepost.checkers.core.decision import Evidence
 from fencepost.checkers.core.findings import Result, Violation
 from fencepost.checkers.core.gaps import Gap, GapKind
-from fencepost.checkers.core.verdict_word import VerdictWord
+from fencepost.checkers.core.verdict import INVALID, UNKNOWN, VALID, Verdict, verdict_word
 from fencepost.checkers.kafka.run.requested_faults import injected_faults
 from fencepost.checkers.suite.checker_set import run_checkers
 from fencepost.checkers.suite.conclusion import conclude
@@ -116,7 +116,7 @@ class RunResult:
     header: Header
     events: "Sequence[Event]"
     results: list[Result]
-    verdict: str
+    verdict: Verdict
     coverage: Deferred[Coverage] = Deferred(partial(Coverage))
     kernel_events: int = 0
     end_us: int = 0
@@ -133,7 +133,7 @@ class RunResult:
     flaws_by_rule: dict[str, tuple[str, ...]] = field(default_factory=dict)
 
     def __post_init__(self) -> None:
-        self.verdict = VerdictWord(self.verdict)
+        self.verdict = verdict_word(self.verdict)
         if not vars(self)["digest"]:
             self.digest = partial(digest, self.events)
 
@@ -175,7 +175,7 @@ def run(
         crash = drive(execution)
         result = _result(execution, None if checker is None else checker.results(), crash, checker, watch)
     if result.verdict == INVALID and (gap := doubt_about(result.spec, lambda other: run(other).verdict == INVALID)):
-        result.verdict, result.gaps = VerdictWord(UNKNOWN), (gap, *result.gaps)
+        result.verdict, result.gaps = verdict_word(UNKNOWN), (gap, *result.gaps)
         result.evidence.gaps.insert(0, gap.message)
     return result
 

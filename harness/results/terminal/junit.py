@@ -9,9 +9,10 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Mapping
 from html import escape
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import Any, Final, Literal, NamedTuple
 from xml.etree.ElementTree import Element, SubElement, tostring
 
+from fencepost.checkers.core.verdict import Verdict
 from fencepost.harness.results.terminal.notes import expected_losses, notes_of
 from fencepost.harness.runtime.output_files import OutputKind, check_output, output_file, remove_output
 from fencepost.histories.text.escaping import printable
@@ -21,7 +22,7 @@ JUNIT = OutputKind(
 )
 _OPTION = "--junit"
 #: The verdict of a case that does not count.
-SKIPPED = "skipped"
+SKIPPED: Final = "skipped"
 _ELEMENTS = {"invalid": "failure", "unknown": "error", SKIPPED: "skipped"}
 #: XML cannot hold these characters, and `printable` leaves them.
 _NOT_XML = re.compile("[\ud800-\udfff\ufffe\uffff]")
@@ -37,7 +38,7 @@ class JunitCase(NamedTuple):
     """
 
     name: str
-    verdict: str
+    verdict: Literal[Verdict, "skipped"]
     message: str = ""
     details: tuple[str, ...] = ()
     seconds: float = 0.0

@@ -10,6 +10,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 from fencepost.checkers.core.notes import Note, NoteKind
+from fencepost.checkers.core.verdict import Verdict
 from fencepost.checkers.kafka.black_box.exits import Exits
 from fencepost.checkers.kafka.black_box.stalls import Stalls
 from fencepost.checkers.kafka.run.gaps import CatastrophicFaults
@@ -22,7 +23,7 @@ from fencepost.histories.text.plurals import count
 _OF_VALID_RUNS = (ServedClients.name, ExactlyOnce.name, RequestedFaults.name)
 
 
-def checker_notes(verdict: str, checkers: Iterable[tuple[str, Iterable[str]]]) -> list[str]:
+def checker_notes(verdict: Verdict, checkers: Iterable[tuple[str, Iterable[str]]]) -> list[str]:
     """Return the notes that are shown with the verdict.
 
     checkers: the name and the notes of each.

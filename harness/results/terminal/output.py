@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any
 
 from fencepost.checkers.core.claims import Claim, Count
 from fencepost.checkers.core.rule import ENSEMBLE
+from fencepost.checkers.core.verdict import Verdict
 from fencepost.checkers.suite.layers import lowest_first
 from fencepost.harness.results.analysis.coverage import checked_words
 from fencepost.harness.results.analysis.outages.totals import outage_lines
@@ -94,8 +95,8 @@ def _add_run(screen: Screen, result: "RunResult", data: dict[str, Any], with_nod
     """
     spec, coverage = result.spec, data["coverage"]
     operations = count(sum(coverage["operations"].values()), "operation")
-    with screen.verbose_if(data["verdict"] == "valid" and spec.mode != ENSEMBLE):
-        screen.listed("checked", [operations if spec.mode == ENSEMBLE else checked_words(coverage["checked"])])
+    with screen.verbose_if(data["verdict"] == "valid" and result.header.mode != ENSEMBLE):
+        screen.listed("checked", [operations if result.header.mode == ENSEMBLE else checked_words(coverage["checked"])])
     faults = f"{count(sum(coverage['faults'].values()), 'fault')} in {duration(spec.duration_us)}"
     if result.header.steps:
         faults = f"{count(len(result.header.steps), 'step')}, {duration(result.end_us)}"
@@ -113,7 +114,7 @@ def _add_run_details(screen: Screen, result: "RunResult", data: dict[str, Any]) 
     add_downtime(screen, data["away"], data["judged"]["times_divided_by"])
     screen.listed("faults", [", ".join(coverage["faults"])] if coverage["faults"] else [], Rank.DETAIL)
     covered = [f"{count(data['events'], 'event')} in {duration(result.end_us)}"]
-    if result.spec.mode != ENSEMBLE:
+    if result.header.mode != ENSEMBLE:
         covered.append(count(coverage["controller_fail_overs"], "controller failover"))
         covered.append(count(coverage["isr_changes"], "ISR change"))
     screen.listed("coverage", [", ".join([*covered, count(len(coverage["errors"]), "error code")])], Rank.VERBOSE)
@@ -131,7 +132,7 @@ def add_cluster(screen: Screen, cluster: "ClusterUnderTest") -> None:
     screen.listed("config", settings, Rank.USEFUL, below=row)
 
 
-def add_model(screen: Screen, cluster: "ClusterUnderTest", verdict: str) -> None:
+def add_model(screen: Screen, cluster: "ClusterUnderTest", verdict: Verdict) -> None:
     """Add whether the release was tested with its flaws. A failure of the repaired model does not depend on that."""
     if cluster.model is not None:
         is_aside = verdict == "invalid" and not cluster.model.is_as_released
@@ -146,7 +147,7 @@ def add_downtime(screen: Screen, away: dict[str, Any], times_divided_by: int) ->
     screen.listed("downtime", lines[1:], Rank.DOWNTIME)
 
 
-def add_caveats(screen: Screen, verdict: str, label: str, lines: Iterable[str], style: str = "") -> None:
+def add_caveats(screen: Screen, verdict: Verdict, label: str, lines: Iterable[str], style: str = "") -> None:
     """Add lines that qualify a verdict. Beside a violation, they are shown only if there is room."""
     if verdict == "invalid":
         for line in lines:
@@ -246,7 +247,7 @@ def add_verdict(
     add_unchecked(screen, verdict, claims)
 
 
-def add_guarantees(screen: Screen, verdict: str, claims: Sequence[Claim]) -> None:
+def add_guarantees(screen: Screen, verdict: Verdict, claims: Sequence[Claim]) -> None:
     """Add what a valid result has shown. Beside the user's program, only --verbose has the cluster's guarantees."""
     if verdict == "valid":
         shown = guarantees.leading(claims)
@@ -255,7 +256,7 @@ def add_guarantees(screen: Screen, verdict: str, claims: Sequence[Claim]) -> Non
         guarantees.add_guarantees(screen, shown, guarantees.faults_in(claims) > 0)
 
 
-def add_unchecked(screen: Screen, verdict: str, claims: Sequence[Claim]) -> None:
+def add_unchecked(screen: Screen, verdict: Verdict, claims: Sequence[Claim]) -> None:
     """Add the rules of which a notable share of the checks was skipped."""
     add_caveats(screen, verdict, "not checked", guarantees.notable_skips(guarantees.leading(claims)))
 
@@ -273,7 +274,7 @@ def _add_evidence(screen: Screen, data: Mapping[str, Any]) -> None:
     screen.listed("left out", [left_out] if left_out else [], Rank.VERBOSE)
 
 
-def add_tolerated(screen: Screen, verdict: str, excused: Iterable[Mapping[str, Any]]) -> None:
+def add_tolerated(screen: Screen, verdict: Verdict, excused: Iterable[Mapping[str, Any]]) -> None:
     """Add the losses that are expected with this configuration: their number by reason, or each with --verbose."""
     if not screen.verbose:
         reasons = Counter(loss["reason"] for loss in excused)

@@ -14,6 +14,7 @@ from enum import Enum, auto
 from rich.cells import cell_len
 from rich.text import Text
 
+from fencepost.checkers.core.verdict import Verdict
 from fencepost.harness.results.terminal.layout import LATEST_FIRST, Rank
 from fencepost.harness.runtime.text.printer import Printer, wrapped
 from fencepost.harness.runtime.text.program import runnable
@@ -134,7 +135,7 @@ class Screen:
             self._rows.append(row)
         return row
 
-    def show(self, verdict: str | None = None) -> None:
+    def show(self, verdict: Verdict | None = None) -> None:
         """Print as many rows as the verdict has room for. Without one, print all but those of --verbose."""
         rows = [row for row in self._rows if self.verbose or row.rank > Rank.VERBOSE]
         if verdict is not None and not self.verbose:

@@ -6,6 +6,7 @@ from typing import Any
 
 from fencepost.histories.errors import InputError
 from fencepost.histories.header import Header
+from fencepost.histories.modes import Mode
 from fencepost.histories.text.plurals import count
 from fencepost.histories.tiered_storage import STORE_ID
 
@@ -32,7 +33,7 @@ def joined(words: Iterable[Any]) -> str:
     return f"{', '.join(parts[:-1])} and {parts[-1]}" if parts else "none"
 
 
-def shape_words(mode: str, shape: Any) -> str:
+def shape_words(mode: Mode, shape: Any) -> str:
     """Describe the nodes of a cluster: "3 controllers, 3 brokers"."""
     if mode == "zk":
         return f"{count(shape.zookeepers, 'ZooKeeper server')}, {count(shape.brokers, 'broker')}"

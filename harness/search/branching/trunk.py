@@ -13,7 +13,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import Self
 
-from fencepost.checkers.core.decision import VALID
+from fencepost.checkers.core.verdict import VALID
 from fencepost.checkers.suite.checker_set import CheckerSet
 from fencepost.checkers.suite.conclusion import conclude
 from fencepost.harness.results.runs.run import begin_search_run, drive

@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 from functools import cached_property
 
-from fencepost.checkers.core.decision import VALID
+from fencepost.checkers.core.verdict import VALID
 from fencepost.checkers.suite.layers import lowest_first
 from fencepost.harness.results.runs.run import RunResult, drive, run, violations_of
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener

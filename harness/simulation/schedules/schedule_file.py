@@ -18,14 +18,15 @@ These JSON fields show where the data comes from:
 
 from dataclasses import replace
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, cast
 
 from fencepost.harness.simulation.json_fields import FieldReader, texts, whole
 from fencepost.harness.simulation.operations.reading import read_written
-from fencepost.harness.simulation.spec import MIN_DURATION_US, MODES, RunSpec, with_required_quorum
+from fencepost.harness.simulation.spec import MIN_DURATION_US, RunSpec, with_required_quorum
 from fencepost.harness.simulation.spec_validation import check_faults
 from fencepost.harness.simulation.step_reading import is_procedure
 from fencepost.histories.errors import InputError
+from fencepost.histories.modes import MODES, Mode
 from fencepost.histories.store import SPEC, read_json, run_file
 from fencepost.histories.text.suggestions import nearest
 from fencepost.model.configuration.checked import read_server_properties
@@ -227,7 +228,7 @@ def own_mode(data: Any) -> Any:
     return data.get("mode") if isinstance(data, dict) and "target" not in data else None
 
 
-def mode_for(data: Any, asked: str | None, where: str) -> str:
+def mode_for(data: Any, asked: Mode | None, where: str) -> Mode:
     """Return the mode that the user gave (`asked`), or else the schedule's mode, or else kraft.
 
     Raises InputError if a hand-written schedule is for another mode. The schedule of a stored run can be used in any
@@ -240,7 +241,7 @@ def mode_for(data: Any, asked: str | None, where: str) -> str:
         raise InputError(f"{where}: mode is {mode!r:.60}; it must be one of {', '.join(MODES)}")
     if asked not in (None, mode) and not is_spec(data):
         raise InputError(f"{where}: this schedule is for --mode {mode}, not {asked}; leave --mode out")
-    return asked or str(mode)
+    return asked or cast("Mode", mode)
 
 
 def is_spec(data: Any) -> bool:

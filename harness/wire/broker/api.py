@@ -18,6 +18,7 @@ from fencepost.harness.wire.broker.shared import Session, SharedContext
 from fencepost.harness.wire.codec.reader import Header, Message
 from fencepost.harness.wire.codec.schemas import schema_name
 from fencepost.harness.wire.codec.writer import Values
+from fencepost.histories.modes import Mode
 from fencepost.histories.vocabulary import OWN_CLIENT_ID
 from fencepost.model.client.classification import ADMINISTRATION
 from fencepost.model.configuration.releases import Release
@@ -87,7 +88,7 @@ class RequestContext(NamedTuple):
 
     request: Message
     version: int
-    mode: str
+    mode: Mode
     is_applied: bool
     has_member_epoch: bool = False
 
@@ -242,7 +243,7 @@ def api(
     return declare
 
 
-def request_frames(mode: str) -> dict[int, type[RequestFrame]]:
+def request_frames(mode: Mode) -> dict[int, type[RequestFrame]]:
     """Return the class of each request that a cluster supports, in the order of the keys."""
     return {key: _REQUEST_FRAMES[key] for key in sorted(APIS) if mode == "kraft" or not APIS[key].needs_kraft}
 

@@ -9,6 +9,7 @@ from typing import Any
 from fencepost.harness.wire.broker.api import Api, request_frames
 from fencepost.harness.wire.codec.schemas import RESPONSE, Field, error_codes, schema
 from fencepost.harness.wire.codec.writer import Values
+from fencepost.histories.modes import Mode
 from fencepost.histories.text.suggestions import did_you_mean
 from fencepost.nemesis.core.faults import Fault
 
@@ -24,7 +25,7 @@ def is_applied(fault: Fault, api: Api) -> bool:
     return is_only_after if fault.applied is None else fault.applied
 
 
-def wrong_field(fault: Fault, mode: str) -> str | None:
+def wrong_field(fault: Fault, mode: Mode) -> str | None:
     """Return the problem if a fault names a request or an error that does not exist, or that do not go together."""
     apis = {frame.api.title: frame.api for frame in request_frames(mode).values()}
     if fault.request is not None and fault.request not in apis:

@@ -18,6 +18,7 @@ from collections import Counter
 from collections.abc import Sequence
 from typing import NamedTuple
 
+from fencepost.histories.modes import Mode
 from fencepost.model.configuration.checked import GivenProperties, NoEffect
 from fencepost.model.configuration.cluster.precedence import (
     ELR,
@@ -72,7 +73,7 @@ class _Value(NamedTuple):
     role: Holder
 
 
-def applied_properties(nodes: Sequence[Node], mode: str, release: str | None, are_reported: bool) -> GivenProperties:
+def applied_properties(nodes: Sequence[Node], mode: Mode, release: str | None, are_reported: bool) -> GivenProperties:
     """Merge the nodes' properties into one value per name, and keep all warnings.
 
     release: the user's, if it is known. are_reported: running brokers reported the values, so they are in effect.
@@ -105,7 +106,7 @@ def applied_properties(nodes: Sequence[Node], mode: str, release: str | None, ar
 class _Chooser:
     """Applies the table to the nodes of one cluster."""
 
-    def __init__(self, nodes: Sequence[Node], mode: str, release: str | None, are_reported: bool) -> None:
+    def __init__(self, nodes: Sequence[Node], mode: Mode, release: str | None, are_reported: bool) -> None:
         self._nodes, self._mode = nodes, mode
         stated = {given.modelled[ELR].lower() for _, given, _ in nodes if ELR in given.modelled}
         self._situations = list(situations(mode, version_of(release), stated == {"true"} if stated else None))

@@ -16,6 +16,8 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from enum import Enum
 
+from fencepost.histories.modes import Mode
+
 Version = tuple[int, int]
 ELR = "eligible.leader.replicas.enable"
 MIN_ISR, REPLICATION, UNCLEAN = "min.insync.replicas", "default.replication.factor", "unclean.leader.election.enable"
@@ -51,7 +53,7 @@ class Creation(Enum):
 class Situation:
     """What selects the rules. mode: "kraft" or "zk". has_elr: eligible leader replicas are enabled."""
 
-    mode: str
+    mode: Mode
     version: Version
     has_elr: bool = False
 
@@ -66,7 +68,7 @@ class Rule:
 
     names: tuple[str, ...]
     holders: tuple[Holder, ...]
-    mode: str | None = None
+    mode: Mode | None = None
     creation: Creation | None = None
     has_elr: bool | None = None
     since: Version = _OLDEST
@@ -108,7 +110,7 @@ def rules_for(name: str, situation: Situation) -> list[Rule]:
     return found or [Rule((name,), (Holder.CONTROLLER if by_controllers else Holder.BROKER,))]
 
 
-def situations(mode: str, version: Version | None, has_elr: bool | None) -> Iterator[Situation]:
+def situations(mode: Mode, version: Version | None, has_elr: bool | None) -> Iterator[Situation]:
     """Yield the situations that a cluster can be in: one, unless its release is unknown.
 
     has_elr: None if the files do not say; the cluster is then taken for a new one.

@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 
 from fencepost.histories.header import FIRST_CLIENT_ID
+from fencepost.histories.modes import Mode
 from fencepost.model.configuration.checked import AboutEnsemble, AboutRacks, GivenProperties, WouldNotStart
 from fencepost.model.configuration.cluster.applied import Node, applied_properties
 from fencepost.model.configuration.known import LOG_DIRECTORIES
@@ -46,7 +47,7 @@ class GivenCluster:
 
 
 def read_cluster(
-    files: Sequence[tuple[str, list[Property]]], mode: str, version: str | None = None, are_reported: bool = False
+    files: Sequence[tuple[str, list[Property]]], mode: Mode, version: str | None = None, are_reported: bool = False
 ) -> GivenCluster:
     """Read the (file name, properties) pairs as the nodes of one cluster in this mode, and of this release if given.
 
@@ -96,7 +97,7 @@ def _note_log_directories(given: GivenProperties, brokers: list[Node]) -> None:
     given.not_modelled[:] = [name for name in given.not_modelled if name not in _DIRECTORY_PROPERTIES]
 
 
-def _with_node_counts(merged: GivenProperties, shapes: list[NodeShape], mode: str) -> GivenCluster:
+def _with_node_counts(merged: GivenProperties, shapes: list[NodeShape], mode: Mode) -> GivenCluster:
     """Return the cluster with the numbers and ids of its brokers and controllers."""
     if len(shapes) == 1:
         return GivenCluster(merged, shapes[0].controllers, None, shapes[0].combined)

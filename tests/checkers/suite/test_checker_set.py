@@ -1,7 +1,8 @@
 """How checkers run together: what they are fed, what is kept of their findings, and what happens if one fails."""
 
-from fencepost.checkers.core.findings import INVALID, KEPT_PER_RULE, NOT_APPLICABLE, UNKNOWN, VALID
+from fencepost.checkers.core.findings import KEPT_PER_RULE
 from fencepost.checkers.core.rule import ZK, Rule
+from fencepost.checkers.core.verdict import INVALID, NOT_APPLICABLE, UNKNOWN, VALID
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.policy.causes import WIPED_DISK, Cause
 from fencepost.checkers.suite.checker_set import CheckerSet, run_checkers

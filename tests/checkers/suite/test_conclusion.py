@@ -9,9 +9,10 @@ import pytest
 from command_line import Command, in_process
 
 from fencepost.checkers.core.claims import Claim, ClaimKind
-from fencepost.checkers.core.decision import INVALID, NOTHING_CHECKED, UNKNOWN, VALID, Evidence, decide
+from fencepost.checkers.core.decision import NOTHING_CHECKED, Evidence, decide
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.gaps import Gap, GapKind
+from fencepost.checkers.core.verdict import INVALID, UNKNOWN, VALID
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.replication.logs import MATCHING
 from fencepost.checkers.kafka.run.gaps import CatastrophicFaults

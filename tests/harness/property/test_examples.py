@@ -17,8 +17,9 @@ from fencepost.harness.property.strategies import specs as spec_strategies
 from fencepost.harness.results.runs.run import run
 from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.simulation.operations.reading import read_operations
-from fencepost.harness.simulation.spec import MODES, RunSpec
+from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.errors import InputError
+from fencepost.histories.modes import MODES
 from fencepost.strategies import Fault, Trigger, faults
 from fencepost.testing import (
     Call,

@@ -13,7 +13,7 @@ import threading
 from collections.abc import Mapping, Sequence
 from contextlib import closing
 from secrets import token_hex
-from typing import Any, NamedTuple
+from typing import Any, Final, NamedTuple
 
 from kafka import KafkaAdminClient
 from kafka.errors import for_code
@@ -40,6 +40,7 @@ from fencepost.harness.simulation.workload import PARTITIONS, TOPICS
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import OK, Event
 from fencepost.histories.header import Header
+from fencepost.histories.modes import HistoryMode, Mode
 from fencepost.histories.recorder import SkipReason
 from fencepost.histories.text.plurals import count
 from fencepost.histories.vocabulary import DescribeConfig
@@ -62,7 +63,7 @@ _CLIENTS = {
 #: The topic settings that decide whether an acknowledged record can be lost.
 _DURABILITY_SETTINGS = ("min.insync.replicas", "unclean.leader.election.enable")
 #: The mode of brokers that have neither a KRaft quorum nor ZooKeeper, such as other implementations of the protocol.
-OTHER_MODE = "kafka-compatible"
+OTHER_MODE: Final = "kafka-compatible"
 #: Kafka's API keys. A broker's support for them shows ZooKeeper mode, KRaft mode and KIP-848, in this order.
 _LEADER_AND_ISR, _DESCRIBE_QUORUM, _CONSUMER_GROUP_HEARTBEAT = 4, 55, 68
 #: The time limit for the first few requests together.
@@ -80,7 +81,7 @@ class ClusterInfo(NamedTuple):
     settings: the settings that a new topic would get; empty if the brokers do not report them.
     """
 
-    mode: str
+    mode: HistoryMode
     brokers: tuple[int, ...]
     settings: dict[str, Any]
     has_consumer_protocol: bool = False
@@ -290,7 +291,7 @@ class ExistingTarget:
         self._config = self._configured(self._shape)
         self.mode = self._found.mode
         #: The mode of the simulation whose kinds of fault apply.
-        self.kinds_mode = "zk" if self.mode == "zk" else "kraft"
+        self.kinds_mode: Mode = "zk" if self.mode == "zk" else "kraft"
         self.nodes = f"{count(len(brokers), 'broker')}, {count(clients, 'client')}"
         #: The header's entries about the workload. `clients` sets them.
         self._load = Header()
@@ -371,7 +372,7 @@ def _inspect(connector: Connector, topic: str) -> ClusterInfo:
             brokers = tuple(sorted(broker["broker_id"] for broker in client.describe_cluster()["brokers"]))
             keys = api_keys(client)
             if _DESCRIBE_QUORUM in keys:
-                mode = "kraft"
+                mode: HistoryMode = "kraft"
             elif _LEADER_AND_ISR in keys:
                 mode = "zk"
             else:

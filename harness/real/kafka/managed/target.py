@@ -29,6 +29,7 @@ from fencepost.harness.simulation.spec import RunSpec, config_of
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
+from fencepost.histories.modes import HistoryMode, Mode
 from fencepost.histories.text.plurals import count
 from fencepost.model.configuration.effective import AS_CONFIGURED
 from fencepost.model.configuration.known import client_fields, modelled_fields
@@ -65,7 +66,7 @@ class KafkaTarget:
 
     def __init__(
         self,
-        mode: str,
+        mode: Mode,
         shape: Shape,
         class_path: str,
         own: Mapping[str, str],
@@ -87,7 +88,8 @@ class KafkaTarget:
         if upgrade is not None and mode == "zk":
             # The brokers keep the old inter.broker.protocol.version until all of them have the new release.
             own = {PROTOCOL_VERSION: protocol_version_of(release_of(class_path)), **own}
-        self.mode = self.kinds_mode = mode
+        self.mode: HistoryMode = mode
+        self.kinds_mode = mode
         self.setup = setup
         self.nodes = f"{shape_words(mode, shape)}, {count(shape.clients, 'client')}"
         self._shape = shape

@@ -1,9 +1,10 @@
 """Which rolling upgrades Kafka supports, according to the section "Upgrading" of its documentation."""
 
 from fencepost.harness.real.java.class_paths import is_before
+from fencepost.histories.modes import Mode
 
 
-def why_unsupported(mode: str, release: str, target: str) -> str | None:
+def why_unsupported(mode: Mode, release: str, target: str) -> str | None:
     """Return why a cluster in this mode cannot go from one release to the other, and what to do; or None."""
     if is_before(target, release):
         return f"that is a downgrade from {release}; name the older release with --kafka-version"

@@ -5,8 +5,9 @@ from checked_history import result_of
 from partition_history import KEY, PartitionHistory
 from written_history import WrittenHistory
 
-from fencepost.checkers.core.findings import NOT_APPLICABLE, UNKNOWN, VALID, Result
+from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.gaps import GapKind
+from fencepost.checkers.core.verdict import NOT_APPLICABLE, UNKNOWN, VALID
 from fencepost.checkers.kafka.run.served_clients import ServedClients
 from fencepost.checkers.suite.checker_set import run_checkers
 from fencepost.checkers.suite.conclusion import conclude

@@ -3,7 +3,7 @@
 import pytest
 from written_zookeeper_history import E1, E2, ZooKeeperHistory
 
-from fencepost.checkers.core.findings import NOT_APPLICABLE
+from fencepost.checkers.core.verdict import NOT_APPLICABLE
 
 
 def test_histories_without_an_ensemble_are_not_checked():

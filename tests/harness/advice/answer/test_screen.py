@@ -6,7 +6,8 @@ from pathlib import Path
 import pytest
 from advice_clusters import Advise, cluster
 
-from fencepost.checkers.core.decision import INVALID, Evidence
+from fencepost.checkers.core.decision import Evidence
+from fencepost.checkers.core.verdict import INVALID
 from fencepost.harness.advice.answer.screen import MOST_LINES, WIDTH, Surroundings, screen
 from fencepost.harness.advice.answer.summary import Summary
 from fencepost.harness.advice.assessing.assessment import Advice, Assessment, AssessmentOptions

@@ -11,7 +11,8 @@ from steady_workload import example_spec, with_steady_workload
 
 from fencepost.harness.results.analysis.outages.measurement import outages
 from fencepost.harness.simulation.execution import Execution
-from fencepost.harness.simulation.spec import MODES, RunSpec
+from fencepost.harness.simulation.spec import RunSpec
+from fencepost.histories.modes import MODES
 from tests.support.served import served_in_outages
 
 SOAK_SEEDS = int(os.environ.get("FENCEPOST_SOAK_OUTAGE_SEEDS", "0"))
