@@ -4,6 +4,7 @@ from fencepost.model.broker.metadata_loader import MetadataLoader
 from fencepost.model.bugs.affected import Affected, Condition
 from fencepost.model.bugs.registry import KnownBug
 from fencepost.model.controller.quorum_controller import QuorumController
+from fencepost.model.kernel.patches import changes_state
 from fencepost.model.protocol.raft import RaftBatch, SnapshotId
 from fencepost.model.raft.core import LEADER
 from fencepost.model.raft.replica import RaftReplica
@@ -75,6 +76,7 @@ class NamesSnapshotsByTheirLastOffset(QuorumController):
 class DeletesPastSnapshots(RaftReplica):
     """All committed records are deleted, as by a topic's retention, even if no snapshot covers them."""
 
+    @changes_state
     def delete_old_records(self, latest: SnapshotId) -> bool:
         assert self.high_watermark is not None, "a snapshot was made, so something is committed"
         self.log.delete_records_before(self.high_watermark)

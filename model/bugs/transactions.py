@@ -13,6 +13,7 @@ from fencepost.model.bugs.affected import Affected, Condition, Product
 from fencepost.model.bugs.registry import KnownBug
 from fencepost.model.client.transactions.producer import TransactionalProducer
 from fencepost.model.configuration.known import TRANSACTION_VERSION
+from fencepost.model.kernel.patches import changes_state
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.group import OffsetCommitRequest, TopicPartition
 
@@ -150,6 +151,7 @@ class AppliesMarkerLater(GroupCoordinator):
 class UnconfirmedOffsetFetch(GroupCoordinator):
     """A fetch of stable offsets waits only for the writes that are already in progress."""
 
+    @changes_state
     def begin_confirmation(self, shard: GroupPartition) -> bool:
         return True
 

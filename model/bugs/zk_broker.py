@@ -9,6 +9,7 @@ from fencepost.model.broker.transactions.coordinator import TransactionCoordinat
 from fencepost.model.bugs.affected import Affected, Condition
 from fencepost.model.bugs.registry import KnownBug
 from fencepost.model.kernel.connection import Reply
+from fencepost.model.kernel.patches import changes_state
 from fencepost.model.metadata.image import PartitionRegistration
 from fencepost.model.protocol.zk_controller import UpdateMetadataRequest
 from fencepost.model.zk_broker.change_notifications import ChangeNotifications
@@ -91,6 +92,7 @@ class GoesBackInEpochs(Partition):
         self._forget_epochs(state)
         super().become_leader(state)
 
+    @changes_state
     def become_follower(self, state: PartitionRegistration) -> bool:
         self._forget_epochs(state)
         return super().become_follower(state)

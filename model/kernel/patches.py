@@ -1,14 +1,23 @@
 """Orders the patches of one component so that all of them take effect, and notes which of them act in a run."""
 
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from graphlib import CycleError, TopologicalSorter
 from itertools import permutations
 from types import FunctionType
-from typing import Any
+from typing import Any, TypeVar
 
-#: The name of a check begins with one of these. Asking a check twice changes nothing.
-_CHECKS = ("is_", "has_", "may_", "must_", "can_")
+_Method = TypeVar("_Method", bound=Callable[..., bool])
+
+
+def changes_state(method: _Method) -> _Method:
+    """Mark a patch's method that returns a bool, but is no mere check. It is then never called twice."""
+    vars(method)["changes_state"] = True
+    return method
+
+
+def _is_check(method: FunctionType) -> bool:
+    return method.__annotations__.get("return") is bool and not hasattr(method, "changes_state")
 
 
 def _overrides(patch: type) -> dict[str, FunctionType]:
@@ -49,13 +58,14 @@ def in_calling_order(patches: Sequence[type]) -> list[type]:
 def counting_acts(patch: type, acts: Counter[type]) -> type:
     """Return a class that behaves like the patch, and counts in `acts` how often its code acts.
 
-    A check acts if it answers otherwise than the one that it overrides. Any other method acts whenever it runs.
+    A check returns a bool, and acts if it answers otherwise than the one that it overrides. Any other method acts
+    whenever it runs.
     """
 
     def counted(name: str, method: FunctionType) -> Any:
         def call(component: Any, *arguments: Any, **named: Any) -> Any:
             answer = method(component, *arguments, **named)
-            if not name.startswith(_CHECKS) or answer != getattr(super(patch, component), name)(*arguments, **named):
+            if not _is_check(method) or answer != getattr(super(patch, component), name)(*arguments, **named):
                 acts[patch] += 1
             return answer
 
