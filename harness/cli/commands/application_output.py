@@ -335,14 +335,14 @@ def junit_cases(outcomes: Sequence[ScheduleOutcome], conclusion: Conclusion) -> 
     """Yield a case for each schedule."""
     for outcome in outcomes:
         data, seconds = _data(outcome), outcome.result.wall_seconds if outcome.result else 0
-        if outcome.verdict in (NOT_APPLICABLE, NOT_RUN):
+        if outcome.result is None or outcome.not_applicable:
             yield junit.JunitCase(
                 outcome.name, junit.SKIPPED, f"{outcome.verdict.replace('-', ' ')}: {_why(outcome)}", seconds=seconds
             )
         elif outcome.is_accepted and conclusion.verdict != "unknown":
             yield junit.JunitCase(outcome.name, junit.SKIPPED, "set aside by --accept", seconds=seconds)
         elif outcome.data is None:
-            yield junit.JunitCase(outcome.name, "unknown", data["gaps"][0]["message"])
+            yield junit.JunitCase(outcome.name, outcome.result.verdict, data["gaps"][0]["message"])
         else:
             case = junit.case_of(outcome.name, data, data["replay"] or "the run was not stored", seconds)
             yield case._replace(
