@@ -3,7 +3,7 @@
 from docs.generate.markdown import module_texts, page
 
 _PACKAGE = "fencepost.harness"
-_READERS = "advice.cluster_files"
+_READERS = "cluster_files"
 _SECTIONS = {
     "Forms and limits": ("reading.forms", "formats.yaml_tree"),
     "Combining files": ("reading.combined", "reading.folders"),
