@@ -3,12 +3,15 @@
 from collections import Counter
 
 from fencepost.model.kernel.composition import Composer
+from fencepost.model.kernel.fencing_checks import fencing_check
 
 
 class Replica:
+    @fencing_check
     def is_stale_epoch(self, epoch: int) -> bool:
         return epoch < 3
 
+    @fencing_check
     def epoch_error(self, epoch: int) -> str | None:
         return "FENCED" if epoch < 3 else None
 
