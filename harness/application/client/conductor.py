@@ -22,7 +22,7 @@ from fencepost.checkers.kafka.client_library.rules import Role
 from fencepost.checkers.policy.policy import Policy
 from fencepost.checkers.state.shared import SharedState
 from fencepost.harness.application.client.protocol import Report, Translator
-from fencepost.harness.application.deployment.course import Course, running_facts
+from fencepost.harness.application.cluster.run_context import RunContext
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.harness.wire.recording import Kind
 from fencepost.histories.event import FAULT
@@ -66,7 +66,7 @@ class Conductor:
     """
 
     def __init__(
-        self, execution: WireExecution, course: Course, facts: ClientFacts, translator: Translator, seed: int
+        self, execution: WireExecution, context: RunContext, facts: ClientFacts, translator: Translator, seed: int
     ) -> None:
         self._execution, self._translator = execution, translator
         #: The roles whose stall has ended the run.
@@ -79,7 +79,7 @@ class Conductor:
         can_fail_over = all(len(one.assigned) > one.min_isr for one in execution.view.replicas().values())
         self._facts = replace(facts, serving=self._serving, can_fail_over=can_fail_over)
         header = execution.header.updated(
-            Header(application=running_facts(execution, course, self._healed_us).to_data(), client=asdict(self._facts))
+            Header(application=context.header(self._healed_us).to_data(), client=asdict(self._facts))
         )
         #: The checker's own reader of the history. It has what each instance printed, and in `wire` what the cluster
         #: saw, with the faults. `limit_us` of that is the time within which a client must make progress.
@@ -119,7 +119,7 @@ class Conductor:
         """Record the end of a process that no fault has stopped."""
         self._execution.take(Kind.REPORTS, instance, [Report(DriverExit.F, {"code": code})])
 
-    # --- the course of the run ----------------------------------------------------------------------------------------
+    # --- the phases of the run ----------------------------------------------------------------------------------------
 
     def look(self) -> bool:
         """Take the next step if it is due. Return whether the run is over."""

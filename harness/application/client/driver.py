@@ -70,7 +70,7 @@ def describe(words: Sequence[str], properties: Mapping[str, str], limit_s: float
     try:
         if lines:
             return _library(lines[0], properties)
-        said = "".join(cluster.course.output[-1:])
+        said = "".join(cluster.diagnostics.output[-1:])
         why = "the driver has ended" if has_ended else f"the driver has run for {min(limit_s, _DESCRIBE_S):g} s"
         why += " without printing startup_complete" + (f": {said}" if said else "; see the driver protocol")
     except ProtocolError as error:

@@ -32,6 +32,7 @@ from fencepost.harness.application.client.waste import CpuWatch, Waste, storms_i
 from fencepost.harness.application.cluster.feeder import Feeder
 from fencepost.harness.application.cluster.live_cluster import LiveCluster
 from fencepost.harness.application.deployment.feeds import Feed
+from fencepost.harness.application.deployment.run_records import Backlog
 from fencepost.harness.application.deployment.scenarios import PlannedFault
 from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.application.running.plan import Plan, Run
@@ -132,7 +133,8 @@ def perform(plan: Plan, run: Run, watch: ProgressListener) -> ApplicationResult:
     """Run the driver once in all its roles, and check it. Raises InputError."""
     assert isinstance(plan, ClientPlan)
     jobs = plan.jobs(run)
-    run = run._replace(instances=len(jobs))
+    # The jobs differ from run to run, so the run without faults does not say what this one must read or commit.
+    run = run._replace(instances=len(jobs), committing=(), reading=())
     with infrequent_gc(), hiding_secrets(plan.properties), plan.new_cluster(run, watch) as cluster:
         for job, token_url in zip(jobs, cluster.dependencies.token_urls or repeat(None), strict=False):
             job["properties"] = cluster.security.client_properties(token_url) | dict(plan.properties)
@@ -197,7 +199,8 @@ def _conduct(
         assert execution.wire_spec.contents is not None
         translator = Translator(execution.wire_spec.contents, secrets_in(plan.properties))
         facts = _facts(plan.library, run, jobs)
-        conductor, transcript = Conductor(execution, cluster.course, facts, translator, run.seed), Transcript(execution)
+        conductor = Conductor(execution, cluster.application.context(), facts, translator, run.seed)
+        transcript = Transcript(execution)
         end_us = execution.cluster.now_us + plan.deployment.timeout_us
 
     def hear(instance: int, lines: list[bytes]) -> None:
@@ -220,14 +223,13 @@ def _conduct(
                 is_late = execution.cluster.now_us > end_us
             watch.at(0, conductor.words)
     late = f"the run had not ended after {duration(plan.deployment.timeout_us)} ({conductor.words}); raise --timeout"
-    cluster.course.stuck = [index for index, role in enumerate(roles) if role in conductor.stalled]
+    cluster.application.give_up(Backlog([index for index, role in enumerate(roles) if role in conductor.stalled]))
     reasons = (conductor.gap, feeder.failure) if is_over else (late,)
-    cluster.course.gaps += [Gap(GapKind.UNFINISHED, why) for why in reasons if why]
+    cluster.diagnostics.add_gaps(*[Gap(GapKind.UNFINISHED, why) for why in reasons if why])
     if server.lag.skipped_us > _HOPELESS_LAG_US:
-        cluster.course.environment_gap = (
-            "the run was ended early, because the machine was too slow to keep time; lower --jobs"
-        )
-        cluster.course.gaps.append(Gap(GapKind.ENVIRONMENT, cluster.course.environment_gap))
+        too_slow = "the run was ended early, because the machine was too slow to keep time; lower --jobs"
+        cluster.diagnostics.blame_environment(too_slow)
+        cluster.diagnostics.add_gaps(Gap(GapKind.ENVIRONMENT, too_slow))
     return transcript, [*storms_in(transcript.exchanges, roles), *cpu.busy_loops(roles)], translator.used_methods
 
 

@@ -58,7 +58,7 @@ class RoleTarget:
         """The requests that it has sent."""
         return {
             sender: one
-            for sender, one in self.watched.course.processes.requests.items()
+            for sender, one in self.watched.record.processes.requests.items()
             if sender.instance == self.instance
         }
 

@@ -16,7 +16,7 @@ from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.harness.application.cluster.cluster_status import brokers_of, groups_of, partitions_of
 from fencepost.harness.application.cluster.control_port import Routes
 from fencepost.harness.application.deployment.arguments import SYNTAX
-from fencepost.harness.application.deployment.course import Course
+from fencepost.harness.application.deployment.diagnostics import Diagnostics
 from fencepost.harness.application.deployment.scenarios import SCENARIOS
 from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.wire.execution import WireExecution
@@ -34,7 +34,7 @@ class SkippedFaultError(InputError):
 class Controlled(Protocol):
     """The members of `LiveCluster` that the port uses."""
 
-    course: Course
+    diagnostics: Diagnostics
 
     @property
     def has_processes(self) -> bool: ...
@@ -77,20 +77,20 @@ def _inject_or_record_gap(
     succeeds later. If a fault is valid but cannot happen now, such as one for the leader of a partition that has none,
     the other faults of its request stay. If it is invalid, nothing of its request is injected.
     """
-    course, request = cluster.course, " ".join(body.split())
+    diagnostics, request = cluster.diagnostics, " ".join(body.split())
     # A digest, because `refused` keeps it for the whole run and a body can be large.
     key = sha256(request.encode(errors="backslashreplace")).hexdigest()
     with one_at_a_time:
         try:
             answer = _inject(cluster, body)
         except InputError as error:
-            if key not in refused and len(course.gaps) < _MOST_GAPS:
+            if key not in refused and len(diagnostics.gaps) < _MOST_GAPS:
                 why = f"the control port was asked for {request!r:.200}, and {error.lines()[0]:.200}"
                 refused[key] = Gap(GapKind.FAULT_MISSED, why)
-                course.gaps.append(refused[key])
+                diagnostics.add_gaps(refused[key])
             raise
         if key in refused:
-            course.gaps.remove(refused.pop(key))
+            diagnostics.withdraw_gap(refused.pop(key))
     return answer
 
 

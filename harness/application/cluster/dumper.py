@@ -6,7 +6,7 @@ from pathlib import Path
 
 from fencepost.checkers.kafka.application.effects import effects_line
 from fencepost.harness.application.dependencies.running import RunningDependencies
-from fencepost.harness.application.deployment.course import Course
+from fencepost.harness.application.deployment.description import Deployment
 from fencepost.harness.application.deployment.run_records import FeedRecord
 from fencepost.harness.application.effects.files import RunFiles
 from fencepost.harness.application.effects.items import MOST_BYTES, Dump, Item, fields_of
@@ -29,9 +29,10 @@ class TopicDumper:
     batches: the key and the item of each record that was sent.
     """
 
-    def __init__(self, execution: WireExecution, course: Course) -> None:
+    def __init__(self, execution: WireExecution, deployment: Deployment, first_event: int) -> None:
         self._execution = execution
-        self._course = course
+        self._deployment = deployment
+        self._first_event = first_event
         self.batches: dict[str, list[tuple[bytes | None, Item]]] = {}
         self._inputs: dict[int, Input] = {}
 
@@ -61,14 +62,13 @@ class TopicDumper:
             }
         return {key: [name for name, _, state in logs[key] if state == "committed"] for key in sorted(logs)}
 
-    def dump(self, committed: dict[str, list[str]]) -> Dump:
+    def dump(self, committed: dict[str, list[str]], last_event: int | None = None) -> Dump:
         """Return the records of these batches by topic, without those of the setup and the checking commands."""
-        course = self._course
         own = set()
-        for event in self._execution.recorder.events[: course.last_event]:
+        for event in self._execution.recorder.events[:last_event]:
             if isinstance(event, AppProduce):
                 self._decode(event)
-                own.update([event.batch] if event.index >= course.first_event else [])
+                own.update([event.batch] if event.index >= self._first_event else [])
         dump: Dump = {}
         for partition, batches in committed.items():
             items = [item for batch in batches if batch in own for _, item in self.batches.get(batch, ())]
@@ -78,7 +78,7 @@ class TopicDumper:
     def _decode(self, sent: AppProduce) -> None:
         if sent.batch in self.batches:
             return
-        writer = None if sent.client_id == OWN_CLIENT_ID else self._course.deployment.instances[sent.instance].name
+        writer = None if sent.client_id == OWN_CLIENT_ID else self._deployment.instances[sent.instance].name
         with suppress(*UNREADABLE):  # the checker has a gap for it
             self.batches[sent.batch] = [
                 (
@@ -96,9 +96,9 @@ class OutsideDump:
     unread: why some were not read, a sentence each.
     """
 
-    def __init__(self, course: Course, dependencies: RunningDependencies, directory: Path) -> None:
-        self._deployment = course.deployment
-        self._demands = course.expected.effects
+    def __init__(self, deployment: Deployment, dependencies: RunningDependencies, directory: Path) -> None:
+        self._deployment = deployment
+        self._demands = deployment.expected.effects
         self._dependencies = dependencies
         files = RunFiles(directory, self._demands)
         self.places = files.places

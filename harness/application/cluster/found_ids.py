@@ -4,8 +4,7 @@ A place that the user has named is trusted, except in dead letters. An output wi
 """
 
 from fencepost.harness.application.cluster.dumper import TopicDumper
-from fencepost.harness.application.deployment.course import Course
-from fencepost.harness.application.deployment.run_records import FoundIds, UnusualRecord
+from fencepost.harness.application.deployment.run_records import FoundIds, RunRecord, UnusualRecord
 from fencepost.harness.application.effects.items import Item
 from fencepost.harness.application.effects.reading import record_item
 from fencepost.harness.application.effects.traces import Traces
@@ -15,22 +14,22 @@ from fencepost.histories.partition_names import topic_of
 from fencepost.histories.vocabulary import AppRecords
 
 
-def found_ids(execution: WireExecution, course: Course) -> FoundIds:
+def found_ids(execution: WireExecution, run_record: RunRecord) -> FoundIds:
     """Return the ids that differ from those in the history of a finished run."""
-    expected = course.expected
-    if expected.needs_baseline or not (expected.pipelines and course.feeds):
+    expected = run_record.expected
+    if expected.needs_baseline or not (expected.pipelines and run_record.setup.feeds):
         return FoundIds()
     spec = execution.wire_spec.contents or ContentSpec()
     unnamed = {topic for topic in expected.topics if expected.key == "key" and topic not in expected.topic_keys}
-    declared = _declared_ids(execution, course, spec)
+    declared = _declared_ids(execution, run_record, spec)
     # Keys that repeat are no ids. But a command prints the user's own ids, so those must stay.
     can_renumber = unnamed.issuperset(expected.topics) and not (
-        expected.input_ids or expected.output_ids or course.fed.requests
+        expected.input_ids or expected.output_ids or run_record.fed.requests
     )
     is_renumbered = can_renumber and len(set(declared.values()) - {None}) < len(declared)
     if is_renumbered:
         declared = dict(zip(declared, spec.hashes_of_texts(map(str, declared)), strict=True))
-    known = {*declared.values(), *spec.hashes_of_texts(course.input_ids or ())} - {None}
+    known = {*declared.values(), *spec.hashes_of_texts(run_record.checks.input_ids or ())} - {None}
     searched = unnamed.union(*expected.dead_letters.values())
     batches = [
         event
@@ -40,8 +39,10 @@ def found_ids(execution: WireExecution, course: Course) -> FoundIds:
     if not batches:
         return FoundIds()
 
-    topics = TopicDumper(execution, course)
-    traces = Traces(topics.inputs(course.fed), topics.dump(topics.committed(is_final=True)), {})
+    topics = TopicDumper(execution, run_record.deployment, run_record.setup.first_event)
+    traces = Traces(
+        topics.inputs(run_record.fed), topics.dump(topics.committed(is_final=True), run_record.last_event), {}
+    )
 
     def id_of(item: Item, old: str | None) -> str | None:
         owners = traces.owners(item)
@@ -52,15 +53,15 @@ def found_ids(execution: WireExecution, course: Course) -> FoundIds:
         for event in batches
         if event.batch in topics.batches
     }
-    unusual = course.script.unusual or UnusualRecord("")
+    unusual = run_record.script.unusual or UnusualRecord("")
     old_ids = spec.hashes(spec.ids_of(unusual.droppable, unusual.topic, execution.schemas).found)
     items = (record_item(record, unusual.topic, execution.schemas) for record in unusual.droppable)
     return FoundIds(by_batch, list(map(id_of, items, old_ids)) if unusual.topic in searched else ())
 
 
-def _declared_ids(execution: WireExecution, course: Course, spec: ContentSpec) -> dict[int, str | None]:
+def _declared_ids(execution: WireExecution, run_record: RunRecord, spec: ContentSpec) -> dict[int, str | None]:
     """Return the id that each input has by `key`, or by its feed's `id`."""
-    ids = {sent.number: spec.hashes_of_texts([sent.id])[0] for sent in course.fed.requests}
-    for number, topic, record in course.fed.records:
+    ids = {sent.number: spec.hashes_of_texts([sent.id])[0] for sent in run_record.fed.requests}
+    for number, topic, record in run_record.fed.records:
         [ids[number]] = spec.hashes(spec.ids_of([record], topic, execution.schemas).found)
     return ids

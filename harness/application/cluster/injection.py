@@ -3,17 +3,18 @@
 A fault is a typed line such as "kill leader orders-0 for 5s", an object as in a schedule file, or a scenario. An
 `Occurrence` is a scenario with its aim. All become entries of the cluster's schedule.
 
-The `course`, the harness's record of this run, notes which entries belong to which scenario. So the verdict can say
-whether each scenario has happened.
+A `FaultRecord` says which entries belong to which scenario. So the verdict can say whether each scenario has happened.
 """
 
 from collections.abc import Sequence
+from dataclasses import replace
 
 from fencepost.harness.application.cluster.control import SkippedFaultError
 from fencepost.harness.application.dependencies.running import require_dependency
-from fencepost.harness.application.deployment.course import Course
 from fencepost.harness.application.deployment.description import Deployment
 from fencepost.harness.application.deployment.planned_faults import GivenFault, planned_faults
+from fencepost.harness.application.deployment.run_plan import RunPlan
+from fencepost.harness.application.deployment.run_records import FaultRecord
 from fencepost.harness.application.deployment.scenarios import (
     SCENARIOS,
     Occurrence,
@@ -31,56 +32,67 @@ from fencepost.histories.vocabulary import TOKEN_ENDPOINT, Injected
 from fencepost.nemesis.core.faults import Fault, as_requested
 
 
-def inject(server: ClusterServer, course: Course, faults: Sequence[GivenFault]) -> None:
-    """Add faults to the cluster's schedule. Raises InputError if one is invalid, or is due now and cannot happen."""
-    if faults and course.expected.needs_baseline and course.baseline is None:
-        raise InputError(
-            f"expect={course.expected.expect!r} with faults needs baseline=: the result().outputs() of a cluster "
-            "without faults"
+class FaultScheduler:
+    """Adds the faults of one run to the cluster's schedule, and keeps their `record`. Any thread may call it."""
+
+    def __init__(self, server: ClusterServer, plan: RunPlan) -> None:
+        self._server = server
+        self._plan = plan
+        #: It is replaced only under the server's lock.
+        self.record = FaultRecord(is_seeded=plan.is_scripted)
+
+    def inject(self, faults: Sequence[GivenFault]) -> None:
+        """Add faults. Raises InputError if one is invalid, or is due now and cannot happen."""
+        if faults and self._plan.expected.needs_baseline and self._plan.baseline is None:
+            raise InputError(
+                f"expect={self._plan.expected.expect!r} with faults needs baseline=: the result().outputs() of a "
+                "cluster without faults"
+            )
+        with self._server.locked() as execution:
+            first = len(execution.spec.schedule)  # the schedule index of the first new fault
+            seen = len(execution.recorder.events)
+            try:
+                self._add(execution, planned_faults(faults, first), first)
+            except InputError as error:
+                # The places in the whole schedule mean nothing to a caller with one fault.
+                text = str(error).removeprefix(f"the faults: fault {first}: ") if len(faults) == 1 else str(error)
+                raise InputError(text) from None
+        with self._server.locked() as execution:
+            # A fault that was due at once has left an event by now, with an error if it was skipped.
+            for event in execution.recorder.events[seen:]:
+                if isinstance(event, Injected) and event.error and event.fault is not None and event.fault >= first:
+                    self.record = replace(self.record, refused=self.record.refused | {event.fault})
+                    others = "; the other faults were accepted" if len(faults) > 1 else ""
+                    why = unknown_partition(execution, execution.spec.schedule[event.fault]) or event.error
+                    raise SkippedFaultError(f"{event.f} was not injected: {why}{others}")
+
+    def _add(self, execution: WireExecution, faults: Sequence[PlannedFault], first: int) -> None:
+        """Expand the faults to schedule entries, which get the indexes from `first` on."""
+        deployment = self._plan.deployment
+        is_seeded = self.record.is_seeded
+        added: list[Fault] = []
+        scenarios = []  # the name of each, with the indexes of its entries
+        aimed = {}  # the index of a scenario's first entry -> the application instances that it is to hit
+        for fault in [one for given in faults for one in _with_scenarios(given, deployment)]:
+            begin = first + len(added)
+            added += _faults_of(execution, deployment, fault, f"{begin}:")
+            if isinstance(fault, Occurrence):
+                scenarios.append((fault.name, range(begin, first + len(added))))
+                # A seed has chosen a later moment, such as the 17th commit, so the fault may come late.
+                is_seeded |= fault.number > 1
+                if fault.aim is not None and fault.aim.label:
+                    aimed[begin] = deployment.instances_of(fault.aim)
+        for entry in added:
+            # A fault for the calls to a dependency, such as a database, needs one that is configured.
+            if has_trait(entry.kind, Trait.MEETS_CALLS):
+                names = [dependency.name for dependency in deployment.dependencies]
+                require_dependency(entry.dependency, [*names, TOKEN_ENDPOINT] if deployment.cluster.oauth else names)
+        is_seeded |= any(entry.is_generated for entry in added)
+        self.record = replace(self.record, is_seeded=is_seeded, from_us=self.record.from_us or execution.cluster.now_us)
+        execution.inject([as_requested(entry) for entry in added])
+        self.record = replace(
+            self.record, scenarios=(*self.record.scenarios, *scenarios), aimed={**self.record.aimed, **aimed}
         )
-    with server.locked() as execution:
-        first = len(execution.spec.schedule)  # the schedule index of the first new fault
-        seen = len(execution.recorder.events)
-        try:
-            _add(execution, course, planned_faults(faults, first), first)
-        except InputError as error:
-            # The places in the whole schedule mean nothing to a caller with one fault.
-            text = str(error).removeprefix(f"the faults: fault {first}: ") if len(faults) == 1 else str(error)
-            raise InputError(text) from None
-    with server.locked() as execution:
-        # A fault that was due at once has left an event by now, with an error if it was skipped.
-        for event in execution.recorder.events[seen:]:
-            if isinstance(event, Injected) and event.error and event.fault is not None and event.fault >= first:
-                course.refused.add(event.fault)
-                others = "; the other faults were accepted" if len(faults) > 1 else ""
-                why = unknown_partition(execution, execution.spec.schedule[event.fault]) or event.error
-                raise SkippedFaultError(f"{event.f} was not injected: {why}{others}")
-
-
-def _add(execution: WireExecution, course: Course, faults: Sequence[PlannedFault], first: int) -> None:
-    """Expand the faults to schedule entries, which get the indexes from `first` on, and note them in the course."""
-    added: list[Fault] = []
-    scenarios = []  # the name of each, with the indexes of its entries
-    aimed = {}  # the index of a scenario's first entry -> the application instances that it is to hit
-    for fault in [one for given in faults for one in _with_scenarios(given, course.deployment)]:
-        begin = first + len(added)
-        added += _faults_of(execution, course, fault, f"{begin}:")
-        if isinstance(fault, Occurrence):
-            scenarios.append((fault.name, range(begin, first + len(added))))
-            # A seed has chosen a later moment than the first, such as the 17th commit, so the fault may come late.
-            course.is_seeded |= fault.number > 1
-            if fault.aim is not None and fault.aim.label:
-                aimed[begin] = course.deployment.instances_of(fault.aim)
-    for entry in added:
-        # A fault for the calls to a dependency, such as a database, needs one that is configured.
-        if has_trait(entry.kind, Trait.MEETS_CALLS):
-            names = [dependency.name for dependency in course.deployment.dependencies]
-            require_dependency(entry.dependency, [*names, TOKEN_ENDPOINT] if course.deployment.cluster.oauth else names)
-    course.is_seeded |= any(entry.is_generated for entry in added)
-    course.faults_from_us = course.faults_from_us or execution.cluster.now_us
-    execution.inject([as_requested(entry) for entry in added])
-    course.scenarios += scenarios
-    course.aimed |= aimed
 
 
 def _with_scenarios(fault: PlannedFault, deployment: Deployment) -> Sequence[Fault | Occurrence]:
@@ -120,10 +132,10 @@ def _layout(execution: WireExecution, deployment: Deployment, aim: ScenarioAim |
     )
 
 
-def _faults_of(execution: WireExecution, course: Course, fault: Fault | Occurrence, prefix: str) -> list[Fault]:
+def _faults_of(execution: WireExecution, deployment: Deployment, fault: Fault | Occurrence, prefix: str) -> list[Fault]:
     if isinstance(fault, Fault):
         return [fault]
-    layout = _layout(execution, course.deployment, fault.aim, prefix)
+    layout = _layout(execution, deployment, fault.aim, prefix)
     if len(layout.hosts) < SCENARIOS[fault.name].instances:
         raise InputError(f"{fault.name}: this scenario needs {SCENARIOS[fault.name].instances} instances")
     return fault.faults(layout)

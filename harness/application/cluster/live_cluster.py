@@ -1,22 +1,22 @@
 """A simulated cluster that real Kafka clients connect to, with its faults and the verdict about those clients.
 
-`LiveCluster` is the public class, and ties the parts of a run together. The deployment is the checked form of its
-arguments. The server has the sockets and the simulation behind them. A supervisor runs the processes of one command.
-The course collects what the history does not show, such as failed commands and gaps: the reasons against VALID.
+`LiveCluster` is the public class. Its arguments become a `RunPlan`. Its `server` has the sockets and the simulation
+behind them, and its `application` has the user's processes, input and checking commands.
 """
 
 import contextlib
 import os
 from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import Any, Self
 
 from fencepost.checkers.core.gaps import Gap, GapKind
-from fencepost.harness.application.cluster import ending, injection, recovery
+from fencepost.harness.application.cluster import ending, recovery
+from fencepost.harness.application.cluster.application_run import ApplicationRun
 from fencepost.harness.application.cluster.control import routes_of
 from fencepost.harness.application.cluster.control_port import ControlPort
 from fencepost.harness.application.cluster.fed_input import feed_notes
-from fencepost.harness.application.cluster.found_ids import found_ids
 from fencepost.harness.application.cluster.services import RunningServices
 from fencepost.harness.application.cluster.topic_access import (
     Data,
@@ -27,15 +27,15 @@ from fencepost.harness.application.cluster.topic_access import (
     read_topic,
     why_unknown,
 )
-from fencepost.harness.application.cluster.tracer import Tracer
 from fencepost.harness.application.cluster.waiting import State
 from fencepost.harness.application.cluster.watch import ProgressWatch
 from fencepost.harness.application.dependencies.running import RunningDependencies
 from fencepost.harness.application.deployment import arguments
 from fencepost.harness.application.deployment.building import describe
-from fencepost.harness.application.deployment.checking_commands import CheckingCommands
-from fencepost.harness.application.deployment.course import Course, Outputs
 from fencepost.harness.application.deployment.description import Deployment
+from fencepost.harness.application.deployment.diagnostics import Diagnostics
+from fencepost.harness.application.deployment.run_plan import Outputs, RunPlan
+from fencepost.harness.application.deployment.run_records import Backlog, RunRecord
 from fencepost.harness.application.deployment.scenarios import SCENARIOS, Occurrence
 from fencepost.harness.application.deployment.security import GivenUsers, Security
 from fencepost.harness.application.processes.cluster_server import ClusterServer
@@ -48,7 +48,6 @@ from fencepost.harness.application.registry.client import Registry
 from fencepost.harness.application.results.verdict import ApplicationResult, check_application
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.runtime.shell import ShellCommand
-from fencepost.harness.wire.execution import WireExecution
 from fencepost.harness.wire.server import LOOPBACK, WireServer
 from fencepost.harness.wire.spec import WireSpec
 from fencepost.histories.errors import InputError
@@ -132,21 +131,18 @@ class LiveCluster:
         oauth: bool = False,
         token_lifetime: str | float | None = None,
     ) -> None:
-        self._set_up(describe(locals()), seed, baseline, directory)
+        self._set_up(RunPlan(describe(locals()), seed, baseline, directory))
 
-    def _set_up(
-        self, deployment: Deployment, seed: int, baseline: Outputs | None, directory: Path | str | None
-    ) -> None:
-        expected, options = deployment.expected, deployment.cluster
-        if baseline is not None and not expected.needs_baseline:
+    def _set_up(self, plan: RunPlan) -> None:
+        deployment, options = plan.deployment, plan.deployment.cluster
+        if plan.baseline is not None and not plan.expected.needs_baseline:
             raise InputError("baseline: use it with expect='baseline' or expect='final'")
-        self.course, self.remarks = Course(deployment, baseline), list(options.remarks)
+        self.plan = plan
+        self.diagnostics = Diagnostics()
+        self.remarks = list(options.remarks)
         #: What the commands get in their environment, beside the address.
-        self.variables = {} if directory is None else {RUN_DIR: str(directory)}
-        self._commands = CheckingCommands(
-            expected.verify, expected.input_ids, expected.output_ids, deployment.timeout_us / 1_000_000, self.variables
-        )
-        spec = arguments.wire_spec_of(deployment, seed)
+        self.variables = {} if plan.directory is None else {RUN_DIR: str(plan.directory)}
+        spec = arguments.wire_spec_of(deployment, plan.seed)
         self.server = self._new_server(spec, options.host, options.port, options.advertised_host)
         self._open(deployment)
         self.store, self.keeps_records = deployment.store, deployment.keeps_records
@@ -154,11 +150,9 @@ class LiveCluster:
         self.gaps: list[str] = []
         #: What `result` has returned, if it was called.
         self.last_result: ApplicationResult | None = None
-        self._earlier_requests = self.server.execution.gateway.application_requests()
+        self.application = ApplicationRun(plan, self.server, self.dependencies, self.variables, self.diagnostics)
+        self.supervisors = self.application.processes.supervisors
         self._writer = Writer(self.server)
-        self.supervisors: list[Supervisor] = []
-        self._services: RunningServices | None = None
-        self._tracer: Tracer | None = None
         self._has_ended = False
         #: The topics for which `records` has returned nothing.
         self._found_empty: set[str] = set()
@@ -205,8 +199,8 @@ class LiveCluster:
         return self
 
     def __exit__(self, error_type: type[BaseException] | None, *_: object) -> None:
-        if error_type is not None and self._commands and not self._has_ended:
-            self.course.gaps.append(Gap(GapKind.UNFINISHED, "an exception ended the run before its checks"))
+        if error_type is not None and self.application.checks and not self._has_ended:
+            self.diagnostics.add_gaps(Gap(GapKind.UNFINISHED, "an exception ended the run before its checks"))
         self.stop()
 
     @property
@@ -248,15 +242,15 @@ class LiveCluster:
     def has_unchecked_faults(self) -> bool:
         """Whether there are faults, commands or pipelines, and neither `result` nor `assert_valid` has been called."""
         # `refused` has the faults for which `inject` has raised already.
-        has_faults = len(self.server.execution.spec.schedule) > len(self.course.refused)
+        has_faults = len(self.server.execution.spec.schedule) > len(self.application.faults.record.refused)
         return self.last_result is None and any(
-            (has_faults, self._commands, self.supervisors, self.course.expected.pipelines)
+            (has_faults, self.application.checks, self.supervisors, self.plan.expected.pipelines)
         )
 
     @property
     def refusal(self) -> str | None:
         """Why a scenario cannot work: it kills a process, and none was started."""
-        for name, _ in self.course.scenarios:
+        for name, _ in self.application.faults.record.scenarios:
             if SCENARIOS[name].kills and not self.supervisors:
                 return f"the scenario {name} has nothing to kill: run the application with live_cluster.start(command)"
         return None
@@ -278,7 +272,7 @@ class LiveCluster:
         schedule file, whose times count from now.
         """
         self._require_running("it takes no more faults")
-        injection.inject(self.server, self.course, faults)
+        self.application.faults.inject(faults)
 
     def heal(self) -> None:
         """End all faults. One that has not begun is cancelled, and makes the verdict UNKNOWN."""
@@ -320,9 +314,9 @@ class LiveCluster:
         as misspelt: the verdict is UNKNOWN, and a cluster that has stopped raises InputError.
         """
         if self._has_ended:
-            recovery.finish(self.server, self.server.execution, self.course)
+            recovery.finish(self.server, self.server.execution, self.application.faults.record)
         if not (records := read_topic(self.server, topic)):
-            if self._has_ended and (why := why_unknown(self.server, self.course, topic)):
+            if self._has_ended and (why := why_unknown(self.server, self.plan.expected, topic)):
                 raise InputError(why)
             self._found_empty.add(topic)
         return records
@@ -330,22 +324,16 @@ class LiveCluster:
     @property
     def unknown_topics(self) -> list[str]:
         """A sentence for each topic that `records` was asked for, and that has never existed."""
-        return [why for topic in sorted(self._found_empty) if (why := why_unknown(self.server, self.course, topic))]
+        return [
+            why for topic in sorted(self._found_empty) if (why := why_unknown(self.server, self.plan.expected, topic))
+        ]
 
     # --- the application ----------------------------------------------------------------------------------------------
 
     def end_setup(self) -> None:
         """Note that the requests so far were not those of the application."""
-        self._check_before()
-        with self.server.locked() as execution:
-            self._earlier_requests = execution.gateway.application_requests()
-            execution.census.tallies.clear()
-            self.course.first_event = len(execution.recorder.events)
-
-    def _check_before(self) -> None:
-        if self._commands.input_ids or self._commands.output_ids:
-            with self._serving_commands() as servers:
-                self._commands.run_before(self.course, servers)
+        self.application.read_initial_ids(self._serving_commands)
+        self.application.end_setup()
 
     def start(self, command: str | Sequence[str | Path] | None = None, *, restarts: int = 0) -> None:
         """Run the application in the background, once for each instance, so that faults kill and pause it.
@@ -357,7 +345,7 @@ class LiveCluster:
         `result` stops it with SIGTERM. If it fails, the verdict is UNKNOWN. Raises InputError if it cannot be started.
         """
         __tracebackhide__ = True
-        services = self.course.deployment.services
+        services = self.plan.deployment.services
         starts_services = command is None and bool(services[0].command.words) and not self.supervisors
         if not command and not starts_services:
             raise InputError("start: the command is empty")
@@ -376,16 +364,16 @@ class LiveCluster:
             supervise(services[0].command)
             return
         self._require_running("it starts no command")
-        self._check_before()
-        self._services = RunningServices(self.server, self.course, NO_PROGRESS)
-        if not self._services.start(supervise):
+        self.application.read_initial_ids(self._serving_commands)
+        if not self.application.start(RunningServices(self.application.context(), NO_PROGRESS), supervise):
             self.assert_valid()
 
     def supervise(self, command: Command, instances: Sequence[int] = ()) -> Supervisor:
         """Start a command on these instances, or on all, and return the supervisor of the processes."""
         self._require_running("it starts no command")
         supervisor = self.new_supervisor(
-            self.dependencies.given_to(command, self.course.ports), instances or range(len(self.server.execution.hosts))
+            self.dependencies.given_to(command, self.application.setup.ports),
+            instances or range(len(self.server.execution.hosts)),
         )
         self.supervisors.append(supervisor)
         supervisor.start()
@@ -400,21 +388,20 @@ class LiveCluster:
         __tracebackhide__ = True
         self._require_running("there is nothing to wait for")
         timeout_us = arguments.read_time_us("timeout", timeout)
-        watch = ProgressWatch(self.server, self.course)
-        if self._services is not None and not self._services.wait_for_feed():
+        watch = ProgressWatch(self.application.context())
+        if not self.application.wait_for_feed():
             self.assert_valid()
+        watch.note_fed(self.application.record().fed)
         status = watch.wait(group, timeout_us, has_failed=lambda: any(one.failures for one in self.supervisors))
         if status.state is State.DONE:
             return
-        self.course.must_catch_up = True
-        self.course.stuck = status.behind
-        self.course.was_stalled = status.is_stalled
+        self.application.give_up(Backlog(status.behind, status.is_stalled, is_demanded=True))
         self.assert_valid()
         raise AssertionError(f"the application did not catch up: {status.words}")
 
     def note_failures(self, failures: Iterable[str]) -> None:
         """Note how commands of the user have failed, a line each. The verdict cannot be valid then."""
-        self.course.note_failures(failures)
+        self.diagnostics.add_failures(failures)
 
     def _require_running(self, consequence: str) -> None:
         if self._has_ended:
@@ -428,18 +415,7 @@ class LiveCluster:
             return
         self._has_ended = True
         try:
-            self._stop_application()
-            if self._tracer is not None:
-                self._tracer.end()
-            # After any other gap the work may be unfinished, and `verify` would fail for the wrong reason.
-            is_complete = all(gap.kind == GapKind.FAULT_MISSED for gap in self.course.gaps)
-            is_due = self._commands and is_complete and self.server.error is None
-            if is_due and recovery.recover_while_serving(self.server, self.course):
-                watch.begin("running the checking commands")
-                with self._serving_commands() as servers:
-                    self._commands.run_after(self.course, servers)
-            else:
-                self.course.input_ids = None
+            self.application.stop(self._serving_commands, watch)
         finally:
             self._closing.close()
 
@@ -447,13 +423,10 @@ class LiveCluster:
         """Stop the cluster, let it recover in virtual time, and check what the clients did. Close your own first."""
         if self.last_result is None:
             self.stop(watch)
-            self._note_final_gaps(self.course)
-            recovery.finish(self.server, self.server.execution, self.course)
-            self.course.found_ids = found_ids(self.server.execution, self.course)
-            if self._tracer is not None:
-                self.course.observed, gaps = self._tracer.record()
-                self.course.gaps += gaps
-            self.last_result = check_application(self.server.execution, self.course, self.server.lag, watch)
+            run_record = self._completed(self.application.record())
+            recovery.finish(self.server, self.server.execution, run_record.faults)
+            run_record = self.application.with_traced_input(run_record)
+            self.last_result = check_application(self.server.execution, run_record, self.server.lag, watch)
         return self.last_result
 
     def result_so_far(self) -> ApplicationResult:
@@ -465,17 +438,15 @@ class LiveCluster:
         if not self.server.execution.is_simulated:
             raise InputError("a run on real brokers has its verdict only at the end")
         with self.server.locked() as running:
-            course = ending.as_if_stopped(self.course, running.cluster.now_us, self.supervisors)
-            if self._services is not None:
-                course.fed = self._services.fed_so_far()
-            self._note_requests(course, running)
-            self._note_final_gaps(course)
+            run_record = self._completed(self.application.record_as_if_stopped(running))
             snapshot = ending.Snapshot(running)
-        if self._commands or self.course.baseline is not None:
-            course.gaps.append(Gap(GapKind.UNFINISHED, "the checking commands and the baseline count only at the end"))
+        if self.application.checks or self.plan.baseline is not None:
+            run_record = run_record.with_gaps(
+                Gap(GapKind.UNFINISHED, "the checking commands and the baseline count only at the end")
+            )
         replay = snapshot.replay()
-        recovery.finish(self.server, replay, self.course)
-        return check_application(replay, course, self.server.lag)
+        recovery.finish(self.server, replay, run_record.faults)
+        return check_application(replay, run_record, self.server.lag)
 
     def assert_valid(self) -> None:
         """Raise AssertionError unless `result` is valid. The message has the violations and the stored run."""
@@ -485,43 +456,19 @@ class LiveCluster:
             result.store(self.store, "live", self.keeps_records, os.environ.get("PYTEST_CURRENT_TEST", ""))
             raise AssertionError(result.words())
 
-    def _stop_application(self) -> None:
-        if self._services is not None:
-            self._services.close()
-        ending.stop_processes(self.server, self.course, self.supervisors)
-        if self.supervisors or self._commands:
-            self.server.sleep(recovery.DRAIN_US / 1_000_000)  # the last requests may still be in the sockets
-        with self.server.locked() as execution:
-            self._note_requests(self.course, execution)
-
-    def _note_requests(self, course: Course, execution: WireExecution) -> None:
-        course.environment_gap = course.environment_gap or recovery.why_unavailable(execution)
-        self.dependencies.note_gaps(course)
-        course.used_apis = set(execution.gateway.application_requests() - self._earlier_requests)
-
-    def _note_final_gaps(self, course: Course) -> None:
-        course.gaps += [Gap(GapKind.NOT_CHECKED, gap) for gap in (*self.gaps, *self.unknown_topics)]
-        ending.note_if_not_connected(self.server, course, self.has_processes)
+    def _completed(self, run_record: RunRecord) -> RunRecord:
+        """Return the application's record with the cluster's own gaps and notes. Subclasses add their clock."""
+        run_record = run_record.with_gaps(*(Gap(GapKind.NOT_CHECKED, why) for why in self.gaps + self.unknown_topics))
+        run_record = ending.with_gap_if_not_connected(self.server, run_record, self.has_processes)
         if self.refusal is not None:
-            course.gaps.append(Gap(GapKind.FAULT_MISSED, self.refusal))
-        ending.note_if_cluster_was_late(self.server, course)
-        unused = [*course.deployment.unreplaced(self.variables), *feed_notes(course.feeds), *self.remarks]
-        course.notes = [*course.notes, *self.registry.notes(), *unused]
+            run_record = run_record.with_gaps(Gap(GapKind.FAULT_MISSED, self.refusal))
+        run_record = ending.with_gap_if_cluster_was_late(self.server, run_record)
+        unused = [*self.plan.deployment.unreplaced(self.variables), *feed_notes(run_record.setup.feeds), *self.remarks]
+        return replace(run_record, notes=(*run_record.notes, *self.registry.notes(), *unused))
 
 
 class DeployedCluster(LiveCluster):
-    """A `LiveCluster` for a deployment that is described already."""
+    """A `LiveCluster` that is built from a `RunPlan` instead of from keyword arguments."""
 
-    def __init__(
-        self,
-        deployment: Deployment,
-        seed: int = 1,
-        baseline: Outputs | None = None,
-        directory: Path | str | None = None,
-    ) -> None:
-        self._set_up(deployment, seed, baseline, directory)
-
-    def trace(self, directory: Path) -> Tracer:
-        """Follow the input into all places, with the files in this directory. Call it after the setup."""
-        self._tracer = Tracer(self.server, self.course, self.dependencies, self.supervisors, directory)
-        return self._tracer
+    def __init__(self, plan: RunPlan) -> None:
+        self._set_up(plan)

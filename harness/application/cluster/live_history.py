@@ -9,7 +9,7 @@ from fencepost.checkers.kafka.application.progress import ApplicationProgress
 from fencepost.checkers.kafka.application.requests import ApplicationReader
 from fencepost.checkers.policy.policy import Policy
 from fencepost.checkers.state.shared import SharedState
-from fencepost.harness.application.deployment.course import Course, running_facts
+from fencepost.harness.application.cluster.run_context import RunContext
 from fencepost.harness.wire.contents import ContentSpec, batch_contents, current_logs
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.harness.wire.recording import Kind
@@ -27,12 +27,12 @@ class LiveHistory:
     has_all_logs: each partition with records had a leader at the last `update`.
     """
 
-    def __init__(self, execution: WireExecution, course: Course) -> None:
+    def __init__(self, execution: WireExecution, context: RunContext) -> None:
         self._execution = execution
         self._spec = execution.wire_spec.contents or ContentSpec()
         self.healed_us: list[int] = []
-        facts = running_facts(execution, course, self.healed_us)
-        facts = replace(facts, was_stopped=course.deployment.runs_until_stopped)
+        facts = context.header(self.healed_us)
+        facts = replace(facts, was_stopped=context.plan.deployment.runs_until_stopped)
         header = execution.header.updated(Header(application=facts.to_data()))
         self.reader = ApplicationReader(header, SharedState(header, Policy(header)))
         self.events = 0

@@ -5,16 +5,15 @@ from typing import NamedTuple
 
 from fencepost.harness.application.cluster.fed_input import ID_STEP, fed_record
 from fencepost.harness.application.cluster.feeder import Feeder
+from fencepost.harness.application.cluster.run_context import RunContext
 from fencepost.harness.application.cluster.services import RunningServices
 from fencepost.harness.application.cluster.topic_access import Writer
 from fencepost.harness.application.cluster.tracer import Tracer
 from fencepost.harness.application.cluster.waiting import State
 from fencepost.harness.application.cluster.watch import Status
-from fencepost.harness.application.deployment.course import Course
 from fencepost.harness.application.deployment.feeds import Feed
 from fencepost.harness.application.deployment.input_mutations import NO_FIELDS, UNPARSABLE
 from fencepost.harness.application.effects.expected import ServiceInput
-from fencepost.harness.application.processes.cluster_server import ClusterServer
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.wire.codec.batches import ClientRecord
 
@@ -51,10 +50,8 @@ def probes_for(feeds: Sequence[Feed], never: Collection[tuple[str, str]], late_u
 class ProbedServices(RunningServices):
     """Its feeds write nothing, so whatever changes after a probe is that probe's effect."""
 
-    def __init__(
-        self, server: ClusterServer, course: Course, watch: ProgressListener, tracer: Tracer, probes: Sequence[Probe]
-    ) -> None:
-        super().__init__(server, course, watch, tracer)
+    def __init__(self, context: RunContext, watch: ProgressListener, tracer: Tracer, probes: Sequence[Probe]) -> None:
+        super().__init__(context, watch, tracer)
         self._stages, self._probes = tracer, probes
 
     def wait_for_end(self) -> None:

@@ -4,12 +4,10 @@ The final logs decide the verdict, and a partition without a leader has none. So
 clock is moved ahead until its nodes agree again. If the user's checking commands are still to run, the cluster keeps
 serving meanwhile.
 
-`server` serves the simulated cluster on sockets, and `execution` is that cluster with its history. `course` collects
-what the harness knows about the run.
+`server` serves the simulated cluster on sockets, and `execution` is that cluster with its history.
 """
 
-from fencepost.checkers.core.gaps import Gap, GapKind
-from fencepost.harness.application.deployment.course import Course
+from fencepost.harness.application.deployment.run_records import FaultRecord
 from fencepost.harness.application.deployment.scenarios import SCENARIOS
 from fencepost.harness.application.processes.cluster_server import ClusterServer
 from fencepost.harness.wire.execution import WireExecution
@@ -22,25 +20,27 @@ DRAIN_US = 100_000
 _STEP_US, _MOST_US = 500_000, 360_000_000
 
 
-def recover_while_serving(server: ClusterServer, course: Course) -> bool:
-    """End the faults, and skip the time until the cluster has recovered. Return whether it has."""
-    server.skip(_aftermath_us(course))
+def recover_while_serving(server: ClusterServer, faults: FaultRecord) -> tuple[bool, int]:
+    """End the faults, and skip the time until the cluster has recovered.
+
+    Return whether it has, and the length of the history then.
+    """
+    server.skip(_aftermath_us(faults))
     server.end_faults()
     for _ in range(_MOST_US // _STEP_US):
         server.skip(_STEP_US)
         with server.locked() as execution:
-            course.last_event = len(execution.recorder.events)
+            history_length = len(execution.recorder.events)
             # `outside()` lists the nodes that a permanent fault keeps down. They are not waited for.
             if execution.view.has_recovered(execution.injector.outside()):
-                return True
-    course.gaps.append(Gap(GapKind.NOT_CHECKED, "the cluster did not recover, so no checking command was run"))
-    return False
+                return True, history_length
+    return False, history_length
 
 
-def finish(server: ClusterServer, execution: WireExecution, course: Course) -> None:
+def finish(server: ClusterServer, execution: WireExecution, faults: FaultRecord) -> None:
     """Run the execution of a stopped server, or a replay of it, to its end."""
     if server.error is None and not execution.is_over:
-        execution.run_until(execution.cluster.now_us + _aftermath_us(course))
+        execution.run_until(execution.cluster.now_us + _aftermath_us(faults))
         if execution.injector.outside():  # without that broker, a high watermark may hide acknowledged records
             execution.take(Kind.END_FAULTS)
         execution.finish()
@@ -59,6 +59,6 @@ def why_unavailable(execution: WireExecution) -> str | None:
     return execution.why_unavailable  # a reason that the cluster itself knows, or None
 
 
-def _aftermath_us(course: Course) -> int:
+def _aftermath_us(faults: FaultRecord) -> int:
     """Return how long the cluster must run on first: a scenario may need time for its effect to show."""
-    return max([DRAIN_US, *(SCENARIOS[name].aftermath_us for name, _ in course.scenarios)])
+    return max([DRAIN_US, *(SCENARIOS[name].aftermath_us for name, _ in faults.scenarios)])

@@ -19,10 +19,10 @@ from fencepost.checkers.core.notes import Note, NoteKind
 from fencepost.harness.application.cluster.fed_input import FedRequest, fed_request
 from fencepost.harness.application.dependencies.own_server import is_listening
 from fencepost.harness.application.deployment.addresses import Address
-from fencepost.harness.application.deployment.course import Course
+from fencepost.harness.application.deployment.description import Deployment
 from fencepost.harness.application.deployment.feeds import Endpoint, Feed
 from fencepost.harness.application.deployment.http_requests import NoResponseError, advice_for, response_to, whole_body
-from fencepost.harness.application.deployment.run_records import FeedRecord, SentRequest
+from fencepost.harness.application.deployment.run_records import FeedRecord, SentRequest, SetupRecord
 from fencepost.harness.runtime.clock import Clock
 from fencepost.harness.wire.payloads.ids import id_in
 from fencepost.harness.wire.payloads.json_text import from_json
@@ -58,12 +58,20 @@ class RequestSender:
     """
 
     def __init__(
-        self, course: Course, clock: Clock, running: Callable[[], Collection[int]], now_us: Callable[[], int]
+        self,
+        deployment: Deployment,
+        setup: SetupRecord,
+        clock: Clock,
+        running: Callable[[], Collection[int]],
+        now_us: Callable[[], int],
     ) -> None:
         self._now_us = now_us
         self._sent: list[SentRequest] = []
-        self._course, self._clock, self._running = course, clock, running
-        self._endpoints = {feed.topic: feed.endpoint for feed in course.feeds if feed.endpoint is not None}
+        self._deployment = deployment
+        self._ports = setup.ports
+        self._clock = clock
+        self._running = running
+        self._endpoints = {feed.topic: feed.endpoint for feed in setup.feeds if feed.endpoint is not None}
         self._pool = ThreadPoolExecutor(MOST_OPEN, "fencepost feed")
         self._lock = threading.Lock()
         self._open: list[Future[None]] = []
@@ -124,9 +132,9 @@ class RequestSender:
         """Like a load balancer, it leaves out the instances that are down, unless all are."""
         if endpoint.address.port:
             return [endpoint.address]
-        numbers, running = self._course.deployment.numbers_of(endpoint.service or ""), self._running()
+        numbers, running = self._deployment.numbers_of(endpoint.service or ""), self._running()
         chosen = [number for number in numbers if number in running] or numbers
-        return [replace(endpoint.address, port=self._course.ports[number]) for number in chosen]
+        return [replace(endpoint.address, port=self._ports[number]) for number in chosen]
 
     def _perform(self, feed: Feed, fed: FedRequest, turn: int, due_s: float) -> None:
         endpoint, sent_s = self._endpoints[feed.topic], self._now_s()
@@ -140,7 +148,7 @@ class RequestSender:
             with response_to(address, fed.request, timeout_s, self._clock) as response:
                 if not 200 <= response.status < 300:
                     failure, is_rejected = f"status {response.status}", 400 <= response.status < 500
-                    self._advice[feed.topic] = advice_for(response, self._course.deployment.keeps_records)
+                    self._advice[feed.topic] = advice_for(response, self._deployment.keeps_records)
                 elif isinstance(endpoint.id, str):
                     body = whole_body(response)
                     own_id = id_in(from_json(body), endpoint.id).decode(errors="replace")

@@ -6,7 +6,6 @@ needs for it at its own rate. A move is a partition's change of owner, and the s
 
 `ScriptedServices` extends the class that starts the user's programs (the services) and waits for them. From that it has
 `_wait`, which polls their progress as a `Status`, and `_progress.healed_us`, the time at which the faults so far end.
-`course` is the harness's record of this run.
 """
 
 import math
@@ -16,17 +15,18 @@ from itertools import accumulate, pairwise
 from typing import NamedTuple
 
 from fencepost.checkers.core.observations import NEVER
-from fencepost.harness.application.cluster import injection
 from fencepost.harness.application.cluster.feeder import Feeder, least_us
 from fencepost.harness.application.cluster.request_sender import RequestSender
+from fencepost.harness.application.cluster.run_context import RunContext
 from fencepost.harness.application.cluster.services import RunningServices
 from fencepost.harness.application.cluster.tracer import Tracer
 from fencepost.harness.application.cluster.unusual_input import UnusualWriter
 from fencepost.harness.application.cluster.waiting import State
 from fencepost.harness.application.cluster.watch import Status
-from fencepost.harness.application.deployment.course import Course
+from fencepost.harness.application.deployment.description import Deployment
 from fencepost.harness.application.deployment.feeds import Feed
-from fencepost.harness.application.deployment.run_records import ScriptRecord
+from fencepost.harness.application.deployment.run_plan import RunPlan
+from fencepost.harness.application.deployment.run_records import ScriptRecord, ServicesRecord
 from fencepost.harness.application.deployment.script import Action, Script, ScriptStep
 from fencepost.harness.application.processes.cluster_server import ClusterServer
 from fencepost.harness.application.processes.command import Command
@@ -54,22 +54,22 @@ def stretch_of(feeds: Sequence[Feed]) -> float:
     return min(_MOST_STRETCH, max(1, _USUAL_PER_SECOND / min(feed.per_second for feed in feeds)))
 
 
-def fixed_amount_us(course: Course) -> int | None:
+def fixed_amount_us(plan: RunPlan, feeds: Sequence[Feed]) -> int | None:
     """Return the amount of input of each run, or None if its script chooses that. A baseline needs the same in each."""
-    if course.effects is not None and course.effects.input_us is not None:
-        return course.effects.input_us
-    is_fixed = course.needs_same_input or not all(feed.repeats for feed in course.feeds)
-    return course.deployment.duration_us or (least_us(course.feeds) if is_fixed else None)
+    if plan.effects is not None and plan.effects.input_us is not None:
+        return plan.effects.input_us
+    is_fixed = plan.needs_same_input or not all(feed.repeats for feed in feeds)
+    return plan.deployment.duration_us or (least_us(feeds) if is_fixed else None)
 
 
-def fitted(steps: Sequence[ScriptStep], course: Course) -> list[ScriptStep]:
+def fitted(steps: Sequence[ScriptStep], plan: RunPlan, feeds: Sequence[Feed]) -> list[ScriptStep]:
     """Return the steps with their amounts scaled, so that they add up to the amount of input that the run has."""
     if steps and steps[-1].action is Action.PROLONG:
-        return [*fitted(steps[:-1], course), steps[-1]]
-    own_us, feeds = sum(step.amount_us for step in steps), course.feeds
+        return [*fitted(steps[:-1], plan, feeds), steps[-1]]
+    own_us = sum(step.amount_us for step in steps)
     if not own_us:
         return list(steps)
-    total_us = fixed_amount_us(course) or round(own_us * stretch_of(feeds))
+    total_us = fixed_amount_us(plan, feeds) or round(own_us * stretch_of(feeds))
     marks_us = [done_us * total_us // own_us for done_us in accumulate((one.amount_us for one in steps), initial=0)]
     return [step._replace(amount_us=end - start) for step, (start, end) in zip(steps, pairwise(marks_us), strict=True)]
 
@@ -85,9 +85,16 @@ class _InputGoal(NamedTuple):
 class _PacedFeeder(Feeder):
     """Writes only as far as it has been allowed to."""
 
-    def __init__(self, server: ClusterServer, course: Course, total_us: int, sender: RequestSender | None) -> None:
-        super().__init__(server, course.feeds, total_us, sender=sender)
-        self._writer = self.writer = UnusualWriter(server, self._is_over, course.deployment)
+    def __init__(
+        self,
+        server: ClusterServer,
+        deployment: Deployment,
+        feeds: Sequence[Feed],
+        total_us: int,
+        sender: RequestSender | None,
+    ) -> None:
+        super().__init__(server, feeds, total_us, sender=sender)
+        self._writer = self.writer = UnusualWriter(server, self._is_over, deployment)
         #: It is replaced as a whole, because the writing thread reads it.
         self._goal = _InputGoal(0, 0.0, math.inf)
 
@@ -114,23 +121,20 @@ class _PacedFeeder(Feeder):
 class ScriptedServices(RunningServices):
     """Takes the steps of a script, and then waits for the end as any run does."""
 
-    def __init__(
-        self, server: ClusterServer, course: Course, watch: ProgressListener, tracer: Tracer | None, script: Script
-    ) -> None:
-        super().__init__(server, course, watch, tracer)
-        self._script = script._replace(steps=fitted(script.steps, course))
+    def __init__(self, context: RunContext, watch: ProgressListener, tracer: Tracer | None, script: Script) -> None:
+        super().__init__(context, watch, tracer)
+        self._script = script._replace(steps=fitted(script.steps, self._plan, self._setup.feeds))
         #: The instance numbers of the service under test. The spare, if there is one, is the last.
-        self._own = course.deployment.numbers_of(script.service)
+        self._own = self._deployment.numbers_of(script.service)
         self._moves = Moves(self._own)
         #: How many events it has read, and how many moves there were before the last step that can cause one.
-        self._events, self._earlier_moves = course.first_event, 0
+        self._events, self._earlier_moves = self._setup.first_event, 0
         self._has_fetched = self._has_joined = False
         self._committed_us = 0
         #: The index of the event from which there is a record that it can never write.
         self._may_halt_from = NEVER
         dead_letter = (script.service, script.dead_letters) if script.dead_letters else ()
         self._record = ScriptRecord(has_spare=script.has_spare, dead_letter=dead_letter, keepers=script.keepers)
-        course.is_seeded = True
 
     def start(self, supervise: Callable[[Command, Sequence[int]], Supervisor]) -> bool:
         self._supervise = supervise
@@ -146,7 +150,7 @@ class ScriptedServices(RunningServices):
     def _take_steps(self) -> bool:
         """Return whether the run can go on."""
         steps = self._script.steps
-        effects = self._course.effects.effects if self._course.effects else ()
+        effects = self._plan.effects.effects if self._plan.effects else ()
         if steps[1:] and steps[-1].action in _SPEEDS and any(effect.keeps_last for effect in effects):
             return all(map(self._take, steps[:-1])) and self._check_last_inputs() and self._take(steps[-1])
         return all(map(self._take, steps))
@@ -156,7 +160,7 @@ class ScriptedServices(RunningServices):
         tracer, feeder = self._tracer, self._feeder
         assert tracer is not None
         assert isinstance(feeder, _PacedFeeder)
-        self._course.script = replace(self._record, unusual=feeder.writer.written)
+        tracer.note_unusual(feeder.writer.written)
         began_us = look_us = self._now_us
 
         def is_over(status: Status) -> bool:
@@ -176,7 +180,11 @@ class ScriptedServices(RunningServices):
         super().close()
         if isinstance(feeder, _PacedFeeder):
             self._record = replace(self._record, unusual=feeder.writer.written)
-        self._course.script = self._record
+        if self._tracer is not None:
+            self._tracer.note_unusual(self._record.unusual)
+
+    def record(self) -> ServicesRecord:
+        return replace(super().record(), script=self._record)
 
     def _active(self) -> list[Supervisor]:
         """An exit with an error is a right answer to a record that it can never write. Each restart would repeat it."""
@@ -190,7 +198,11 @@ class ScriptedServices(RunningServices):
 
     def _new_feeder(self) -> Feeder:
         return _PacedFeeder(
-            self._server, self._course, sum(step.amount_us for step in self._script.steps), self._sender
+            self._server,
+            self._deployment,
+            self._setup.feeds,
+            sum(step.amount_us for step in self._script.steps),
+            self._sender,
         )
 
     def _take(self, step: ScriptStep) -> bool:
@@ -262,7 +274,7 @@ class ScriptedServices(RunningServices):
                     self._record, disturbed_us=self._now_us, early_requests=dict(execution.census.tallies)
                 )
         if step.faults:
-            injection.inject(self._server, self._course, step.faults)
+            self._faults.inject(step.faults)
 
     def _settle(self) -> bool:
         """Wait until the faults have ended, the service's HTTP ports are open, and its groups advance again.

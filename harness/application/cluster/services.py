@@ -5,12 +5,13 @@ their input, and then starts the feeds, which write that input. `wait_for_end` r
 have caught up, have stalled, or are out of time.
 
 Every wait polls the application's progress, as a `Status`, and ends early on a stall or a failure. What goes wrong is
-noted in the `course`, the harness's record of this run, from which the verdict is made later.
+reported to the run's `Diagnostics`, from which the verdict is made later.
 """
 
 import contextlib
 import time
 from collections.abc import Callable, Sequence
+from dataclasses import replace
 
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.notes import Note, NoteKind
@@ -19,13 +20,14 @@ from fencepost.harness.application.cluster.dead_members import DeadMembers
 from fencepost.harness.application.cluster.feeder import Feeder, least_us
 from fencepost.harness.application.cluster.readiness import Readiness
 from fencepost.harness.application.cluster.request_sender import RequestSender
+from fencepost.harness.application.cluster.run_context import RunContext
 from fencepost.harness.application.cluster.topic_access import Writer
 from fencepost.harness.application.cluster.tracer import Tracer
 from fencepost.harness.application.cluster.waiting import State
 from fencepost.harness.application.cluster.watch import ProgressWatch, Status
-from fencepost.harness.application.deployment.course import Course
-from fencepost.harness.application.deployment.description import Service
-from fencepost.harness.application.deployment.run_records import FeedRecord
+from fencepost.harness.application.deployment.description import Deployment, Service
+from fencepost.harness.application.deployment.diagnostics import Diagnostics
+from fencepost.harness.application.deployment.run_records import Backlog, FeedRecord, ServicesRecord
 from fencepost.harness.application.effects.expected import ExpectedEffects
 from fencepost.harness.application.effects.places import INTERNAL_TOPIC
 from fencepost.harness.application.processes.cluster_server import ClusterServer
@@ -52,13 +54,13 @@ _MOST_UNSKIPPED_NS = 30_000_000_000
 _CUT_OFF_GRACE_US = 1_000_000
 
 
-def create_fed_topics(server: ClusterServer, course: Course) -> None:
+def create_fed_topics(server: ClusterServer, deployment: Deployment, diagnostics: Diagnostics) -> None:
     """Create the topics of the feeds, because a consumer is not ready before it has their partitions."""
     try:
-        for topic in course.deployment.fed:
+        for topic in deployment.fed:
             Writer(server).write(topic, [], None)
     except InputError as error:
-        course.note_failures([f"--feed: {error}"])
+        diagnostics.add_failures([f"--feed: {error}"])
 
 
 class RunningServices:
@@ -67,24 +69,32 @@ class RunningServices:
     watch: receives what they wait for.
     """
 
-    def __init__(
-        self, server: ClusterServer, course: Course, watch: ProgressListener, tracer: Tracer | None = None
-    ) -> None:
+    def __init__(self, context: RunContext, watch: ProgressListener, tracer: Tracer | None = None) -> None:
         self._tracer = tracer
-        self._server, self._course, self._deployment, self._watch = server, course, course.deployment, watch
-        self._progress = ProgressWatch(server, course)
+        self._server = server = context.server
+        self._plan = context.plan
+        self._deployment = context.plan.deployment
+        self._setup = context.setup
+        self._faults = context.faults
+        self._diagnostics = context.diagnostics
+        self._watch = watch
+        self._progress = ProgressWatch(context)
+        #: Empty until the feeds have been closed.
+        self._fed = FeedRecord()
+        self._backlog = Backlog()
+        self._is_cut_off = False
         self._started: list[tuple[Service, Supervisor]] = []
         self._feeder: Feeder | None = None
         self._dead_members = DeadMembers(server)
         self._closing = contextlib.ExitStack()
         self._sender: RequestSender | None = None
         self._next_address_check_s = server.monotonic_s() + _CONNECT_S
-        self._inputs = set(self._deployment.fed).union(*(pipeline.inputs for pipeline in course.expected.pipelines))
+        self._inputs = set(self._deployment.fed).union(*(pipeline.inputs for pipeline in self._plan.expected.pipelines))
         #: Those that the runs without faults have shown, apart from the handler of requests.
-        self._consumers = [known for known in (course.effects or ExpectedEffects()).consumers if known.source]
+        self._consumers = [known for known in (self._plan.effects or ExpectedEffects()).consumers if known.source]
         self._inputs.update(known.source for known in self._consumers if not INTERNAL_TOPIC.search(known.source))
         with server.locked() as execution:
-            self._readiness = Readiness(execution, self._inputs, course.expected.recover_within_us)
+            self._readiness = Readiness(execution, self._inputs, self._plan.expected.recover_within_us)
 
     def start(self, supervise: Callable[[Command, Sequence[int]], Supervisor]) -> bool:
         """Start the services, and the feeds once they are ready. Return whether the run can go on.
@@ -117,12 +127,12 @@ class RunningServices:
             feeder.steer(status.is_back and not self._may_answer_again(status))
             return feeder.is_done
 
-        limit_us = (self._deployment.duration_us or least_us(self._course.feeds)) + self._deployment.timeout_us
+        limit_us = (self._deployment.duration_us or least_us(self._setup.feeds)) + self._deployment.timeout_us
         is_done = self._wait(is_fed, limit_us, self._late("caught up"), "the feed is writing")
         if not feeder.is_done:
             self._note_early_end()
         self.close()
-        return is_done and not self._course.failures
+        return is_done and not self._diagnostics.failures
 
     def wait_for_end(self) -> None:
         """Wait until the services have ended, or are to be stopped."""
@@ -131,11 +141,11 @@ class RunningServices:
         def is_done(status: Status) -> bool:
             if status.state is not State.DONE or not (deployment.until_caught_up or deployment.feeds):
                 return False
-            return self._tracer is None or self._tracer.is_settled(self._course.fed, status.limit_us)
+            return self._tracer is None or self._tracer.is_settled(self._fed, status.limit_us)
 
         if deployment.duration_us is not None and not deployment.feeds:
             # Faults that a seed has chosen may come late, and the application gets its time to recover from them.
-            if not self._wait(is_done, deployment.duration_us) and self._course.is_seeded:
+            if not self._wait(is_done, deployment.duration_us) and self._faults.record.is_seeded:
                 self._wait(lambda status: status.has_recovered, deployment.timeout_us, late)
         elif deployment.until_caught_up or deployment.feeds:
             if self.wait_for_feed():
@@ -151,45 +161,55 @@ class RunningServices:
 
     def fed_so_far(self) -> FeedRecord:
         """Return the record of the feeds, which may still be writing."""
-        if self._feeder is None:
-            return self._course.fed
-        return self._feeder.record(has_met_fault=self._progress.healed_us > 0)
+        if (feeder := self._feeder) is None:
+            return self._fed
+        return feeder.record(has_met_fault=self._progress.healed_us > 0)
 
     def close(self) -> None:
-        """Stop the feeds, and give their record to the course."""
-        course = self._course
+        """Stop the feeds, and report their problems."""
         self._closing.close()
-        course.limit_us = self._progress.last.limit_us
         if self._feeder is not None:
-            course.fed = self.fed_so_far()
-            course.gaps += course.fed.gaps
-            course.notes += course.fed.notes
-            course.note_failures(course.fed.failures)
+            self._fed = self.fed_so_far()
+            self._progress.note_fed(self._fed)
+            self._diagnostics.add_gaps(*self._fed.gaps)
+            self._diagnostics.add_notes(*self._fed.notes)
+            self._diagnostics.add_failures(self._fed.failures)
         self._feeder = None
+
+    def record(self) -> ServicesRecord:
+        """Return the input so far, and how the wait for the services has ended."""
+        return ServicesRecord(
+            fed=self.fed_so_far(),
+            backlog=self._backlog,
+            recovery_timeout_us=self._progress.last.limit_us,
+            is_cut_off=self._is_cut_off,
+        )
 
     # --- the start ----------------------------------------------------------------------------------------------------
 
     def _new_feeder(self) -> Feeder:
         deployment = self._deployment
         return Feeder(
-            self._server, self._course.feeds, deployment.duration_us, self._course.needs_same_input, self._sender
+            self._server, self._setup.feeds, deployment.duration_us, self._plan.needs_same_input, self._sender
         )
 
     def _prepare(self, service: Service, supervisor: Supervisor) -> bool:
         """Wait until the user's command `ready` succeeds, and run `after-ready`. Return whether both have worked."""
         if service.ready is not None and not self._server.is_real_time:
-            self._course.notes.append(f"{service.ready.option} was not run, because virtual time opens no port")
+            self._diagnostics.add_notes(f"{service.ready.option} was not run, because virtual time opens no port")
         elif service.ready is not None and not self._wait_until_ready(service, supervisor):
             return False
         if service.after_ready is None:
             return True
         if service.ready is None and not self._wait_for_readers():
-            self._course.note_failures([f"{service.after_ready.option} was not run, because the service was not ready"])
+            self._diagnostics.add_failures(
+                [f"{service.after_ready.option} was not run, because the service was not ready"]
+            )
             return False
         self._watch.at(0, f"running {service.after_ready.option}")
         first, limit_s = self._deployment.numbers_of(service.name)[0], self._deployment.timeout_us / 1_000_000
         if (failure := supervisor.run_for(first, service.after_ready, limit_s)) is not None:
-            self._course.note_failures([failure])
+            self._diagnostics.add_failures([failure])
         self._readiness.restart_clock()
         return failure is None
 
@@ -209,7 +229,7 @@ class RunningServices:
             self._readiness.restart_clock()
             return True
         why = next(filter(None, failures.values()), "it had ended")
-        self._course.note_failures([f"service {service.name} did not become ready: {why}"])
+        self._diagnostics.add_failures([f"service {service.name} did not become ready: {why}"])
         return False
 
     def _running(self) -> list[int]:
@@ -227,7 +247,11 @@ class RunningServices:
             return True
         assert isinstance(self._server, WireServer)
         sender = self._sender = RequestSender(
-            self._course, self._server.clock, self._running, lambda: self._server.execution.cluster.now_us
+            self._deployment,
+            self._setup,
+            self._server.clock,
+            self._running,
+            lambda: self._server.execution.cluster.now_us,
         )
         late = self._late(
             "opened the port of the feed's url", "give it that port, such as {port}, or raise " + flags.TIMEOUT
@@ -247,7 +271,7 @@ class RunningServices:
             with self._server.locked():
                 # A fault can delay the start. But a scenario waits for the input.
                 is_delayed = status.is_starting or self._progress.healed_us > self._server.execution.cluster.now_us
-                if is_delayed and not self._course.scenarios:
+                if is_delayed and not self._faults.record.scenarios:
                     self._readiness.restart_clock()
                 return self._readiness.is_due(running or self._running())
 
@@ -260,7 +284,7 @@ class RunningServices:
         """Nothing names the topics further down yet, and a group that joins after their first records may skip them."""
         deployment = self._deployment
         may_have_more = deployment.endpoints or deployment.services[1:]
-        if self._course.effects is not None or not (may_have_more and deployment.has_undeclared_input):
+        if self._plan.effects is not None or not (may_have_more and deployment.has_undeclared_input):
             return
         began_us = self._server.execution.cluster.now_us
 
@@ -270,9 +294,9 @@ class RunningServices:
         self._wait(have_joined, _LONGEST_JOIN_US, words="waiting for further consumers")
 
     def _note_start_of_feed(self) -> None:
-        course, now_us = self._course, self._server.execution.cluster.now_us
+        now_us = self._server.execution.cluster.now_us
         if unread := self._readiness.unread:
-            course.notes.append(
+            self._diagnostics.add_notes(
                 Note.of(
                     NoteKind.EARLY_FEED,
                     unread[0],
@@ -280,13 +304,15 @@ class RunningServices:
                 )
             )
         # `healed_us` is the end of the faults so far. Only a fault that the user has timed deserves the advice.
-        if 0 < self._progress.healed_us < now_us and not (course.is_seeded or course.scenarios):
-            course.notes.append("a fault had ended before the feed began; it can wait for application:working")
+        if 0 < self._progress.healed_us < now_us and not (
+            self._faults.record.is_seeded or self._faults.record.scenarios
+        ):
+            self._diagnostics.add_notes("a fault had ended before the feed began; it can wait for application:working")
 
     def _note_early_end(self) -> None:
         if all(supervisor.has_ended and not supervisor.failures for _, supervisor in self._started):
             why = "the command ended while --feed was still writing; it must run until it is stopped"
-            self._course.gaps.append(Gap(GapKind.UNFINISHED, why))
+            self._diagnostics.add_gaps(Gap(GapKind.UNFINISHED, why))
 
     # --- waiting ------------------------------------------------------------------------------------------------------
 
@@ -295,7 +321,7 @@ class RunningServices:
 
         fed_us: when the input ended.
         """
-        limit_us = self._course.expected.recover_within_us
+        limit_us = self._plan.expected.recover_within_us
         began_ns = self._unskipped_ns()
         if (limit_us is None and began_ns is None) or not self._has_held_input():
             return False
@@ -315,7 +341,7 @@ class RunningServices:
         return self._wait(is_over, lease_us, words=f"the outbox has unsent input; it may take {duration(lease_us)}")
 
     def _has_held_input(self) -> bool:
-        return self._progress.has_unsent_rows() or bool(self._tracer and self._tracer.has_held_input(self._course.fed))
+        return self._progress.has_unsent_rows() or bool(self._tracer and self._tracer.has_held_input(self._fed))
 
     def _unskipped_ns(self) -> int | None:
         if isinstance(self._server, WireServer):
@@ -337,37 +363,34 @@ class RunningServices:
                 active[0].wait(min(self._progress.rest_s(), left_s))
             if not self._active() or self._lacks_feature() or self._is_misdirected():
                 return False
-            if time.monotonic() > self._course.cut_off_s:
+            if time.monotonic() > self._plan.cut_off_s:
                 self._cut_off()
                 return False
             self._progress.note_exits([end for _, supervisor in self._started for end in supervisor.exits])
-            if self._course.removes_dead_members:
+            if self._plan.removes_dead_members:
                 self._dead_members.remove(self._active())
             status = self._progress.status()
             self._watch.at(0, words if words and status.is_back else status.words)
             if self._has_stalled(status):
-                self._course.stuck = status.behind
-                self._course.was_stalled = True
+                self._backlog = Backlog(status.behind, is_stalled=True)
                 return False
             if is_done(status):
                 return True
         if late:
             _, first_supervisor = self._started[0]
             first_supervisor.give_up(late)
-            self._course.stuck = self._progress.status().behind
+            self._backlog = replace(self._backlog, instances=self._progress.status().behind)
         return False
 
     def _cut_off(self) -> None:
         """As after a timeout, the work that is left is not held against the services. Their stacks are shown."""
-        course = self._course
-        if course.is_cut_off:
+        if self._is_cut_off:
             return
-        course.is_cut_off = True
+        self._is_cut_off = True
         status = self._progress.status()
-        course.stuck = status.behind
+        self._backlog = replace(self._backlog, instances=status.behind)
         why = ": ".join(filter(None, ("--time-limit ended the run", status.words)))
-        course.failures.append(why)
-        course.gaps.append(Gap(GapKind.UNFINISHED, why))
+        self._diagnostics.add_failures([why], GapKind.UNFINISHED)
         for _, supervisor in self._started:
             supervisor.shorten_grace(_CUT_OFF_GRACE_US)
 
@@ -385,7 +408,7 @@ class RunningServices:
             must_connect = bool(service.pipelines) or not connected
             is_silent = connected.isdisjoint(supervisor.started) and not self._progress.healed_us
             if must_connect and is_silent and wrong_address(self._server, supervisor, is_sure=True):
-                self._course.note_failures([f"{service.name or 'the command'} was stopped: it has a wrong address"])
+                self._diagnostics.add_failures([f"{service.name or 'the command'} was stopped: it has a wrong address"])
                 return True
         return False
 

@@ -1,16 +1,29 @@
-"""The second run without faults: its consumers are released one by one, to see which effect is whose."""
+"""Lets an application's consumers work one after the other, to learn which of them writes where.
+
+Suppose that `billing` reads the topic `orders` and writes `invoices`, and `mail` reads `invoices` and fills a table. If
+both run at once, a row of that table could be the work of either. So the second run without faults has stages:
+
+1. All services start, but the brokers give empty fetch responses to each consumer except `billing`.
+2. The input is written. When nothing changes any more, the tracer dumps all topics, tables and files. Whatever is new
+   in that dump is the work of `billing`.
+3. `mail` is released, because its topic has records now. Whatever is new in the next dump is its work.
+
+A consumer here is one service with one of its sources: a topic, or the HTTP requests of a feed.
+"""
 
 from collections.abc import Sequence
+from dataclasses import replace
 
+from fencepost.harness.application.cluster.fed_input import reversed_feed
+from fencepost.harness.application.cluster.run_context import RunContext
 from fencepost.harness.application.cluster.scripted_services import ScriptedServices
 from fencepost.harness.application.cluster.tracer import Tracer
 from fencepost.harness.application.cluster.watch import Status
-from fencepost.harness.application.deployment.course import Course
 from fencepost.harness.application.deployment.script import Script
 from fencepost.harness.application.effects.expected import ServiceInput
+from fencepost.harness.application.effects.items import Dump
 from fencepost.harness.application.effects.places import Kind
 from fencepost.harness.application.effects.traces import REQUESTS
-from fencepost.harness.application.processes.cluster_server import ClusterServer
 from fencepost.harness.runtime.progress_listener import ProgressListener
 
 #: A fetch that is already waiting for records ends within this time.
@@ -18,51 +31,68 @@ _LONG_POLL_S = 1
 
 
 class StagedServices(ScriptedServices):
-    """Its script only writes the input. A consumer that is held back gets empty responses."""
+    """Writes the input of a script without faults, and releases the application's consumers one at a time."""
 
     def __init__(
         self,
-        server: ClusterServer,
-        course: Course,
+        context: RunContext,
         watch: ProgressListener,
         tracer: Tracer,
         script: Script,
         consumers: Sequence[ServiceInput],
     ) -> None:
-        super().__init__(server, course, watch, tracer, script)
-        self._stages = tracer
-        self._changed_us = 0
-        sources = (REQUESTS, *course.deployment.fed)
-        self._first = next((consumer for consumer in consumers if consumer.source in sources), consumers[0])
-        self._held = [consumer for consumer in consumers if consumer != self._first]
+        super().__init__(_with_reversed_input(context, script), watch, tracer, script)
+        self._stage_tracer = tracer
+        self._held_back = list(consumers)
+        self._last_release_us = 0
 
     def _take_steps(self) -> bool:
-        self._stages.begin_stage(self._first)
-        self._hold()
+        self._release(self._consumer_of_feed(), dump=None)
+        # A fetch from before its consumer was held back would still get the first records.
         self._server.sleep(_LONG_POLL_S)
-        can_go_on = super()._take_steps()
-        while can_go_on and self._held and (can_go_on := self._until(lambda _: self._has_stage_ended())):
-            dump = self._stages.dump()
-            consumer = next((held for held in self._held if dump.get(Kind.TOPIC.place(held.source))), self._held[0])
-            self._stages.begin_stage(consumer, dump)
-            self._stages.begin_waiting()
-            self._held.remove(consumer)
-            self._hold()
-        return can_go_on
+        if not super()._take_steps():  # writes all input
+            return False
+        while self._held_back:
+            if not self._until(lambda _: self._has_stage_ended()):
+                return False
+            dump = self._stage_tracer.dump()
+            self._release(self._consumer_with_records(dump), dump)
+        return True  # the last stage ends as any run does
+
+    def _consumer_of_feed(self) -> ServiceInput:
+        """Return a consumer that gets its input directly from a feed, or else the first."""
+        fed_sources = (REQUESTS, *self._deployment.fed)
+        return next((consumer for consumer in self._held_back if consumer.source in fed_sources), self._held_back[0])
+
+    def _consumer_with_records(self, dump: Dump) -> ServiceInput:
+        """Return a waiting consumer whose topic has records in this dump, or else the first."""
+        ready = (consumer for consumer in self._held_back if dump.get(Kind.TOPIC.place(consumer.source)))
+        return next(ready, self._held_back[0])
+
+    def _release(self, consumer: ServiceInput, dump: Dump | None) -> None:
+        """Let a consumer fetch, and take all changes since `dump`, or since the start, as its work."""
+        self._stage_tracer.begin_stage(consumer, dump)
+        self._stage_tracer.begin_waiting()
+        self._held_back.remove(consumer)
+        with self._server.locked() as execution:
+            self._last_release_us = execution.cluster.now_us
+            execution.context.held_back = {
+                (execution.hosts[instance].node_id, waiting.source)
+                for waiting in self._held_back
+                for instance in self._deployment.numbers_of(waiting.service)
+            }
 
     def _has_stage_ended(self) -> bool:
         is_fed = self._feeder is None or self._feeder.is_done
-        return is_fed and self._stages.is_settled(self.fed_so_far(), self._progress.last.limit_us)
-
-    def _hold(self) -> None:
-        with self._server.locked() as execution:
-            self._changed_us = execution.cluster.now_us
-            execution.context.held_back = {
-                (execution.hosts[number].node_id, consumer.source)
-                for consumer in self._held
-                for number in self._deployment.numbers_of(consumer.service)
-            }
+        return is_fed and self._stage_tracer.is_settled(self.fed_so_far(), self._progress.last.limit_us)
 
     def _has_stalled(self, status: Status) -> bool:
-        """The time for which a consumer was held back does not count against it."""
-        return status.is_stalled and not self._held and status.time_us > self._changed_us + status.limit_us
+        # A consumer that is held back cannot advance, so the recovery timeout counts from the last release.
+        return status.is_stalled and not self._held_back and status.time_us > self._last_release_us + status.limit_us
+
+
+def _with_reversed_input(context: RunContext, script: Script) -> RunContext:
+    """Reverse the feeds' input. A comparison with the first run then shows which results depend on its order."""
+    amount_us = sum(step.amount_us for step in script.steps)
+    feeds = [reversed_feed(feed, position, amount_us) for position, feed in enumerate(context.setup.feeds, 1)]
+    return replace(context, setup=replace(context.setup, feeds=feeds))

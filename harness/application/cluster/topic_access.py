@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from functools import partial
 from typing import NamedTuple, TypeVar
 
-from fencepost.harness.application.deployment.course import Course
+from fencepost.harness.application.deployment.description import Expectations
 from fencepost.harness.application.processes.cluster_server import ClusterServer
 from fencepost.harness.application.results.missed_faults import partitions_so_far
 from fencepost.harness.wire.codec.batches import TRANSACTIONAL, BatchHeader, ClientRecord, encoded
@@ -216,12 +216,12 @@ def topics_of(execution: WireExecution) -> list[Topic]:
     return [topics[name] for name in sorted(topics)]
 
 
-def why_unknown(server: ClusterServer, course: Course, topic: str) -> str | None:
+def why_unknown(server: ClusterServer, expected: Expectations, topic: str) -> str | None:
     """Return why the topic's name looks misspelt: it has never existed, and no pipeline has it."""
     with server.locked() as execution:
         known = {topic_of(partition) for partition in partitions_so_far(execution)}
         known.update(execution.view.topics())
-    known.update(course.expected.topics)
+    known.update(expected.topics)
     if topic in known:
         return None
     near = nearest(topic, sorted(known))

@@ -6,10 +6,10 @@ from pathlib import Path
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.harness.application.cluster.consumers import consumers_in
 from fencepost.harness.application.cluster.dumper import OutsideDump, TopicDumper
+from fencepost.harness.application.cluster.run_context import RunContext
 from fencepost.harness.application.cluster.waiting import State, Wait, awaited
 from fencepost.harness.application.dependencies.running import RunningDependencies
-from fencepost.harness.application.deployment.course import Course
-from fencepost.harness.application.deployment.run_records import FeedRecord
+from fencepost.harness.application.deployment.run_records import FeedRecord, RunRecord, UnusualRecord
 from fencepost.harness.application.effects.databases import names_of
 from fencepost.harness.application.effects.expected import ServiceInput
 from fencepost.harness.application.effects.files import data_files_in
@@ -20,7 +20,6 @@ from fencepost.harness.application.effects.outboxes import held_inputs
 from fencepost.harness.application.effects.places import Demand, Kind, kind_of
 from fencepost.harness.application.effects.reading import record_item
 from fencepost.harness.application.effects.traces import REQUESTS, Delivery, Traces
-from fencepost.harness.application.processes.cluster_server import ClusterServer
 from fencepost.harness.application.processes.instances import Supervisor
 from fencepost.harness.application.results.wrong_address import DATABASE_PORTS
 from fencepost.histories.event import Event
@@ -42,18 +41,21 @@ class Tracer:
 
     def __init__(
         self,
-        server: ClusterServer,
-        course: Course,
+        context: RunContext,
         dependencies: RunningDependencies,
         supervisors: Sequence[Supervisor],
         directory: Path,
     ) -> None:
-        self._server = server
-        self._course = course
+        self._server = context.server
+        self._plan = context.plan
+        self._span = slice(context.setup.first_event, None)
+        self._unusual: UnusualRecord | None = None
+        #: By service, how many errors it has printed. That is known only at the end.
+        self._error_counts: dict[str, int] = {}
         self._dependencies = dependencies
         self._supervisors = supervisors
         self._directory = directory
-        self._topics = TopicDumper(server.execution, course)
+        self._topics = TopicDumper(context.server.execution, context.plan.deployment, context.setup.first_event)
         self._project_files = self._data_files_in_project()
         self._before: Dump | None = None
         self._last: OutsideDump | None = None
@@ -69,7 +71,7 @@ class Tracer:
 
     def begin(self) -> None:
         """Note what is there before the first input. It is no effect."""
-        dependencies = self._course.deployment.dependencies
+        dependencies = self._plan.deployment.dependencies
         self._dependencies.calls.wanted = [dependency.name for dependency in dependencies if dependency.dump is None]
         self._before = self.dump()
 
@@ -77,7 +79,10 @@ class Tracer:
         """Return all places, those in databases by location. One that is being written may be missing."""
         with self._server.locked():
             committed = self._topics.committed(is_final=False)
-        return self._topics.dump(committed) | OutsideDump(self._course, self._dependencies, self._directory).places
+        return (
+            self._topics.dump(committed)
+            | OutsideDump(self._plan.deployment, self._dependencies, self._directory).places
+        )
 
     def begin_stage(self, consumer: ServiceInput, dump: Dump | None = None) -> None:
         """Take all changes since this dump, or since the start, as the work of one consumer."""
@@ -89,6 +94,10 @@ class Tracer:
         self._next_look_us = 0
         self._changed_us = 0
         self._seen: tuple[object, object] = (None, None)
+
+    def note_unusual(self, unusual: UnusualRecord | None) -> None:
+        """Note the unusual input that a script has written, because its bad records need no effect."""
+        self._unusual = unusual
 
     def is_settled(self, fed: FeedRecord, limit_us: int) -> bool:
         """Return whether more waiting would show no further effect. `limit_us` is the recovery timeout."""
@@ -108,7 +117,7 @@ class Tracer:
 
     def has_last_inputs(self, fed: FeedRecord) -> bool:
         """Return whether each place that keeps the last input of each key has those. What it lacks is remembered."""
-        expected = self._course.effects
+        expected = self._plan.effects
         assert expected is not None
         self._stale = {}
         comparison = self._observe(fed, self.dump()).compared(expected)
@@ -117,7 +126,7 @@ class Tracer:
 
     def has_held_input(self, fed: FeedRecord) -> bool:
         """Return whether an outbox has an input that has not reached its topic."""
-        expected = self._course.effects
+        expected = self._plan.effects
         return (
             expected is not None
             and bool(expected.effects)
@@ -128,35 +137,37 @@ class Tracer:
     def end(self) -> None:
         """Read the places outside Kafka for the last time: after the application has ended, and before its servers."""
         if self._is_needed():
-            self._last = OutsideDump(self._course, self._dependencies, self._directory)
+            self._last = OutsideDump(self._plan.deployment, self._dependencies, self._directory)
 
-    def record(self) -> tuple[Observation | None, list[Gap]]:
+    def record(self, run_record: RunRecord) -> tuple[Observation | None, list[Gap]]:
         """Return what a finished run has shown, or else why that is incomplete."""
         if self._last is None:
             return None, []
         if self._last.unread and not self._only_seeks_dead_letter:
             return None, [Gap(GapKind.NOT_CHECKED, why) for why in self._last.unread]
-        dump = self._topics.dump(self._topics.committed(is_final=True)) | self._last.places
-        return self._observe(self._course.fed, dump), []
+        self._span = run_record.application_span
+        self._error_counts = {service: len(errors) for service, errors in run_record.processes.logged.items()}
+        dump = self._topics.dump(self._topics.committed(is_final=True), run_record.last_event) | self._last.places
+        return self._observe(run_record.fed, dump), []
 
     def _is_needed(self) -> bool:
         if self._before is None:
             return False
-        if self._course.effects is not None or self._releases or self._course.expected.effects.required:
+        if self._plan.effects is not None or self._releases or self._plan.expected.effects.required:
             return True
-        return not all(consumer.is_declared for consumer in consumers_in(self._events(), self._course.deployment))
+        return not all(consumer.is_declared for consumer in consumers_in(self._events(), self._plan.deployment))
 
     def _events(self) -> list[Event]:
-        return self._server.execution.recorder.events[self._course.first_event : self._course.last_event]
+        return self._server.execution.recorder.events[self._span]
 
     @property
     def _only_seeks_dead_letter(self) -> bool:
         """Whether each consumer has a declared pipeline, so that the places can only show a copy of a bad record."""
-        return self._course.effects is not None and not self._course.effects.consumers
+        return self._plan.effects is not None and not self._plan.effects.consumers
 
     def _named(self, dump: Dump, known: Mapping[str, str]) -> Dump:
         """An ignored topic stays, because it may be the source of another consumer."""
-        demands = self._course.expected.effects
+        demands = self._plan.expected.effects
         names = names_of(dump, known, demands)
         named = ((names.get(location, location), items) for location, items in dump.items())
         return {
@@ -166,7 +177,7 @@ class Tracer:
         }
 
     def _deliveries(self, events: Sequence[Event]) -> dict[str, list[Delivery]]:
-        instances = self._course.deployment.instances
+        instances = self._plan.deployment.instances
         deliveries: dict[str, list[Delivery]] = {}
         for event in events:
             if isinstance(event, AppFetch) and event.client_id != OWN_CLIENT_ID:
@@ -183,7 +194,7 @@ class Tracer:
         if reached != self._seen[0] or (contents != self._seen[1] and now_us < self._first_look_us + _RESTLESS_US):
             self._changed_us = now_us
         self._seen = reached, contents
-        if self._course.effects is None:
+        if self._plan.effects is None:
             self._note_other_stores()
 
     def _note_other_stores(self) -> None:
@@ -196,8 +207,8 @@ class Tracer:
             self._other_stores.setdefault(supervisor.service, set()).update(used)
 
     def _waits(self, observation: Observation, limit_us: int) -> Iterator[Wait]:
-        late_us = self._course.expected.recover_within_us or _LATE_US
-        expected = self._course.effects
+        late_us = self._plan.expected.recover_within_us or _LATE_US
+        expected = self._plan.effects
         if expected is None:  # nothing says yet what is to come
             yield Wait(State.UNOBSERVED, min(late_us, _RESTLESS_US))
             return
@@ -215,24 +226,24 @@ class Tracer:
                 yield Wait(State.OWES_OUTPUT, limit_us if is_held or effect.consumer.source == REQUESTS else late_us)
 
     def _observe(self, fed: FeedRecord, dump: Dump) -> Observation:
-        course = self._course
+        plan = self._plan
         events = self._events()
-        names = names_of(dump, course.effects.names if course.effects else {}, course.expected.effects)
+        names = names_of(dump, plan.effects.names if plan.effects else {}, plan.expected.effects)
         before = self._named(self._before or {}, names)
         traces = Traces(self._topics.inputs(fed), self._named(dump, names), before, self._deliveries(events))
         control = Control(
             traces,
-            consumers_in(events, course.deployment),
+            consumers_in(events, plan.deployment),
             input_us=fed.written_us,
             passed=frozenset(self._passed),
             names=names,
             late_us=self._changed_us - (self._first_look_us or 0),
         )
-        if self._last is not None and course.effects is None:
+        if self._last is not None and plan.effects is None:
             control = control._replace(
                 stages=self._stages(traces, names), services=self._surroundings(events, self._last)
             )
-        unusual = course.script.unusual
+        unusual = self._unusual
         schemas = self._server.execution.schemas
         spoilt = [record_item(record, unusual.topic, schemas) for record in unusual.droppable] if unusual else []
         faults = [event for event in events if isinstance(event, Injected) and event.error is None]
@@ -240,12 +251,12 @@ class Tracer:
             control=control,
             batches=self._topics.batches,
             accepted_us={sent.number: sent.answered_us for sent in fed.requests if sent.is_accepted},
-            demands=course.expected.effects,
+            demands=plan.expected.effects,
             read_topics=frozenset(topic_of(event.key) for event in events if isinstance(event, AppFetch | AppWait)),
             spoilt=frozenset(number for item in spoilt for number in traces.owners(item)),
             declared=frozenset(
                 Kind.TOPIC.place(topic)
-                for pipeline in course.expected.pipelines
+                for pipeline in plan.expected.pipelines
                 if not pipeline.inputs
                 for topic in pipeline.outputs
             ),
@@ -261,14 +272,14 @@ class Tracer:
         return [Stage(consumer, *moments[index : index + 2]) for index, (consumer, _) in enumerate(self._releases)]
 
     def _data_files_in_project(self) -> dict[str, int]:
-        if self._course.effects is not None:
+        if self._plan.effects is not None:
             return {}
-        folders = {Path(service.command.directory or "") for service in self._course.deployment.services}
+        folders = {Path(service.command.directory or "") for service in self._plan.deployment.services}
         return {name: time_ns for folder in sorted(folders) for name, time_ns in data_files_in(folder).items()}
 
     def _surroundings(self, events: Sequence[Event], last: OutsideDump) -> dict[str, Surroundings]:
         """Nothing shows whose a file is, so it counts for each service."""
-        deployment = self._course.deployment
+        deployment = self._plan.deployment
         changed = sorted(self._data_files_in_project().items() - self._project_files.items())
         files = [f"the file {name}" for name in last.data_files]
         files += [f"the file {name}, which is outside FENCEPOST_RUN_DIR and so is not read" for name, _ in changed]
@@ -289,7 +300,5 @@ class Tracer:
                 for line in supervisor.complaints.errors
             ]
             error = errors[-1].strip() if errors and deployment.keeps_records else None
-            found[service.name] = Surroundings(
-                stores, opaque, error, len(self._course.processes.logged.get(service.name, ()))
-            )
+            found[service.name] = Surroundings(stores, opaque, error, self._error_counts.get(service.name, 0))
         return found

@@ -18,9 +18,9 @@ from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.kafka.application.groups import GroupLag
 from fencepost.checkers.kafka.application.progress import ApplicationProgress, end_of
 from fencepost.harness.application.cluster.live_history import LiveHistory
+from fencepost.harness.application.cluster.run_context import RunContext
 from fencepost.harness.application.cluster.waiting import State, Wait, awaited
-from fencepost.harness.application.deployment.course import Course
-from fencepost.harness.application.processes.cluster_server import ClusterServer
+from fencepost.harness.application.deployment.run_records import FeedRecord
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.histories.text.durations import duration, rough_duration
 from fencepost.histories.text.plurals import count
@@ -79,11 +79,13 @@ class ProgressWatch:
     last: the status of that look.
     """
 
-    def __init__(self, server: ClusterServer, course: Course) -> None:
-        self._server = server
-        self._course = course
-        with server.locked() as execution:
-            self._history = LiveHistory(execution, course)
+    def __init__(self, context: RunContext) -> None:
+        self._server = context.server
+        self._context = context
+        self._checks = context.checks
+        self._fed = FeedRecord()
+        with self._server.locked() as execution:
+            self._history = LiveHistory(execution, context)
         self.healed_us = 0
         self.last = Status()
         self._next_look_s = 0.0
@@ -102,6 +104,10 @@ class ProgressWatch:
         if len(exits) != len(reader.facts.exits):
             reader.facts = replace(reader.facts, exits=exits)
 
+    def note_fed(self, fed: FeedRecord) -> None:
+        """Expect an output for each HTTP request that the finished feeds have got accepted."""
+        self._fed = fed
+
     def note_droppable(self, records: int) -> None:
         """Expect no output for so many unusual inputs."""
         reader = self._history.reader
@@ -118,13 +124,13 @@ class ProgressWatch:
 
     def has_unsent_rows(self) -> bool:
         """Run `--input-ids`, and return whether it prints an id for which no record was acknowledged."""
-        if (ask := self._course.input_ids_now) is None:
+        if (ask := self._checks.input_ids_now) is None:
             return False
         relays = [pipeline for pipeline in self._history.reader.facts.described if not pipeline.sources]
         sent = self._history.acknowledged_ids([topic for relay in relays for topic in relay.outputs])
         # In virtual time no command can run beside the application.
-        held = self._history.hashed(ask() if self._server.is_real_time else self._course.held_ids)
-        known = held | self._history.hashed([*self._course.held_ids, *self._course.fed.accepted_ids])
+        held = self._history.hashed(ask() if self._server.is_real_time else self._checks.record.held_ids)
+        known = held | self._history.hashed([*self._checks.record.held_ids, *self._fed.accepted_ids])
         # If no record has the id of a row, waiting would not help.
         return bool(held - sent) and (not sent or not sent.isdisjoint(known))
 
@@ -144,7 +150,7 @@ class ProgressWatch:
     def wait(self, group: str | None, timeout_us: int, has_failed: Callable[[], bool]) -> Status:
         """Wait until the application has caught up, stalled or failed, and return its last status.
 
-        If the timeout comes first, the course gets a gap, so the run cannot be valid.
+        If the timeout comes first, the run gets a gap, so it cannot be valid.
         """
         server = self._server
         deadline_s = server.monotonic_s() + timeout_us / 1_000_000
@@ -154,7 +160,7 @@ class ProgressWatch:
                 return status
             if server.monotonic_s() > deadline_s:
                 late = f"the application had not caught up after {duration(timeout_us)}: {status.words}"
-                self._course.gaps.append(Gap(GapKind.UNFINISHED, late))
+                self._context.diagnostics.add_gaps(Gap(GapKind.UNFINISHED, late))
                 return status
             server.sleep(WATCH_S)
 
@@ -170,13 +176,13 @@ class ProgressWatch:
 
     def _interval_s(self, cost_s: float, now_us: int) -> float:
         """Return the time until the next look, after one that took `cost_s`."""
-        course = self._course
+        plan = self._context.plan
         if not self._server.is_real_time:
             # A run in virtual time must repeat exactly, so the machine's speed must not count.
             interval_s = _VIRTUAL_S + self._history.events * _EVENT_S
-            is_awaited = course.must_catch_up or course.deployment.runs_until_stopped
+            is_awaited = plan.must_catch_up or plan.deployment.runs_until_stopped
             return interval_s if is_awaited else interval_s * _RARER
-        if course.is_seeded and self.healed_us > now_us + _PATIENCE_US:
+        if self._context.faults.record.is_seeded and self.healed_us > now_us + _PATIENCE_US:
             return max(cost_s / _SHARE, _DURING_FAULT_S)
         return cost_s / _SHARE
 
@@ -190,7 +196,9 @@ class ProgressWatch:
         waiting = [
             fault.at_us or 0
             for index, fault in enumerate(execution.spec.schedule)
-            if index not in self._history.reader.faults and index not in self._course.refused and not fault.is_generated
+            if index not in self._history.reader.faults
+            and index not in self._context.faults.record.refused
+            and not fault.is_generated
         ]
         return max(waiting, default=None) if not self._history.healed_us else None
 
@@ -235,7 +243,7 @@ class ProgressWatch:
     @property
     def _accepted_us(self) -> int:
         """When the last request of a finished feed succeeded, which starts the recovery timeout; 0 without one."""
-        return max((request.answered_us for request in self._course.fed.requests if request.is_accepted), default=0)
+        return max((request.answered_us for request in self._fed.requests if request.is_accepted), default=0)
 
     def _quiet_us(self, progress: ApplicationProgress, group_lags: Sequence[GroupLag], calm_from_us: int) -> int:
         """Return for how long it has been quiet. Time under a fault does not count, because it could not work then."""
@@ -282,7 +290,7 @@ class ProgressWatch:
                 yield _until_quiet(State.UNOBSERVED, progress.limit_us)
             # A relay may poll its table seldom.
             written = sum(self._history.reader.count_in(sinks) for _, sinks in self._history.reader.facts.topics)
-            if written < len(self._course.input_ids or ()):
+            if written < len(self._checks.record.input_ids or ()):
                 yield _until_quiet(State.OWES_OUTPUT, progress.limit_us)
         # A topic that a group has not committed may be one for retries, whose first record is still to be processed.
         for group_lag in group_lags:
@@ -295,7 +303,7 @@ class ProgressWatch:
             yield _until_quiet(State.OWES_OUTPUT, progress.limit_us)
 
     def _has_request_without_output(self) -> bool:
-        accepted = self._history.hashed(self._course.fed.accepted_ids)
+        accepted = self._history.hashed(self._fed.accepted_ids)
         if not accepted:
             return False
         sinks = [topic for sources, outputs in self._history.reader.facts.topics if not sources for topic in outputs]
@@ -317,7 +325,7 @@ class ProgressWatch:
 
     def _is_sink_done(self, progress: ApplicationProgress, inputs: list[str]) -> bool:
         """Whether `--output-ids` has each record of these topics."""
-        ask = self._course.output_ids_now
+        ask = self._checks.output_ids_now
         if ask is None or not self._server.is_real_time:  # in virtual time the whole wait is cheap
             return False
         if any(group_lag.restarting for group_lag in progress.group_lags):  # that instance may still repeat its work

@@ -19,9 +19,9 @@ from fencepost.harness.application.dependencies.own_server import free_port, own
 from fencepost.harness.application.dependencies.proxy import DependencyProxies
 from fencepost.harness.application.dependencies.token_endpoint import TokenEndpoint
 from fencepost.harness.application.deployment.addresses import Address
-from fencepost.harness.application.deployment.course import Course
 from fencepost.harness.application.deployment.dependencies import Dependency
 from fencepost.harness.application.deployment.description import Deployment
+from fencepost.harness.application.deployment.diagnostics import Diagnostics
 from fencepost.harness.application.processes.cluster_server import ClusterServer
 from fencepost.harness.application.processes.command import PORT, Command, placeholders_in
 from fencepost.harness.application.processes.output_tail import hiding
@@ -139,16 +139,16 @@ class RunningDependencies:
             found |= dependency.variables(self._proxied[name, instance])
         return found
 
-    def note_gaps(self, course: Course) -> None:
+    def note_gaps(self, diagnostics: Diagnostics) -> None:
         """Note the dependencies that were out of reach, or that the application did not reach through their proxies."""
         if self._proxies is None:
             return
         if any(fault.untried for fault in self._server.execution.spec.schedule):
             for (name, _), places in self._proxies.places.items():
                 if left := ", ".join(places.not_hit()):
-                    course.notes.append(f"these calls of a record's work to {name} lost no answer: {left} (--sweep)")
+                    diagnostics.add_notes(f"these calls of a record's work to {name} lost no answer: {left} (--sweep)")
         if self._token_endpoint is not None and (refusal := self._token_endpoint.last_refusal):
-            course.notes.append(f"the token endpoint refused a request: {refusal}")
+            diagnostics.add_notes(f"the token endpoint refused a request: {refusal}")
         events = self._server.execution.recorder.events
         used = {
             one.key
@@ -157,15 +157,14 @@ class RunningDependencies:
         }
         for name, dependency in self._dependencies.items():
             if why := self._proxies.unreachable.get(name):
-                course.environment_gap = f"dependency {name} could not be reached at {dependency.address} ({why})"
-                course.gaps.append(
-                    Gap(GapKind.ENVIRONMENT, f"{course.environment_gap}; start it, or correct its address")
-                )
+                unreachable = f"dependency {name} could not be reached at {dependency.address} ({why})"
+                diagnostics.blame_environment(unreachable)
+                diagnostics.add_gaps(Gap(GapKind.ENVIRONMENT, f"{unreachable}; start it, or correct its address"))
             # A client may make its own tokens.
-            elif name not in (*used, TOKEN_ENDPOINT) and not course.failures:
+            elif name not in (*used, TOKEN_ENDPOINT) and not diagnostics.failures:
                 advice = f"it must take the address from {dependency.variable or f'{{{name}}}'}"
                 never = f"the application never called dependency {name} through its proxy"
-                course.gaps.append(Gap(GapKind.NOT_CHECKED, f"{never}; {advice}"))
+                diagnostics.add_gaps(Gap(GapKind.NOT_CHECKED, f"{never}; {advice}"))
 
 
 def require_dependency(name: str | None, known: Sequence[str]) -> None:

@@ -2,17 +2,19 @@
 
 `--verify` passes or fails by its exit code. The other two print one id on each line, which stand for one side of a
 pipeline, such as the rows of a table. A command that could not even run says nothing about the application. So that is
-a gap, and never a violation. The results go into the `course`, the harness's record of this run.
+a gap, and never a violation.
 """
 
 import os
 import re
-from collections.abc import Mapping
-from dataclasses import dataclass, field
+from collections.abc import Callable, Mapping
+from dataclasses import replace
 from functools import partial
 
 from fencepost.checkers.core.gaps import Gap, GapKind
-from fencepost.harness.application.deployment.course import Course, Verification
+from fencepost.harness.application.deployment.description import Expectations
+from fencepost.harness.application.deployment.diagnostics import Diagnostics
+from fencepost.harness.application.deployment.run_records import CheckRecord, Verification
 from fencepost.harness.application.processes.command import placeholders_in
 from fencepost.harness.application.processes.output_tail import last_lines
 from fencepost.harness.runtime.shell import TAIL_BYTES, Finished, ShellCommand
@@ -43,72 +45,87 @@ _NEVER_RAN = re.compile(
 )
 
 
-@dataclass(frozen=True, slots=True)
 class CheckingCommands:
-    """The commands that were given.
+    """Runs the checking commands of one run, and keeps their results in `record`. It is false if there are none.
 
     limit_s: how long each may run.
-    variables: further ones for them.
+    variables: further ones for their environment.
     """
 
-    verify: ShellCommand | None
-    input_ids: ShellCommand | None
-    output_ids: ShellCommand | None
-    limit_s: float
-    variables: Mapping[str, str] = field(default_factory=dict)
+    def __init__(
+        self, expected: Expectations, limit_s: float, variables: Mapping[str, str], diagnostics: Diagnostics
+    ) -> None:
+        self._verify = expected.verify
+        self._input_ids = expected.input_ids
+        self._output_ids = expected.output_ids
+        self._limit_s = limit_s
+        self._variables = variables
+        self._diagnostics = diagnostics
+        self.record = CheckRecord()
+        #: After `run_before`, these run a command again and return its lines; none if it fails.
+        self.input_ids_now: Callable[[], list[str]] | None = None
+        self.output_ids_now: Callable[[], list[str]] | None = None
 
     def __bool__(self) -> bool:
-        return any((self.verify, self.input_ids, self.output_ids))
+        return any((self._verify, self._input_ids, self._output_ids))
 
-    def run_before(self, course: Course, servers: str) -> None:
-        """Note the input ids, because a relay may delete its rows. The application may yet have to create the table.
-
-        Output ids that are there already would hide a skipped record, or look like a repeated one.
-        """
-        if self.output_ids is not None:
-            course.output_ids_now = partial(self._ids_if_any, self.output_ids, servers)
-            if ids := course.output_ids_now():
-                course.has_old_output = True
+    def run_before(self, servers: str) -> None:
+        """Read the ids before the application starts. A command may fail here, because its table may not exist yet."""
+        if self._output_ids is not None:
+            self.output_ids_now = partial(self._ids_if_any, self._output_ids, servers)
+            # An old output would hide a skipped record, or look like a repeated one.
+            if ids := self.output_ids_now():
+                self.record = replace(self.record, has_old_output=True)
                 early = f"{flags.OUTPUT_IDS} printed {count(len(ids), 'line')} before the application had started"
                 advice = f"let {flags.SETUP} empty the database, and print no header"
-                course.gaps.append(Gap(GapKind.NOT_CHECKED, f"{early}; {advice}"))
-        if self.input_ids is not None:
-            finished = self._run(self.input_ids, servers)
-            course.input_ids = None if _why_no_ids(finished) else _ids(finished.stdout)
-            course.input_ids_now = partial(self._ids_if_any, self.input_ids, servers)
-            course.held_ids = course.input_ids or ()
+                self._diagnostics.add_gaps(Gap(GapKind.NOT_CHECKED, f"{early}; {advice}"))
+        if self._input_ids is not None:
+            self.input_ids_now = partial(self._ids_if_any, self._input_ids, servers)
+            # A relay may delete the rows that it has sent, so the end is too late to read them.
+            finished = self._run(self._input_ids, servers)
+            input_ids = None if _why_no_ids(finished) else _ids(finished.stdout)
+            self.record = replace(self.record, input_ids=input_ids, held_ids=input_ids or ())
 
-    def run_after(self, course: Course, servers: str) -> None:
-        """Put the results into `course`. A command without a result is a gap, never a violation."""
-        if self.input_ids is not None:
-            earlier, later = course.input_ids or [], self._read_ids(self.input_ids, course, servers)
-            course.input_ids = None if later is None else list(dict.fromkeys([*earlier, *later]))
-            course.held_ids = later or ()
-        if self.output_ids is not None:
-            course.output_ids = self._read_ids(self.output_ids, course, servers)
-        if self.verify is not None:
-            finished = self._run(self.verify, servers)
+    def run_after(self, servers: str) -> None:
+        """Run the commands after the application has ended. One without a result is a gap, never a violation."""
+        if self._input_ids is not None:
+            earlier, later = self.record.input_ids or [], self._read_ids(self._input_ids, servers)
+            input_ids = None if later is None else list(dict.fromkeys([*earlier, *later]))
+            self.record = replace(self.record, input_ids=input_ids, held_ids=later or ())
+        if self._output_ids is not None:
+            self.record = replace(self.record, output_ids=self._read_ids(self._output_ids, servers))
+        if self._verify is not None:
+            finished = self._run(self._verify, servers)
             if why := _why_no_result(finished):
-                _note_failure(course, self.verify, why, finished.stdout)
+                self._note_failure(self._verify, why, finished.stdout)
             else:
-                course.verification = Verification(finished.code or 0, last_lines(finished.stdout))
+                verification = Verification(finished.code or 0, last_lines(finished.stdout))
+                self.record = replace(self.record, verification=verification)
+
+    def skip_after(self) -> None:
+        """Forget the input ids of an unfinished run, so that no output is demanded for them."""
+        self.record = replace(self.record, input_ids=None)
+
+    def _note_failure(self, command: ShellCommand, why: str, output: str) -> None:
+        last_line = "".join(f" (its last line: {line.strip()})" for line in last_lines(output)[-1:])
+        self._diagnostics.add_failures([f"{command.option}: the command {why}{last_line}"])
 
     def _ids_if_any(self, command: ShellCommand, servers: str) -> list[str]:
         finished = self._run(command, servers)
         return [] if _why_no_ids(finished) else _ids(finished.stdout)
 
-    def _read_ids(self, command: ShellCommand, course: Course, servers: str) -> list[str] | None:
+    def _read_ids(self, command: ShellCommand, servers: str) -> list[str] | None:
         finished = self._run(command, servers)
         if why := _why_no_ids(finished):
-            _note_failure(course, command, why, finished.stderr)
+            self._note_failure(command, why, finished.stderr)
             return None
         return _ids(finished.stdout)
 
     def _run(self, command: ShellCommand, servers: str) -> Finished:
-        is_check, variables = command is self.verify, {**self.variables, "KAFKA_BOOTSTRAP_SERVERS": servers}
+        is_check, variables = command is self._verify, {**self._variables, "KAFKA_BOOTSTRAP_SERVERS": servers}
         return command.run(
             placeholders_in(variables),
-            self.limit_s,
+            self._limit_s,
             environment={**os.environ, **variables},
             keep_bytes=TAIL_BYTES if is_check else _MOST_ID_BYTES,
             merges_output=is_check,
@@ -136,8 +153,3 @@ def _why_no_ids(finished: Finished) -> str | None:
 
 def _ids(text: str) -> list[str]:
     return [one for line in text.removeprefix("\ufeff").split("\n") if (one := line.strip())]
-
-
-def _note_failure(course: Course, command: ShellCommand, why: str, output: str) -> None:
-    said = "".join(f" (its last line: {line.strip()})" for line in last_lines(output)[-1:])
-    course.note_failures([f"{command.option}: the command {why}{said}"])

@@ -1,4 +1,4 @@
-"""The course of a run in which input, faults and instances come in a fixed order. It is plain data.
+"""The steps of a run in which input, faults and instances come in a fixed order. It is plain data.
 
 A sweep uses a script so that its fault meets a known state, such as a backlog or an idle consumer. The feeds write the
 input, and an amount of it is the time that they need for it at their own rate. The spare is an instance that starts

@@ -29,8 +29,8 @@ def find_effects(plan: Plan, seen: Discovery, seed: int, sample: Feed, watch: Pr
     plan = replace(plan, deployment=_completed(plan.deployment, seen, sample))
     run = Run("init", seed, is_quiet=True)
     first = plan.run(run, watch)
-    if first.course.observed is None or first.course.failures:
-        return replace(seen, failures=[gap.message for gap in first.course.gaps], output=first.course.output)
+    if first.record.observed is None or first.record.failures:
+        return replace(seen, failures=[gap.message for gap in first.record.gaps], output=list(first.record.output))
     effects = expected_effects(plan, run, first, watch)
     # The user's own commands may see what a question is about.
     failures = [] if declared.verify or declared.output_ids or declared.needs_baseline else list(effects.questions)
@@ -53,10 +53,10 @@ def _takes_repeating_keys(plan: Plan, run: Run, topics: list[str], watch: Progre
     if run.effects is None or not run.effects.effects:
         return False
     feeds = tuple(with_repeating_key(feed) if feed.topic in topics else feed for feed in plan.deployment.feeds)
-    course = replace(plan, deployment=replace(plan.deployment, feeds=feeds)).run(run, watch).course
-    if course.observed is None or course.failures:
+    run_record = replace(plan, deployment=replace(plan.deployment, feeds=feeds)).run(run, watch).record
+    if run_record.observed is None or run_record.failures:
         return False
-    return not any(map(course.observed.compared(run.effects).missing, run.effects.effects))
+    return not any(map(run_record.observed.compared(run.effects).missing, run.effects.effects))
 
 
 def _completed(deployment: Deployment, seen: Discovery, sample: Feed) -> Deployment:

@@ -69,7 +69,7 @@ def watch_once(
     plan = replace(plan, deployment=(deployment := replace(plan.deployment, cluster=options, expected=expected)))
     with run_directory() as directory, plan.new_cluster(Run("init", seed, directory=Path(directory)), watch) as cluster:
         if not set_up(cluster, plan.output, watch):
-            return Discovery(failures=cluster.course.failures, output=cluster.course.output)
+            return Discovery(failures=cluster.diagnostics.failures, output=cluster.diagnostics.output)
         watch.begin("watching")
         observer = _Watcher(cluster, sample, candidates, watch)
         policy: dict[str, Any] = {
@@ -82,7 +82,9 @@ def watch_once(
             with ExitStack() as running:
                 supervisors = []
                 for service in deployment.services:
-                    command = cluster.dependencies.given_to(service.command._replace(**policy), cluster.course.ports)
+                    command = cluster.dependencies.given_to(
+                        service.command._replace(**policy), cluster.application.setup.ports
+                    )
                     supervisors.append(cluster.new_supervisor(command, deployment.numbers_of(service.name)))
                     running.enter_context(closing(supervisors[-1])).start()
                 if observer.watch(supervisors):
@@ -96,7 +98,9 @@ class _Watcher:
     def __init__(
         self, cluster: LiveCluster, sample: Feed, candidates: Sequence[Candidate], watch: ProgressListener
     ) -> None:
-        self._cluster, self._server, self._course, self._watch = cluster, cluster.server, cluster.course, watch
+        self._cluster, self._server, self._watch = cluster, cluster.server, watch
+        self._deployment = cluster.plan.deployment
+        self._setup = cluster.application.setup
         self._writer, self._seen, self._events, self._sample = Writer(cluster.server), Discovery(), 0, sample
         #: The topics that the setup or the observer has written, and those in which a group has committed a record.
         self._inputs, self._committed = set[str](), set[str]()
@@ -112,8 +116,8 @@ class _Watcher:
         self._restarted: set[str] = set()
         #: The services that have called a dependency.
         self._callers: set[str] = set()
-        self._candidates = () if self._course.feeds else candidates
-        self._unsent = [feed for feed in self._course.feeds if feed.endpoint is not None]
+        self._candidates = () if self._setup.feeds else candidates
+        self._unsent = [feed for feed in self._setup.feeds if feed.endpoint is not None]
         self._has_sent = False
         self._wrong_addresses: list[str] = []
         #: The topics that clients had asked for in vain at the last look.
@@ -123,7 +127,7 @@ class _Watcher:
 
     def watch(self, supervisors: Sequence[Supervisor]) -> bool:
         """Watch one start. Return False if topics were missing, because a client may not notice them for minutes."""
-        deployment, seen, news_s = self._course.deployment, self._seen, self._server.monotonic_s()
+        deployment, seen, news_s = self._deployment, self._seen, self._server.monotonic_s()
         end_s = news_s + (deployment.duration_us or deployment.timeout_us) / 1_000_000
         self._read()
         self._is_working = False
@@ -167,15 +171,15 @@ class _Watcher:
     def _fixed_ports(self, supervisor: Supervisor) -> list[int]:
         """Return the ports that `hosts` should move, that of the requests first. It becomes the instance's own."""
         ports = supervisor.ports()
-        asked = {endpoint.address.port for endpoint in self._course.deployment.endpoints}
-        if not can_redirect() or not ports.isdisjoint(self._course.ports.values()):
+        asked = {endpoint.address.port for endpoint in self._deployment.endpoints}
+        if not can_redirect() or not ports.isdisjoint(self._setup.ports.values()):
             return []
         return sorted(ports & asked) + sorted(port for port in ports - asked if port < _FREE_PORTS)
 
     def conclude(self, supervisors: Sequence[Supervisor]) -> Discovery:
         """Return all that was seen. Call it when the application has ended."""
         self._read()
-        seen, deployment = self._seen, self._course.deployment
+        seen, deployment = self._seen, self._deployment
         used = {topic for topic in seen.read | seen.written if not INTERNAL_TOPIC.search(topic)}
         with self._server.locked() as execution:
             # A topic with settings was created by the application or its setup, which will do so again.
@@ -222,7 +226,7 @@ class _Watcher:
     def _feeds_in_place_of(self, service: str) -> list[Feed]:
         """A service without any input makes up its records, and a fault cannot choose its moment among those."""
         topics = sorted(self._writes[service])
-        is_called = any(one.service == service for one in self._course.deployment.endpoints)
+        is_called = any(one.service == service for one in self._deployment.endpoints)
         if is_called or self._reads[service] or service in self._callers or not self._seen.read.issuperset(topics):
             return []
         feeds = [feed_like(one, topic) for topic in topics for *_, one in read_client_records(self._server, topic)[:1]]
@@ -249,7 +253,7 @@ class _Watcher:
 
     def _waits_before_input(self) -> Iterator[Wait]:
         """A service that takes requests may do nothing before the first."""
-        deployment = self._course.deployment
+        deployment = self._deployment
         others = {one.name for one in deployment.services} - {one.service for one in deployment.endpoints}
         have_begun = self._is_working and all(self._reads[name] or self._writes[name] for name in others)
         if self._subscribed - self._fetched:
@@ -281,16 +285,16 @@ class _Watcher:
         self._candidates = ()
         if found is not None:
             given, port = found
-            is_fixed = port not in self._course.ports.values()
+            is_fixed = port not in self._setup.ports.values()
             seen.requests = given._replace(url=given.url_at(f"http://{LOOPBACK}:{port}")) if is_fixed else given
         return found is not None
 
     def _send_requests(self, supervisors: Sequence[Supervisor]) -> bool:
-        feed, course = self._unsent[0], self._course
+        feed = self._unsent[0]
         assert feed.endpoint is not None
         assert isinstance(self._server, WireServer)
         service, address = feed.endpoint.service or "", feed.endpoint.address
-        address = replace(address, port=address.port or course.ports[course.deployment.numbers_of(service)[0]])
+        address = replace(address, port=address.port or self._setup.ports[self._deployment.numbers_of(service)[0]])
         own = next((one for one in supervisors if one.service == service), None)
         if own and not feed.endpoint.address.port and (ports := self._fixed_ports(own)):
             address = replace(address, port=ports[0])
@@ -331,16 +335,16 @@ class _Watcher:
 
     def _note_beginning(self, event: Event) -> None:
         if isinstance(event, ev.DependencyCall):
-            self._callers.add(self._course.deployment.instances[event.instance].name)
-        elif isinstance(event, ev.AppJoin) and event.index >= self._course.first_event:
+            self._callers.add(self._deployment.instances[event.instance].name)
+        elif isinstance(event, ev.AppJoin) and event.index >= self._setup.first_event:
             self._subscribed.update(event.topics)
 
     def _take(self, event: Event) -> None:
-        services = self._course.deployment.instances
+        services = self._deployment.instances
         if not isinstance(event, ev.AppRequest) or event.type != OK:
             return
         seen, topic = self._seen, topic_of(event.key or "")
-        if event.client_id == ev.OWN_CLIENT_ID or event.index < self._course.first_event:
+        if event.client_id == ev.OWN_CLIENT_ID or event.index < self._setup.first_event:
             if isinstance(event, ev.AppProduce):
                 self._inputs.add(topic)
             return
@@ -379,18 +383,18 @@ class _Watcher:
 
     def _feed_next_topic(self) -> bool:
         """One at a time, because the next may turn out to be an output."""
-        seen, named = self._seen, self._course.deployment.fed
+        seen, named = self._seen, self._deployment.fed
         empty = sorted(seen.read - seen.written - self._inputs)
-        if self._course.deployment.endpoints:  # the sample is a request, which may lead to any of them
+        if self._deployment.endpoints:  # the sample is a request, which may lead to any of them
             empty.clear()
         wanted = named or [one for one in empty if not (INTERNAL_TOPIC.search(one) or is_for_failures(one))]
         if (topic := next((one for one in wanted if one in seen.read and one not in seen.fed), None)) is None:
             return False
         seen.fed.append(topic)
         first, time_ms = (len(seen.fed) + (1 if self._has_sent else 0)) * ID_STEP, self._server.time_ms()
-        feed = next((one for one in self._course.feeds if one.topic == topic), None)
+        feed = next((one for one in self._setup.feeds if one.topic == topic), None)
         feed = feed or prepared(
-            replace(self._sample, topic=topic), self._course.deployment, self._cluster.registry, self._cluster.variables
+            replace(self._sample, topic=topic), self._deployment, self._cluster.registry, self._cluster.variables
         )
         number = min(_RECORDS, len(feed.samples) or _RECORDS)
         self._writer.write(topic, [fed_record(feed, first + n, time_ms) for n in range(number)], None)

@@ -39,6 +39,7 @@ class ProcessRecord:
     """All processes of the application, when they were stopped.
 
     supervisors: none if Fencepost has not started the application.
+    ended_us: when the application had exited, or was asked to stop. None stands for the end of the run.
     was_stopped: Fencepost has stopped it. Otherwise it ended by itself.
     requests, suspects: its requests until then, and the known bugs of clients that they show.
     has_unseen_clients: the process behind a connection was not seen, so instances that share an address count as one.
@@ -46,6 +47,7 @@ class ProcessRecord:
     """
 
     supervisors: tuple[SupervisorRecord, ...] = ()
+    ended_us: int | None = None
     was_stopped: bool = False
     requests: Tallies = field(default_factory=dict)
     suspects: Sequence[Suspect] = ()

@@ -9,7 +9,7 @@ from contextlib import ExitStack
 from dataclasses import dataclass
 
 from fencepost.harness.application.cluster.live_cluster import DeployedCluster, LiveCluster
-from fencepost.harness.application.deployment.description import Deployment
+from fencepost.harness.application.deployment.run_plan import RunPlan
 from fencepost.harness.application.real_brokers.execution import RealExecution, RelayServer
 from fencepost.harness.application.real_brokers.servers import RealServers
 from fencepost.harness.application.real_brokers.stand_ins import why_needs_model
@@ -43,9 +43,9 @@ class OnRealKafka(Time):
 
     class_path: str
 
-    def new_cluster(self, deployment: Deployment, run: Run, watch: ProgressListener) -> LiveCluster:
+    def new_cluster(self, run_plan: RunPlan, run: Run, watch: ProgressListener) -> LiveCluster:
         watch.begin("starting the servers")
-        return _RealKafkaCluster(deployment, run, self.class_path)
+        return _RealKafkaCluster(run_plan, self.class_path)
 
     def identity(self) -> str:
         return digest_of([self.class_path])
@@ -57,11 +57,11 @@ class OnRealKafka(Time):
 class _RealKafkaCluster(DeployedCluster):
     """Its servers outlast `stop`, because `result` reads their logs."""
 
-    def __init__(self, deployment: Deployment, run: Run, class_path: str) -> None:
+    def __init__(self, run_plan: RunPlan, class_path: str) -> None:
         self._class_path = class_path
         # The base class calls `_new_server`. If anything fails, the stack ends the servers; `pop_all` keeps them.
         with ExitStack() as self._servers:
-            super().__init__(deployment, run.seed, run.baseline, run.directory)
+            super().__init__(run_plan)
             self._servers = self._servers.pop_all()
 
     def _new_server(self, spec: WireSpec, host: str, port: int, advertised_host: str | None) -> RelayServer:
@@ -70,7 +70,7 @@ class _RealKafkaCluster(DeployedCluster):
             mode=spec.run.mode,
             shape=spec.run.shape,
             class_path=self._class_path,
-            own={**_DEFAULTS, **shared, **self.course.deployment.cluster.properties},
+            own={**_DEFAULTS, **shared, **self.plan.deployment.cluster.properties},
             topic_config={},
             producer={},
             per_second=0,

@@ -8,7 +8,7 @@ when the screen is short of room.
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from fencepost.harness.application.deployment.course import Confirmation, Durations
+from fencepost.harness.application.deployment.run_records import Confirmation, Durations
 from fencepost.harness.results.terminal.layout import Rank
 from fencepost.harness.results.terminal.screen import Screen
 from fencepost.harness.runtime.text.words import joined

@@ -2,8 +2,8 @@
 
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.kafka.application.header import instance_name
-from fencepost.harness.application.deployment.course import Course
 from fencepost.harness.application.deployment.description import Service
+from fencepost.harness.application.deployment.run_records import RunRecord
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.histories.vocabulary import OWN_CLIENT_ID, AppRequest
 
@@ -13,41 +13,45 @@ _OWN_ADDRESS = (
 )
 
 
-def idle_service_notes(execution: WireExecution, course: Course) -> list[str]:
+def idle_service_notes(execution: WireExecution, run_record: RunRecord) -> list[str]:
     """Return a note for each idle service without a pipeline. It may be a helper."""
-    idle = [one for one in _idle_services(execution, course) if not one.pipelines]
+    idle = [one for one in _idle_services(execution, run_record) if not one.pipelines]
     return [f"service {service.name} neither read nor wrote, so it was not tested" for service in idle]
 
 
-def idle_service_gaps(execution: WireExecution, course: Course) -> list[Gap]:
+def idle_service_gaps(execution: WireExecution, run_record: RunRecord) -> list[Gap]:
     """Return a gap for each idle service with a pipeline, or for instances whose requests may count as another's."""
     lost = [
-        one.name for one in course.deployment.services if one.pipelines and one.name in course.processes.wrong_addresses
+        one.name
+        for one in run_record.deployment.services
+        if one.pipelines and one.name in run_record.processes.wrong_addresses
     ]
-    if lost and course.used_apis and (course.failures or _idle_services(execution, course)):
+    if lost and run_record.used_apis and (run_record.failures or _idle_services(execution, run_record)):
         return [
-            Gap(GapKind.NOT_CHECKED, f"service {one} never connected: {course.processes.wrong_addresses[one]}")
+            Gap(GapKind.NOT_CHECKED, f"service {one} never connected: {run_record.processes.wrong_addresses[one]}")
             for one in lost
         ]
-    if course.failures or course.processes.signalled is None:
+    if run_record.failures or run_record.processes.signalled is None:
         return []
-    idle = [f"service {one.name}" for one in _idle_services(execution, course) if one.pipelines]
-    services, seen = course.deployment.instances, {sender.instance for sender in course.processes.requests}
-    if course.processes.has_unseen_clients and not idle:
+    idle = [f"service {one.name}" for one in _idle_services(execution, run_record) if one.pipelines]
+    services, seen = run_record.deployment.instances, {sender.instance for sender in run_record.processes.requests}
+    if run_record.processes.has_unseen_clients and not idle:
         # A service without a pipeline need not use Kafka at all, unless another of its instances does.
         working = {services[number].name for number in seen}
-        silent = [number for number in course.processes.started if number not in seen]
-        suspects = [one for one in silent if services[one].name in working or course.deployment.cluster.port]
+        silent = [number for number in run_record.processes.started if number not in seen]
+        suspects = [one for one in silent if services[one].name in working or run_record.deployment.cluster.port]
         idle = [instance_name(number, services[number].name) for number in suspects]
-    advice = _OWN_ADDRESS if course.processes.has_unseen_clients else "check its command, its topics and its address"
+    advice = (
+        _OWN_ADDRESS if run_record.processes.has_unseen_clients else "check its command, its topics and its address"
+    )
     return [Gap(GapKind.NOT_CHECKED, f"{who} neither read nor wrote, so it was not tested; {advice}") for who in idle]
 
 
-def _idle_services(execution: WireExecution, course: Course) -> list[Service]:
+def _idle_services(execution: WireExecution, run_record: RunRecord) -> list[Service]:
     """Return those that did nothing in Kafka, beside others that did. One that takes requests may fill an outbox."""
-    events, services = execution.recorder.events[course.first_event : course.last_event], course.deployment.instances
+    events, services = execution.recorder.events[run_record.application_span], run_record.deployment.instances
     active = {
         services[one.instance].name for one in events if isinstance(one, AppRequest) and one.client_id != OWN_CLIENT_ID
     }
-    served = {endpoint.service for endpoint in course.deployment.endpoints}
-    return [service for service in course.deployment.services if active and service.name not in active | served]
+    served = {endpoint.service for endpoint in run_record.deployment.endpoints}
+    return [service for service in run_record.deployment.services if active and service.name not in active | served]

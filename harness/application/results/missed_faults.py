@@ -4,7 +4,7 @@ Each is a gap: a run must not pass because its fault did not happen. A fault mis
 that it waited for (`until`) never came, or if it was over before the application had connected. Faults with `draws`
 were generated from a seed; they may miss, because nobody asked for them.
 
-`execution` is the simulated cluster with its history, and `course` is the harness's record of the run.
+`execution` is the simulated cluster with its history, and `run_record` is the harness's record of the run.
 """
 
 from collections.abc import Sequence
@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.kafka.run.requested_faults import injected_faults
-from fencepost.harness.application.deployment.course import Course
+from fencepost.harness.application.deployment.run_records import RunRecord
 from fencepost.harness.application.deployment.scenarios import COMMITTING, SCENARIOS
 from fencepost.harness.application.deployment.security import why_shut_out
 from fencepost.harness.application.results.missed_processes import idle_scenarios, missed_processes
@@ -32,26 +32,26 @@ from fencepost.nemesis.core.events import EXITED
 from fencepost.nemesis.core.faults import Fault
 
 
-def missed_faults(execution: WireExecution, course: Course) -> tuple[list[str], list[Gap]]:
+def missed_faults(execution: WireExecution, run_record: RunRecord) -> tuple[list[str], list[Gap]]:
     """Return the scenarios that did not happen, and the gaps: for these, and for other faults that had no effect."""
     events, unmet = execution.recorder.events, _unmet_faults(execution)
     missed = []
-    for name, indexes in course.scenarios:
-        aimed_at = course.aimed.get(indexes.start)
+    for name, indexes in run_record.faults.scenarios:
+        aimed_at = run_record.faults.aimed.get(indexes.start)
         if unmet.intersection(indexes) or not SCENARIOS[name].has_happened(_of_instances(events, aimed_at)):
             missed.append(name)
     reasons = [f"the scenario {name} did not happen: the application must {SCENARIOS[name].needs}" for name in missed]
-    if why_shut_out(execution, course.used_apis):
+    if why_shut_out(execution, set(run_record.used_apis)):
         reasons.clear()  # that is the reason, and has its own gap
-    reasons += missed_processes(execution, course)
-    in_scenarios = {index for _, indexes in course.scenarios for index in indexes}
-    reasons += _why_unmet(unmet - in_scenarios, execution, course)
-    if _has_missed_all_faults(execution, course.first_event):
+    reasons += missed_processes(execution, run_record)
+    in_scenarios = {index for _, indexes in run_record.faults.scenarios for index in indexes}
+    reasons += _why_unmet(unmet - in_scenarios, execution, run_record)
+    if _has_missed_all_faults(execution, run_record.setup.first_event):
         reasons.append(
             "all faults had ended before the application connected; let them last longer, or wait for a "
             "point such as application:working"
         )
-    missed += sorted(idle_scenarios(execution, course).difference(missed))
+    missed += sorted(idle_scenarios(execution, run_record).difference(missed))
     return missed, [Gap(GapKind.FAULT_MISSED, reason) for reason in reasons]
 
 
@@ -68,11 +68,11 @@ def _unmet_faults(execution: WireExecution) -> set[int]:
     return unmet
 
 
-def _why_unmet(indexes: set[int], execution: WireExecution, course: Course) -> list[str]:
+def _why_unmet(indexes: set[int], execution: WireExecution, run_record: RunRecord) -> list[str]:
     """Return a sentence for each of these faults that never reached its `until`, or that names no real partition."""
     faults, injected = execution.spec.schedule, injected_faults(execution.recorder.events)
     reasons = [f"fault {index} never reached its until" for index in sorted(indexes & injected)]
-    for index in sorted(indexes.difference(injected, course.refused)):
+    for index in sorted(indexes.difference(injected, run_record.faults.refused)):
         if why := unknown_partition(execution, faults[index]):
             reasons.append(f"fault {index}, {faults[index].kind}, was not injected: {why}")
     return reasons
@@ -92,14 +92,14 @@ def _of_instances(events: Sequence[Event], instances: Sequence[int] | None) -> S
     return [one for one in own if not isinstance(one, GroupGeneration) or one.key in used]
 
 
-def unaimed_notes(execution: WireExecution, course: Course) -> list[str]:
+def unaimed_notes(execution: WireExecution, run_record: RunRecord) -> list[str]:
     """Return a note for each scenario that took the first request of any group, if several have committed."""
-    events = execution.recorder.events[course.first_event : course.last_event]
+    events = execution.recorder.events[run_record.application_span]
     groups = list(dict.fromkeys(one.key for one in events if isinstance(one, AppCommit)))
     return [
         f"{name} hit only one of {len(groups)} groups; to choose, write {name}:{groups[-1]}"
-        for name, indexes in course.scenarios
-        if len(groups) > 1 and indexes.start not in course.aimed and SCENARIOS[name].requires is COMMITTING
+        for name, indexes in run_record.faults.scenarios
+        if len(groups) > 1 and indexes.start not in run_record.faults.aimed and SCENARIOS[name].requires is COMMITTING
     ]
 
 
@@ -129,27 +129,27 @@ class NotConnected(NamedTuple):
     quoted: Sequence[str] = ()
 
 
-def why_not_connected(execution: WireExecution, course: Course, was_started: bool) -> NotConnected | None:
+def why_not_connected(execution: WireExecution, run_record: RunRecord, was_started: bool) -> NotConnected | None:
     """Return the reason if the application could not connect, or never did.
 
     was_started: by Fencepost.
     """
-    if reasons := why_shut_out(execution, course.used_apis):
+    if reasons := why_shut_out(execution, set(run_record.used_apis)):
         return NotConnected(f"the application could not connect: {'; also: '.join(map(format, reasons))}", reasons)
-    if course.used_apis:
+    if run_record.used_apis:
         return None
-    if not was_started and course.failures:
+    if not was_started and run_record.failures:
         return NotConnected("the application never connected, because it was not started")
     quoted = list(execution.gateway.refused)[:1]
     refused = "".join(f" (a connection was closed: {why})" for why in quoted)
     if not was_started:
         words = f"the application never connected{refused}; it must use the cluster's bootstrap servers"
-    elif course.processes.wrong_addresses:
-        words = f"the application never connected{refused}: {next(iter(course.processes.wrong_addresses.values()))}"
-    elif course.failures and not course.processes.was_stopped:
+    elif run_record.processes.wrong_addresses:
+        words = f"the application never connected{refused}: {next(iter(run_record.processes.wrong_addresses.values()))}"
+    elif run_record.failures and not run_record.processes.was_stopped:
         words = f"the application had never connected by then{refused}"
     else:
-        ended = "" if course.processes.was_stopped else " ended, and had"
+        ended = "" if run_record.processes.was_stopped else " ended, and had"
         words = f"the application{ended} never connected{refused}; the cluster's address is in KAFKA_BOOTSTRAP_SERVERS"
     return NotConnected(words, quoted)
 

@@ -2,8 +2,8 @@
 
 Such a fault hits a simulated host, and is passed on to the real process of that application instance as a signal. It
 *misses* if there was no process, or if the Kafka client ran elsewhere, as in a container. Then the run has not tested
-what it claims. `course.processes.signalled` has what became of each signal; it is None if Fencepost did not start the
-application.
+what it claims. `run_record.processes.signalled` has what became of each signal; it is None if Fencepost did not start
+the application.
 
 A client that went on always prevents VALID, and so does a requested fault that found no client. A generated fault that
 found none is like one that was skipped: the run counts if another fault had an effect.
@@ -14,7 +14,7 @@ from typing import NamedTuple
 
 from fencepost.checkers.kafka.application.header import instance_name
 from fencepost.checkers.kafka.run.requested_faults import injected_faults
-from fencepost.harness.application.deployment.course import Course
+from fencepost.harness.application.deployment.run_records import RunRecord
 from fencepost.harness.application.deployment.scenarios import SCENARIOS
 from fencepost.harness.application.processes.signalled import Miss, is_process_fault
 from fencepost.harness.wire.execution import WireExecution
@@ -52,43 +52,43 @@ class _Missed(NamedTuple):
     is_tolerated: bool
 
 
-def missed_processes(execution: WireExecution, course: Course) -> list[str]:
+def missed_processes(execution: WireExecution, run_record: RunRecord) -> list[str]:
     """Return the reasons against VALID, one for each way in which faults have missed."""
-    return _sentences([one for one in _missed(execution, course) if not one.is_tolerated], course)
+    return _sentences([one for one in _missed(execution, run_record) if not one.is_tolerated], run_record)
 
 
-def idle_scenarios(execution: WireExecution, course: Course) -> set[str]:
+def idle_scenarios(execution: WireExecution, run_record: RunRecord) -> set[str]:
     """Return the scenarios that did not happen, because their instance had no running process."""
-    missed = [one for one in _missed(execution, course) if one.miss is Miss.NO_PROCESS and not one.is_tolerated]
+    missed = [one for one in _missed(execution, run_record) if one.miss is Miss.NO_PROCESS and not one.is_tolerated]
     return {one.scenario for one in missed if one.scenario is not None}
 
 
-def process_notes(execution: WireExecution, course: Course) -> list[str]:
+def process_notes(execution: WireExecution, run_record: RunRecord) -> list[str]:
     """Return notes about the faults that hit no process, and do not prevent VALID."""
-    tolerated = [one for one in _missed(execution, course) if one.is_tolerated]
-    if tolerated and course.processes.signalled is None:
+    tolerated = [one for one in _missed(execution, run_record) if one.is_tolerated]
+    if tolerated and run_record.processes.signalled is None:
         return ["the faults for the application hit only its connections, because Fencepost did not start it"]
     return ["a generated fault for an instance found no running client"] if tolerated else []
 
 
-def _missed(execution: WireExecution, course: Course) -> list[_Missed]:
+def _missed(execution: WireExecution, run_record: RunRecord) -> list[_Missed]:
     events, faults = execution.recorder.events, execution.spec.schedule
     instances = {host.node_id: number for number, host in enumerate(execution.hosts)}
-    scenarios = {index: name for name, indexes in course.scenarios for index in indexes}
+    scenarios = {index: name for name, indexes in run_record.faults.scenarios for index in indexes}
     found = []
     for event in filter(is_process_fault, events):
         scenario = None if event.fault is None else scenarios.get(event.fault)
         for instance in [instances[node] for node in event.nodes if node in instances]:
-            miss = _miss_of(event, instance, course)
+            miss = _miss_of(event, instance, run_record)
             is_crash = scenario is not None and SCENARIOS[scenario].kills and event.f == "kill"
             if miss is None and is_crash and _keeps_its_id(events, event, instance):
                 miss = Miss.SAME_ID
-            if miss is not None and not _is_meant(event, miss, scenario, course):
+            if miss is not None and not _is_meant(event, miss, scenario, run_record):
                 found.append(_Missed(event, instance, miss, scenario, is_tolerated=False))
     has_other_faults = bool(injected_faults(events) - {one.event.fault for one in found})
 
     def is_tolerated(one: _Missed) -> bool:
-        if course.processes.signalled is None:
+        if run_record.processes.signalled is None:
             # For the cluster, held connections look like a paused client. Closed ones do not look like a crash.
             return has_trait(one.event.f, Trait.PAUSES_PROCESS)
         is_generated = one.event.fault is None or faults[one.event.fault].is_generated
@@ -97,10 +97,10 @@ def _missed(execution: WireExecution, course: Course) -> list[_Missed]:
     return [one._replace(is_tolerated=is_tolerated(one)) for one in found]
 
 
-def _miss_of(event: Injected, instance: int, course: Course) -> Miss | None:
+def _miss_of(event: Injected, instance: int, run_record: RunRecord) -> Miss | None:
     """An instance may run several commands. The fault must hit a client in one of them, and no client may go on."""
     misses = [
-        one.miss for one in course.processes.signalled or () if (one.event, one.instance) == (event.index, instance)
+        one.miss for one in run_record.processes.signalled or () if (one.event, one.instance) == (event.index, instance)
     ]
     for miss in misses:
         if miss is not None and not miss.is_idle:
@@ -130,24 +130,24 @@ def _client_of(request: AppProduce | AppCommit) -> str | int | None:
     return None
 
 
-def _is_meant(event: Injected, miss: Miss, scenario: str | None, course: Course) -> bool:
+def _is_meant(event: Injected, miss: Miss, scenario: str | None, run_record: RunRecord) -> bool:
     """Whether a scenario only delays the start of an instance, or is refused with a message of its own."""
     if scenario is None or miss is not Miss.NO_PROCESS:
         return False
     if SCENARIOS[scenario].kills:
-        return course.processes.signalled is None
+        return run_record.processes.signalled is None
     return has_trait(event.f, Trait.KILLS_PROCESS)
 
 
-def _sentences(missed: Sequence[_Missed], course: Course) -> list[str]:
+def _sentences(missed: Sequence[_Missed], run_record: RunRecord) -> list[str]:
     sentences = []
     for miss in Miss:
         if same := [one for one in missed if one.miss is miss]:
             event, instance, _, scenario, _ = same[0]
             fault = f"the scenario {scenario}" if scenario else f"fault {event.fault}, {event.f},"
             more = f" (and {len(same) - 1} more)" if same[1:] else ""
-            why = _NOT_STARTED if course.processes.signalled is None else _EXPLANATIONS[miss]
-            who = instance_name(instance, course.deployment.instances[instance].name)
+            why = _NOT_STARTED if run_record.processes.signalled is None else _EXPLANATIONS[miss]
+            who = instance_name(instance, run_record.deployment.instances[instance].name)
             sentences.append(
                 f"{fault} did not {_verb(event)} the Kafka client of {who} at {seconds(event.time_us)}{more}: {why}"
             )

@@ -123,7 +123,7 @@ def profile_of(result: ApplicationResult) -> Profile:
                 {call.key for call in events if isinstance(call, DependencyCall) and call.protocol} - {TOKEN_ENDPOINT}
             )
         ),
-        has_fetch_sessions=has_fetch_sessions(result.course.processes.requests),
+        has_fetch_sessions=has_fetch_sessions(result.record.processes.requests),
     )
 
 

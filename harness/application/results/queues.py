@@ -1,21 +1,22 @@
 """Names the producers whose queues have only grown. No run is long enough to fill one."""
 
 from fencepost.checkers.core.notes import Note, NoteKind
-from fencepost.harness.application.deployment.course import Course
+from fencepost.harness.application.deployment.run_records import RunRecord
 from fencepost.harness.application.processes.probe.call_sites import QUEUE_GROWS, QUEUE_SERVED
 
 #: The programs' clock is known only roughly, and a flush may follow SIGTERM at once.
 _BEFORE_STOP_US = 50_000
 
 
-def growing_queue_notes(course: Course) -> list[str]:
+def growing_queue_notes(run_record: RunRecord) -> list[str]:
     """Return a note for each producer that a service had never polled when it was stopped."""
-    if not course.processes.was_stopped:
+    if not run_record.processes.was_stopped:
         return []
     last_acts = {
         (site.topic, site.place): site.act
-        for site in course.processes.call_sites
-        if site.act in (QUEUE_GROWS, QUEUE_SERVED) and site.time_us < (course.ended_us or 0) - _BEFORE_STOP_US
+        for site in run_record.processes.call_sites
+        if site.act in (QUEUE_GROWS, QUEUE_SERVED)
+        and site.time_us < (run_record.processes.ended_us or 0) - _BEFORE_STOP_US
     }
     return [
         Note.of(

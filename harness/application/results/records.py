@@ -14,7 +14,8 @@ from fencepost.checkers.kafka.application.header import ApplicationHeader
 from fencepost.checkers.kafka.application.pipelines.baseline import by_key
 from fencepost.checkers.kafka.application.pipelines.sides import IDS
 from fencepost.checkers.kafka.application.rules import KEY_ORDER
-from fencepost.harness.application.deployment.course import Course, Outputs
+from fencepost.harness.application.deployment.run_plan import Outputs
+from fencepost.harness.application.deployment.run_records import RunRecord
 from fencepost.harness.wire.contents import UNREADABLE, ContentSpec
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.harness.wire.payloads.ids import WHOLE_KEY
@@ -26,9 +27,9 @@ NO_KEY = "(no key)"
 _MAX_CHARACTERS = 60
 
 
-def outputs_of(execution: WireExecution, course: Course) -> Outputs:
+def outputs_of(execution: WireExecution, run_record: RunRecord) -> Outputs:
     """Return the committed records of the pipelines' outputs, from the logs of a finished run."""
-    outputs: Outputs = {topic: [] for pipeline in course.expected.pipelines for topic in pipeline.outputs}
+    outputs: Outputs = {topic: [] for pipeline in run_record.expected.pipelines for topic in pipeline.outputs}
     logs = {event.key or "": event.value for event in execution.recorder.events if event.f == "app-log"}
     for partition, log in sorted(logs.items()):
         if (topic := topic_of(partition)) in outputs:
@@ -38,23 +39,23 @@ def outputs_of(execution: WireExecution, course: Course) -> Outputs:
                 if state == "committed"
                 for record in execution.records_of(name)
             ]
-    if course.output_ids is not None:
-        outputs[IDS] = [(name.encode(errors="replace"), None) for name in sorted(course.output_ids)]
+    if run_record.checks.output_ids is not None:
+        outputs[IDS] = [(name.encode(errors="replace"), None) for name in sorted(run_record.checks.output_ids)]
     return outputs
 
 
-def disagreement(course: Course, one: Outputs, other: Outputs) -> str | None:
+def disagreement(run_record: RunRecord, one: Outputs, other: Outputs) -> str | None:
     """Return why the outputs of two runs without faults cannot serve as a baseline, or None if they agree."""
     for topic, records in one.items():
         others = other.get(topic, [])
-        is_final = course.expected.expect == "final"  # only the last value of each key counts
+        is_final = run_record.expected.expect == "final"  # only the last value of each key counts
         are_same = dict(records) == dict(others) if is_final else Counter(records) == Counter(others)
         if not are_same:
             return (
                 f"two runs without faults wrote different records to {topic}, so there is no baseline; take times "
                 f"and random values out of the output, or use {flags.expect('each')} or {flags.VERIFY}"
             )
-        is_ordered = not is_final and not ApplicationHeader(allow=course.expected.allow).allows(KEY_ORDER, topic)
+        is_ordered = not is_final and not ApplicationHeader(allow=run_record.expected.allow).allows(KEY_ORDER, topic)
         # Records without a key may come in any order.
         if is_ordered and {**by_key(records), None: []} != {**by_key(others), None: []}:
             return (
@@ -64,7 +65,7 @@ def disagreement(course: Course, one: Outputs, other: Outputs) -> str | None:
     return None
 
 
-def keys_of(execution: WireExecution, course: Course, records: Sequence[str]) -> list[str]:
+def keys_of(execution: WireExecution, run_record: RunRecord, records: Sequence[str]) -> list[str]:
     """Return a key for each of `Violation.records` that has one. An id that is not the key follows in parentheses.
 
     A record is named either `BATCH#POSITION`, or by the hash of its key or id. A hash is looked up by hashing all known
@@ -83,7 +84,7 @@ def keys_of(execution: WireExecution, course: Course, records: Sequence[str]) ->
                 found[name] = _text(record.key) + ("" if own_id is None else f" (id {_text(own_id)})")
     hashes = {name for name in records if "#" not in name}
     if hashes:
-        for key in _candidates(execution, course):
+        for key in _candidates(execution, run_record):
             if (name := str(contents.hashes([key])[0])) in hashes:
                 found[name] = _text(key)
                 hashes.remove(name)
@@ -97,15 +98,15 @@ def _topic_of_batch(execution: WireExecution, batch: str) -> str:
     return next((topic_of(one.key) for one in sends), "")
 
 
-def _candidates(execution: WireExecution, course: Course) -> Iterator[bytes | None]:
+def _candidates(execution: WireExecution, run_record: RunRecord) -> Iterator[bytes | None]:
     ids = chain(
-        course.input_ids or (),
-        course.output_ids or (),
-        course.fed.accepted_ids,
-        (str(sent.number) for sent in course.fed.requests),
+        run_record.checks.input_ids or (),
+        run_record.checks.output_ids or (),
+        run_record.fed.accepted_ids,
+        (str(sent.number) for sent in run_record.fed.requests),
     )
     yield from (one.encode(errors="replace") for one in ids)
-    yield from (key for records in (course.baseline or {}).values() for key, _ in records)
+    yield from (key for records in (run_record.plan.baseline or {}).values() for key, _ in records)
     for batch in execution.context.batches:
         with suppress(*UNREADABLE):
             yield from [record.key for record in execution.records_of(batch)]

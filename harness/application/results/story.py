@@ -8,7 +8,7 @@ from typing import Any
 from fencepost.checkers.core.observations import NEVER
 from fencepost.checkers.core.story import Act, StoryStep
 from fencepost.checkers.kafka.application.header import instance_name
-from fencepost.harness.application.deployment.course import Course
+from fencepost.harness.application.deployment.run_records import RunRecord
 from fencepost.harness.application.processes.call_sites import CallSite
 from fencepost.harness.application.processes.probe.call_sites import SEEK, THREAD_END
 from fencepost.histories.event import Event
@@ -23,12 +23,12 @@ _MOST_SEEKS = 2
 _THREAD_END_US = 50_000
 
 
-def story_data(story: Sequence[StoryStep], events: Sequence[Event], course: Course) -> list[dict[str, Any]]:
+def story_data(story: Sequence[StoryStep], events: Sequence[Event], run_record: RunRecord) -> list[dict[str, Any]]:
     """Return the field `story` of a violation."""
     data: list[dict[str, Any]] = []
     for step in story:
         first_us, last_us = events[step.first].time_us, events[step.last].time_us
-        places = _places(step, first_us, last_us, course.processes.call_sites)
+        places = _places(step, first_us, last_us, run_record.processes.call_sites)
         data.append(
             {
                 "kind": step.act.value,
@@ -40,8 +40,8 @@ def story_data(story: Sequence[StoryStep], events: Sequence[Event], course: Cour
                 "words": step.words + (f" ({', '.join(places)})" if places else ""),
             }
         )
-    for site in _unseen_steps(story, events, course):
-        who = instance_name(site.instance, course.deployment.instances[site.instance].name)
+    for site in _unseen_steps(story, events, run_record):
+        who = instance_name(site.instance, run_record.deployment.instances[site.instance].name)
         words = f"{who} seeked to {site.topic}" if site.act == SEEK else f"the thread that polled in {who} ended"
         # Both follow a response, which the cluster's clock may show a little later than the program's.
         latest_us = site.time_us + (_PRECISION_US if site.act == SEEK else _THREAD_END_US)
@@ -60,16 +60,16 @@ def story_data(story: Sequence[StoryStep], events: Sequence[Event], course: Cour
     return data
 
 
-def _unseen_steps(story: Sequence[StoryStep], events: Sequence[Event], course: Course) -> list[CallSite]:
+def _unseen_steps(story: Sequence[StoryStep], events: Sequence[Event], run_record: RunRecord) -> list[CallSite]:
     """Return the first seeks and the last end of a polling thread during a story. No request shows them."""
     if not story:
         return []
-    instances = {step.instance for step in story}.union(course.stuck)
+    instances = {step.instance for step in story}.union(run_record.services.backlog.instances)
     begin_us = events[story[0].first].time_us
-    end_us = min(events[story[-1].last].time_us, (course.ended_us or NEVER) - _PRECISION_US)
+    end_us = min(events[story[-1].last].time_us, (run_record.processes.ended_us or NEVER) - _PRECISION_US)
     sites = [
         site
-        for site in course.processes.call_sites
+        for site in run_record.processes.call_sites
         if site.instance in instances and begin_us <= site.time_us <= end_us
     ]
     seeks = [site for site in sites if site.act == SEEK]
@@ -88,20 +88,20 @@ def _places(step: StoryStep, first_us: int, last_us: int, sites: Sequence[CallSi
     return list(dict.fromkeys(one.place for one in chosen if one.place))[:_MOST_PLACES]
 
 
-def nearest_error(story: Sequence[StoryStep], events: Sequence[Event], course: Course) -> list[str]:
+def nearest_error(story: Sequence[StoryStep], events: Sequence[Event], run_record: RunRecord) -> list[str]:
     """Return the lines of the error that its service logged nearest to the first step that failed, or to the fault."""
     if not story:
         return []
     step = min(story, key=lambda one: (not one.has_failed, one.act is not Act.FAULT))
-    time_us, instances = events[step.first].time_us, course.deployment.instances
+    time_us, instances = events[step.first].time_us, run_record.deployment.instances
     services = (
         dict.fromkeys(instances[one.instance].name for one in story if one.instance is not None)
-        or course.processes.logged
+        or run_record.processes.logged
     )
     errors = [
         one
         for name in services
-        for one in course.processes.logged.get(name, ())
+        for one in run_record.processes.logged.get(name, ())
         if one.time_us >= time_us - _EARLIER_US
     ]
     return min(errors, key=lambda one: abs(one.time_us - time_us)).lines if errors else []

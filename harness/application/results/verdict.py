@@ -1,14 +1,14 @@
 """The verdict about an application, and the stored run.
 
 `check_application` runs the checkers over a finished run, and adds the figures about the application to the report.
-The execution is the simulated cluster with its history. The course is what was noted beside the history, such as the
+The execution is the simulated cluster with its history. Its record has what was noted beside the history, such as the
 expectations, the commands' output and the gaps: the reasons against VALID.
 """
 
 import io
 import json
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 from hashlib import sha256
 from pathlib import Path
@@ -19,7 +19,9 @@ from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.verdict import Verdict
 from fencepost.checkers.kafka.application.rules import VERIFIED
 from fencepost.checkers.suite.conclusion import OWN_CHECKERS
-from fencepost.harness.application.deployment.course import Course, Outputs, final_header
+from fencepost.harness.application.deployment.headers import final_header
+from fencepost.harness.application.deployment.run_plan import Outputs
+from fencepost.harness.application.deployment.run_records import ClockRecord, RunRecord
 from fencepost.harness.application.effects.expected import ExpectedEffects
 from fencepost.harness.application.results import summary
 from fencepost.harness.application.results.idle_services import idle_service_gaps, idle_service_notes
@@ -58,7 +60,7 @@ class ApplicationResult:
     data: dict[str, Any]
     _run: RunResult
     _execution: WireExecution
-    _course: Course
+    _record: RunRecord
     _lag: Lag
 
     @property
@@ -77,9 +79,9 @@ class ApplicationResult:
         return self._run
 
     @property
-    def course(self) -> Course:
+    def record(self) -> RunRecord:
         """What the harness knows about the run, beside its history."""
-        return self._course
+        return self._record
 
     @property
     def recording(self) -> Recording:
@@ -89,7 +91,7 @@ class ApplicationResult:
     @property
     def is_interrupted(self) -> bool:
         """Whether Ctrl-C has ended the run."""
-        return self._course.is_interrupted
+        return self._record.is_interrupted
 
     def __bool__(self) -> bool:
         """Whether the verdict is `valid`, so that `assert cluster.result()` checks the run."""
@@ -97,16 +99,15 @@ class ApplicationResult:
 
     def outputs(self) -> Outputs:
         """Return the records of the pipelines' outputs, to serve as the baseline of another run."""
-        return outputs_of(self._execution, self._course)
+        return outputs_of(self._execution, self._record)
 
     def disagreement(self, other: Outputs) -> str | None:
         """Return why this run and another without faults cannot serve as a baseline, or None if they agree."""
-        return disagreement(self._course, other, self.outputs())
+        return disagreement(self._record, other, self.outputs())
 
     def with_gap(self, gap: Gap) -> "ApplicationResult":
         """Return the result of the same run with one more reason against VALID."""
-        self._course.gaps.append(gap)
-        return check_application(self._execution, self._course, self._lag)
+        return check_application(self._execution, self._record.with_gaps(gap), self._lag)
 
     @property
     def routes(self) -> Mapping[str, Sequence[str]]:
@@ -115,17 +116,21 @@ class ApplicationResult:
 
     def with_control(self, control: "ApplicationResult") -> "ApplicationResult":
         """Return the result of the same run, compared with one that had the same input and no faults."""
-        self._course.control = control.routes
-        return check_application(self._execution, self._course, self._lag)
+        return check_application(self._execution, replace(self._record, control=control.routes), self._lag)
 
     def with_effects(self, effects: ExpectedEffects) -> "ApplicationResult":
         """Return the result of the same run, compared with the effects that it has helped to find."""
-        self._course.effects = effects
-        return check_application(self._execution, self._course, self._lag)
+        plan = replace(self._record.plan, effects=effects)
+        return check_application(self._execution, replace(self._record, plan=plan), self._lag)
+
+    def with_clock(self, clock: ClockRecord) -> "ApplicationResult":
+        """Return the same verdict with another record of the run's clock."""
+        data = self.data | {"application": self.data["application"] | _clock_data(clock)}
+        return replace(self, data=data, _record=replace(self._record, clock=clock))
 
     def shown_violations(self) -> list[dict[str, Any]]:
         """Return the violations without the steps of the cluster, where the message has the application's cause."""
-        keeps_records = self._course.deployment.keeps_records  # they go into a journal
+        keeps_records = self._record.deployment.keeps_records  # they go into a journal
         return summary.shown_violations(self.data if keeps_records else data_without_records(self.data))
 
     def store(self, store: Path, name: str, with_records: bool, subject: str = "") -> None:
@@ -144,7 +149,7 @@ class ApplicationResult:
                 store, f"{name}-{run.spec.seed}", run.spec.to_data(), partial(_has_identity, identity)
             ) as writer:
                 writer.history(run.header, run.events)
-                files = self._course.files | {RECORDING: partial(write_recording, self.recording)}
+                files = dict(self._record.clock.files) | {RECORDING: partial(write_recording, self.recording)}
                 if with_records:
                     for file, write in files.items():
                         writer.add(file, write)
@@ -166,7 +171,7 @@ class ApplicationResult:
     def quoted_notes(self) -> list[str]:
         """Return the notes that a gap says too."""
         reasons = zip(self._execution.gateway.first_refused(), self.data["application"]["refusals"], strict=False)
-        return [line for why, line in reasons if why in self._course.quoted_refusals]
+        return [line for why, line in reasons if why in self._record.quoted_refusals]
 
     def words(self) -> str:
         """Return the verdict, what was checked, and where the run is stored."""
@@ -208,76 +213,87 @@ def _fetched(events: Sequence[Event]) -> int:
 
 
 def check_application(
-    execution: WireExecution, course: Course, lag: Lag, watch: ProgressListener = NO_PROGRESS
+    execution: WireExecution, run_record: RunRecord, lag: Lag, watch: ProgressListener = NO_PROGRESS
 ) -> ApplicationResult:
     """Check a finished run.
 
     watch: receives progress reports.
     """
     cluster, events = execution.cluster, execution.recorder.events
-    missed, fault_gaps = missed_faults(execution, course)
-    fault_gaps = [*idle_service_gaps(execution, course), *fault_gaps]
+    missed, fault_gaps = missed_faults(execution, run_record)
+    fault_gaps = [*idle_service_gaps(execution, run_record), *fault_gaps]
     limits = [Gap(GapKind.ENVIRONMENT, gap) for gap in execution.context.gaps]
     make = partial(RunResult, execution.spec, kernel_events=cluster.simulation.scheduler.events, end_us=cluster.now_us)
     with infrequent_gc():
-        run = finish(make, final_header(execution, course, [*course.gaps, *limits, *fault_gaps]), events, watch=watch)
+        run = finish(
+            make, final_header(execution, run_record, [*run_record.gaps, *limits, *fault_gaps]), events, watch=watch
+        )
         data = report(run)
     own = next(result for result in run.results if result.checker in OWN_CHECKERS)
     for violation, (checker, found) in zip(data["violations"], earliest_first(run.results), strict=True):
         is_own = checker == own.checker
         violation["client_bug"] = found.client_bug if is_own else None
-        violation["keys"] = keys_of(execution, course, found.records if is_own else ())
+        violation["keys"] = keys_of(execution, run_record, found.records if is_own else ())
         story = found.story if is_own else ()
-        violation |= {"story": story_data(story, events, course), "logged": nearest_error(story, events, course)}
-        if violation["rule"] == VERIFIED.name and course.verification is not None:
-            violation["output"] = course.verification.output
+        violation |= {
+            "story": story_data(story, events, run_record),
+            "logged": nearest_error(story, events, run_record),
+        }
+        if violation["rule"] == VERIFIED.name and run_record.checks.verification is not None:
+            violation["output"] = run_record.checks.verification.output
     about = {
-        "pipelines": [pipeline.sides for pipeline in course.expected.pipelines],
-        "allow": list(course.expected.allow),
-        "expect": course.expected.expect,
-        "scenarios": [name for name, _ in course.scenarios],
+        "pipelines": [pipeline.sides for pipeline in run_record.expected.pipelines],
+        "allow": list(run_record.expected.allow),
+        "expect": run_record.expected.expect,
+        "scenarios": [name for name, _ in run_record.faults.scenarios],
         "missed_scenarios": missed,
         "faults": list(run.coverage.faults),
-        "notes": _notes(execution, course, run, own),
-        "samples": {feed.topic: feed.samples.reading for feed in course.feeds if feed.samples},
+        "notes": _notes(execution, run_record, run, own),
+        "samples": {feed.topic: feed.samples.reading for feed in run_record.setup.feeds if feed.samples},
         "refusals": execution.gateway.refusals(),
         "outcomes": [one._asdict() for one in own.outcomes],
         "checked": own.covered,
         "not_checked": own.not_covered,
-        "failures": course.failures,
-        "output": course.output,
-        "waits": course.processes.waits,
-        "services": [service.name for service in course.deployment.instances if service.name],
-        "restarts": course.processes.restarts,
-        **_traffic(events[course.first_event : course.last_event]),
+        "failures": list(run_record.failures),
+        "output": list(run_record.output),
+        "waits": run_record.processes.waits,
+        "services": [service.name for service in run_record.deployment.instances if service.name],
+        "restarts": run_record.processes.restarts,
+        **_traffic(events[run_record.application_span]),
         "requests": execution.gateway.requests.total(),
-        "requests_used": sorted(course.used_apis),
-        "faults_from_us": course.faults_from_us,
+        "requests_used": sorted(run_record.used_apis),
+        "faults_from_us": run_record.faults.from_us,
         "real_kafka": None if execution.is_simulated else execution.header.release,
         "kafka_version": execution.wire_spec.release.name if execution.is_simulated else execution.header.release,
         "missing_fixes": model_of(execution.spec).missing_fixes if execution.is_simulated else None,
-        "virtual_time": course.is_virtual,
-        "skip_waits": course.durations and course.durations._asdict(),
-        "unsupported": course.unsupported,
-        "not_connected": course.not_connected,
+        **_clock_data(run_record.clock),
+        "not_connected": run_record.not_connected,
         "max_lag_us": lag.max_us,
         "stalled_us": lag.skipped_us,
     }
     data |= {"application": about, "run_directory": None, "replay": None, "unstored": None}
-    return ApplicationResult(data, run, execution, course, lag)
+    return ApplicationResult(data, run, execution, run_record, lag)
 
 
-def _notes(execution: WireExecution, course: Course, run: RunResult, own: Result) -> list[str]:
+def _clock_data(clock: ClockRecord) -> dict[str, Any]:
+    return {
+        "virtual_time": clock.is_virtual,
+        "skip_waits": clock.durations and clock.durations._asdict(),
+        "unsupported": clock.unsupported,
+    }
+
+
+def _notes(execution: WireExecution, run_record: RunRecord, run: RunResult, own: Result) -> list[str]:
     """Return what qualifies the verdict. `own` is the result of the application's checker."""
     notes = list(execution.gateway.refusals())
     if run.verdict != "valid":
         notes += execution.gateway.denials.lines
     notes += execution.context.unused_settings.lines()
-    notes += course.notes
-    notes += idle_service_notes(execution, course)
-    notes += unaimed_notes(execution, course)
-    notes += growing_queue_notes(course)
-    notes += process_notes(execution, course)
+    notes += run_record.notes
+    notes += idle_service_notes(execution, run_record)
+    notes += unaimed_notes(execution, run_record)
+    notes += growing_queue_notes(run_record)
+    notes += process_notes(execution, run_record)
     return notes + [note for note in own.notes if note not in own.gaps]
 
 

@@ -207,7 +207,7 @@ def outcome_of(run: Run, result: ApplicationResult) -> SeedOutcome:
         *TOTALS,
     )
     extra = {name: about[name] for name in (*kept, "outcomes")}
-    keeps_records = result.course.deployment.keeps_records  # the journal is in the store too
+    keeps_records = result.record.deployment.keeps_records  # the journal is in the store too
     return SeedOutcome(
         run.seed,
         result.run.verdict,

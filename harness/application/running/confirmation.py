@@ -11,8 +11,8 @@ import zlib
 from dataclasses import replace
 
 from fencepost.checkers.core.gaps import Gap, GapKind
-from fencepost.harness.application.deployment.course import Confirmation, Durations
 from fencepost.harness.application.deployment.description import Deployment
+from fencepost.harness.application.deployment.run_records import ClockRecord, Confirmation, Durations
 from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.application.running.plan import Plan, Run, Time
 from fencepost.harness.results.terminal.violations import rules
@@ -32,8 +32,13 @@ def confirmed(
 
     causes_file: has the causes that any worker of this command has confirmed, a line each.
     """
-    durations = skipped.course.durations
-    if skipped.verdict != "invalid" or durations is None or not durations.may_mislead or skipped.course.is_cut_off:
+    durations = skipped.record.clock.durations
+    if (
+        skipped.verdict != "invalid"
+        or durations is None
+        or not durations.may_mislead
+        or skipped.record.services.is_cut_off
+    ):
         return skipped
     if plan.on_unconfirmed is not None:
         plan.on_unconfirmed(skipped)
@@ -56,16 +61,16 @@ def _repeat(
     failed = f"{joined(_rules(skipped))} failed with skipped waits"
     if skipped.is_interrupted:
         return _undecided(plan, run, f"{failed}, and the run was interrupted before its repeat in real time", watch)
-    assert skipped.course.durations is not None
-    if (time_us := skipped.course.durations.clock_us) > _SILENT_US or not run.is_quiet:
+    assert skipped.record.clock.durations is not None
+    if (time_us := skipped.record.clock.durations.clock_us) > _SILENT_US or not run.is_quiet:
         with watch.paused():
             say(f"fencepost: {failed}; repeating the run in real time, for about {rough_duration(time_us)}", err=True)
     real = plan.run(run, watch)
     if real.verdict == "valid":
         return real, Confirmation.PASSED
-    if real.course.is_cut_off:
+    if real.record.services.is_cut_off:
         return real, Confirmation.UNDECIDED
-    if real.course.has_old_output or (real.verdict == "invalid" and not _begins_afresh(plan, run, watch)):
+    if real.record.checks.has_old_output or (real.verdict == "invalid" and not _begins_afresh(plan, run, watch)):
         advice = "let --setup reset the other servers, or give --no-skip-waits"
         return _undecided(
             plan, run, f"{failed}, and its state may have spoilt the repeat in real time; {advice}", watch
@@ -93,10 +98,10 @@ def _resets_state(deployment: Deployment) -> bool:
 
 def _undecided(plan: Plan, run: Run, why: str, watch: ProgressListener) -> tuple[ApplicationResult, Confirmation]:
     """Return an empty run with this reason for UNKNOWN, because neither history can be trusted."""
-    with replace(plan, deployment=replace(plan.deployment, dependencies=())).new_cluster(run, watch) as cluster:
-        cluster.course.gaps.append(Gap(GapKind.NOT_CHECKED, why))
-        cluster.course.unsupported, cluster.course.baseline = why, None
-    return cluster.result(watch), Confirmation.UNDECIDED
+    plan = replace(plan, deployment=replace(plan.deployment, dependencies=()))
+    with plan.new_cluster(run._replace(baseline=None), watch) as cluster:
+        cluster.diagnostics.add_gaps(Gap(GapKind.NOT_CHECKED, why))
+    return cluster.result(watch).with_clock(ClockRecord(unsupported=why)), Confirmation.UNDECIDED
 
 
 def _rules(result: ApplicationResult) -> list[str]:
@@ -104,6 +109,4 @@ def _rules(result: ApplicationResult) -> list[str]:
 
 
 def _noted(result: ApplicationResult, durations: Durations, how: Confirmation) -> ApplicationResult:
-    result.course.durations = durations._replace(confirmation=how)
-    result.data["application"]["skip_waits"] = result.course.durations._asdict()
-    return result
+    return result.with_clock(replace(result.record.clock, durations=durations._replace(confirmation=how)))

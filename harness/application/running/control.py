@@ -5,7 +5,7 @@ from pathlib import Path
 
 from fencepost.checkers.core.gaps import GapKind
 from fencepost.harness.application.cluster.scripted_services import stretch_of
-from fencepost.harness.application.deployment.course import Course
+from fencepost.harness.application.deployment.run_records import RunRecord
 from fencepost.harness.application.deployment.script import Action, Script, ScriptStep
 from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.application.running.plan import Run, run_directory
@@ -28,15 +28,15 @@ def with_control(perform: Callable[[Run], ApplicationResult], run: Run, watch: P
         if not _asks_for(GapKind.NEEDS_CONTROL, result):
             return result
         watch.begin("repeating the input without faults")
-        control = again(_without_faults(own, result.course))
+        control = again(_without_faults(own, result.record))
         return result.with_control(control) if control.verdict == "valid" else result
 
     first = compared(run, perform(run))
-    can_prolong = all(feed.repeats for feed in first.course.feeds) and not _prolongation(run)
+    can_prolong = all(feed.repeats for feed in first.record.setup.feeds) and not _prolongation(run)
     if not (can_prolong and _asks_for(GapKind.NEEDS_TIME, first)):
         return first
     watch.begin("repeating the run with more input")
-    longer = _prolonged(run, first.course)
+    longer = _prolonged(run, first.record)
     second = compared(longer, again(longer))
     # A run in which the change did not come again says nothing about its end.
     has_recurred = all(set(routes) <= set(second.routes.get(name, ())) for name, routes in first.routes.items())
@@ -44,7 +44,7 @@ def with_control(perform: Callable[[Run], ApplicationResult], run: Run, watch: P
 
 
 def _asks_for(kind: GapKind, result: ApplicationResult) -> bool:
-    is_sound = result.verdict == "unknown" and not (result.course.failures or result.is_interrupted)
+    is_sound = result.verdict == "unknown" and not (result.record.failures or result.is_interrupted)
     return is_sound and any(gap.kind is kind for gap in result.run.gaps)
 
 
@@ -56,21 +56,23 @@ def _at_own_rate(amount_us: int) -> list[ScriptStep]:
     return [ScriptStep(Action.PROLONG, amount_us, period_us=amount_us)] if amount_us > 0 else []
 
 
-def _script(run: Run, course: Course, steps: Sequence[ScriptStep]) -> Script:
-    return Script(steps, run.service or course.deployment.services[0].name)
+def _script(run: Run, run_record: RunRecord, steps: Sequence[ScriptStep]) -> Script:
+    return Script(steps, run.service or run_record.deployment.services[0].name)
 
 
-def _without_faults(run: Run, course: Course) -> Run:
+def _without_faults(run: Run, run_record: RunRecord) -> Run:
     later = _prolongation(run)
-    steps = [*_at_own_rate(course.fed.written_us - sum(step.amount_us for step in later)), *later]
-    return run._replace(faults=(), script=_script(run, course, steps))
+    steps = [*_at_own_rate(run_record.fed.written_us - sum(step.amount_us for step in later)), *later]
+    return run._replace(faults=(), script=_script(run, run_record, steps))
 
 
-def _prolonged(run: Run, course: Course) -> Run:
-    script = run.script or _script(run, course, _at_own_rate(course.fed.written_us))
+def _prolonged(run: Run, run_record: RunRecord) -> Run:
+    script = run.script or _script(run, run_record, _at_own_rate(run_record.fed.written_us))
     # Without a script, the faults may have outlasted the input.
-    wait_us = course.limit_us + (0 if run.script else max(0, (course.ended_us or 0) - course.fed.written_us))
-    most_us = round(_MOST_RECORDS / max(feed.per_second for feed in course.feeds) * 1_000_000)
+    wait_us = run_record.services.recovery_timeout_us + (
+        0 if run.script else max(0, (run_record.processes.ended_us or 0) - run_record.fed.written_us)
+    )
+    most_us = round(_MOST_RECORDS / max(feed.per_second for feed in run_record.setup.feeds) * 1_000_000)
     waiting = ScriptStep(Action.PROLONG, min(wait_us, most_us), period_us=wait_us)
-    last = _at_own_rate(round(_LAST_US * stretch_of(course.feeds)))
+    last = _at_own_rate(round(_LAST_US * stretch_of(run_record.setup.feeds)))
     return run._replace(script=script._replace(steps=[*script.steps, waiting, *last]))

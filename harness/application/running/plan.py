@@ -29,8 +29,8 @@ from typing import Any, ClassVar, NamedTuple
 from fencepost.harness.application.cluster.feeder import least_us
 from fencepost.harness.application.cluster.live_cluster import DeployedCluster, LiveCluster
 from fencepost.harness.application.cluster.probed_services import Probe
-from fencepost.harness.application.deployment.course import Outputs
 from fencepost.harness.application.deployment.description import Deployment
+from fencepost.harness.application.deployment.run_plan import Outputs, RunPlan
 from fencepost.harness.application.deployment.scenarios import Occurrence, PlannedFault
 from fencepost.harness.application.deployment.script import Script
 from fencepost.harness.application.effects.expected import ExpectedEffects, ServiceInput
@@ -114,9 +114,9 @@ class Time:
     #: Whether the clock jumps ahead while all programs are waiting.
     skips_waits: ClassVar[bool] = False
 
-    def new_cluster(self, deployment: Deployment, run: Run, watch: ProgressListener) -> LiveCluster:
+    def new_cluster(self, run_plan: RunPlan, run: Run, watch: ProgressListener) -> LiveCluster:
         """Return the cluster of a run. Raises InputError."""
-        return DeployedCluster(deployment, run.seed, run.baseline, run.directory)
+        return DeployedCluster(run_plan)
 
     def repeat(self, plan: "Plan", run: Run, run_directory: str | None) -> tuple[ApplicationResult, str | None]:
         """Perform the run that is stored in `run_directory` again.
@@ -208,7 +208,20 @@ class Plan:
         limit_s = self.longest_s + (deployment.timeout_us - self.deployment.timeout_us) / 1_000_000
         limit_s = min(limit_s, max(0, self.cut_off_s - monotonic()) + _ENDING_S)
         set_deadline(limit_s)
-        cluster = self.time.new_cluster(deployment.with_instances(run.instances, run.service), run, watch)
+        run_plan = RunPlan(
+            deployment=deployment.with_instances(run.instances, run.service),
+            seed=run.seed,
+            baseline=run.baseline,
+            directory=run.directory,
+            effects=run.effects,
+            committing=run.committing,
+            reading=run.reading,
+            must_catch_up=self.deployment.until_caught_up,
+            removes_dead_members=run.removes_dead_members,
+            is_scripted=run.script is not None,
+            cut_off_s=self.cut_off_s,
+        )
+        cluster = self.time.new_cluster(run_plan, run, watch)
         if deployment.keeps_records:
             set_deadline(limit_s, lambda: [line for one in cluster.supervisors for line in one.output])
         return cluster

@@ -3,20 +3,17 @@
 The `Plan` has what all runs share, and makes the cluster for its kind of time. The `Run` has what is special to this
 one, such as its seed and its faults. The steps are: run the user's setup, prepare the input, schedule the faults, run
 the services until they are done, stop them, and check the history. A step that fails is noted in the cluster's
-`course`, and the verdict then reports it.
+`diagnostics`, and the verdict then reports it.
 """
 
 from collections.abc import Sequence
-from contextlib import ExitStack, closing
+from contextlib import closing
 
-from fencepost.checkers.core.gaps import Gap, GapKind
-from fencepost.harness.application.cluster.fed_input import prepared, reversed_feed
-from fencepost.harness.application.cluster.live_cluster import DeployedCluster, LiveCluster
+from fencepost.harness.application.cluster.live_cluster import LiveCluster
 from fencepost.harness.application.cluster.probed_services import ProbedServices
 from fencepost.harness.application.cluster.scripted_services import ScriptedServices
 from fencepost.harness.application.cluster.services import RunningServices, create_fed_topics
 from fencepost.harness.application.cluster.staged_services import StagedServices
-from fencepost.harness.application.dependencies.own_server import free_port
 from fencepost.harness.application.processes.command import Command
 from fencepost.harness.application.processes.instances import Supervisor
 from fencepost.harness.application.results.verdict import ApplicationResult
@@ -43,8 +40,7 @@ def _perform_once(plan: Plan, run: Run, watch: ProgressListener) -> ApplicationR
         except KeyboardInterrupt:
             if run.is_quiet:
                 raise
-            cluster.course.gaps.append(Gap(GapKind.UNFINISHED, "interrupted before the command had ended"))
-            cluster.course.is_interrupted = True
+            cluster.application.interrupt()
     return cluster.result(watch)
 
 
@@ -52,30 +48,20 @@ def set_up(cluster: LiveCluster, output: int | None, watch: ProgressListener) ->
     """Run the setup, if there is one, and prepare the feeds. Return whether that has succeeded. Raises InputError."""
     if cluster.server.is_real_time:  # a cluster in virtual time begins with what the setup has left
         run_setup(cluster, output, watch)
-    if not cluster.course.failures:
-        _prepare_feeds(cluster)
-    create_fed_topics(cluster.server, cluster.course)
+    if not cluster.diagnostics.failures:
+        cluster.application.prepare_feeds(cluster.registry)
+    create_fed_topics(cluster.server, cluster.plan.deployment, cluster.diagnostics)
     cluster.end_setup()
-    return not cluster.course.failures
-
-
-def _prepare_feeds(cluster: LiveCluster) -> None:
-    course, deployment = cluster.course, cluster.course.deployment
-    course.feeds = [prepared(feed, deployment, cluster.registry, cluster.variables) for feed in deployment.feeds]
-    with ExitStack() as held:
-        numbers = [
-            number for number, service in enumerate(deployment.instances) if service.name in deployment.with_own_port
-        ]
-        course.ports = {number: held.enter_context(free_port()) for number in numbers}
+    return not cluster.diagnostics.failures
 
 
 def run_setup(cluster: LiveCluster, output: int | None, watch: ProgressListener) -> None:
-    """Run the deployment's setup, if it has one, and note in the cluster's course if it fails."""
-    setup, timeout_us = cluster.course.deployment.setup, cluster.course.deployment.timeout_us
+    """Run the deployment's setup, if it has one, and note in the cluster's diagnostics if it fails."""
+    setup, timeout_us = cluster.plan.deployment.setup, cluster.plan.deployment.timeout_us
     if setup is None:
         return
     watch.begin("running --setup")
-    environment = cluster.course.deployment.setup_environment
+    environment = cluster.plan.deployment.setup_environment
     command = Command(setup, output, guard=watch.paused, directory=setup.directory, environment=environment)
     supervisor = cluster.new_supervisor(command, [0])
     try:
@@ -86,7 +72,7 @@ def run_setup(cluster: LiveCluster, output: int | None, watch: ProgressListener)
         supervisor.close()
     if supervisor.failures:
         cluster.note_failures(f"--setup: {failure}" for failure in supervisor.failures)
-        cluster.course.output = supervisor.output
+        cluster.diagnostics.add_output(supervisor.output)
 
 
 def _run_application(plan: Plan, run: Run, cluster: LiveCluster, watch: ProgressListener) -> None:
@@ -94,30 +80,22 @@ def _run_application(plan: Plan, run: Run, cluster: LiveCluster, watch: Progress
         shown = command._replace(output=None if run.is_quiet else plan.output, guard=watch.paused)
         return cluster.supervise(shown, instances)
 
-    cluster.course.must_catch_up, cluster.course.committing = plan.deployment.until_caught_up, list(run.committing)
-    cluster.course.reading = run.reading
-    cluster.course.removes_dead_members = run.removes_dead_members
-    cluster.course.cut_off_s = plan.cut_off_s
     watch.begin("running")
     with closing(_services_of(run, cluster, watch)) as services:
-        if services.start(supervise):
+        if cluster.application.start(services, supervise):
             services.wait_for_end()
 
 
 def _services_of(run: Run, cluster: LiveCluster, watch: ProgressListener) -> RunningServices:
-    course = cluster.course
-    course.effects = run.effects
+    context = cluster.application.context()
     tracer = None
     has_bad_record = bool(run.script and run.script.unusual and run.script.unusual.damage)
-    if course.expected.finds_effects and (run.effects is None or run.effects.consumers or has_bad_record):
-        assert isinstance(cluster, DeployedCluster)
-        tracer = cluster.trace(run.directory)
+    if context.plan.expected.finds_effects and (run.effects is None or run.effects.consumers or has_bad_record):
+        tracer = cluster.application.trace(run.directory)
     if tracer is not None and run.probes:
-        return ProbedServices(cluster.server, course, watch, tracer, run.probes)
+        return ProbedServices(context, watch, tracer, run.probes)
     if run.script is None:
-        return RunningServices(cluster.server, course, watch, tracer)
+        return RunningServices(context, watch, tracer)
     if tracer is None or not run.staged:
-        return ScriptedServices(cluster.server, course, watch, tracer, run.script)
-    amount_us = sum(step.amount_us for step in run.script.steps)
-    course.feeds = [reversed_feed(feed, place, amount_us) for place, feed in enumerate(course.feeds, 1)]
-    return StagedServices(cluster.server, course, watch, tracer, run.script, run.staged)
+        return ScriptedServices(context, watch, tracer, run.script)
+    return StagedServices(context, watch, tracer, run.script, run.staged)

@@ -76,7 +76,7 @@ def reported(run: Run, result: ApplicationResult, seconds: float) -> SeedOutcome
         result.is_interrupted,
         result.quoted_notes(),
     )
-    kept = result.data if result.course.deployment.keeps_records else data_without_records(result.data)
+    kept = result.data if result.record.deployment.keeps_records else data_without_records(result.data)
     outcome.extra, outcome.private = {"seen": seen, "result": kept}, result.data
     outcome.gaps, outcome.wall_seconds = list(result.run.gaps), seconds
     return outcome

@@ -9,7 +9,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from fencepost.harness.application.cluster.probed_services import probes_for
-from fencepost.harness.application.deployment.course import Course
+from fencepost.harness.application.deployment.run_records import RunRecord
 from fencepost.harness.application.deployment.script import Action, Script, ScriptStep
 from fencepost.harness.application.effects.expected import ExpectedEffects, ServiceInput
 from fencepost.harness.application.effects.items import text_of, tokens_in
@@ -27,35 +27,35 @@ _REQUEST_SPEED = 4
 
 def expected_effects(plan: Plan, run: Run, result: ApplicationResult, watch: ProgressListener) -> ExpectedEffects:
     """Return what all further runs must show. `run` is the first without faults. Raises InputError."""
-    assert result.course.observed is not None
-    first = result.course.observed.control
+    assert result.record.observed is not None
+    first = result.record.observed.control
     consumers = first.consumers
     if not consumers:
         return ExpectedEffects()
     if consumers[1:] and result.data["application"]["real_kafka"]:  # only simulated brokers can hold a consumer back
         plan = replace(plan, time=Time())
-    course = _perform(plan, run, first, consumers, watch).course
-    if consumers[1:] and plan.deployment.endpoints and not course.fed.accepted_ids:
+    run_record = _perform(plan, run, first, consumers, watch).record
+    if consumers[1:] and plan.deployment.endpoints and not run_record.fed.accepted_ids:
         # The answer to a request waits for a consumer, so all effects count as those of the request.
         first = first._replace(consumers=consumers[:1])
-        course = _perform(plan, run, first, first.consumers, watch).course
-    if course.observed is None or course.failures or course.stuck:
-        question = _unfinished(course, "a second run without faults, with its input reversed and at once")
+        run_record = _perform(plan, run, first, first.consumers, watch).record
+    if run_record.observed is None or run_record.failures or run_record.services.backlog.instances:
+        question = _unfinished(run_record, "a second run without faults, with its input reversed and at once")
         return ExpectedEffects(consumers, unchecked=consumers, questions=[question])
     demands = plan.deployment.expected.effects
-    expected = learn(first, course.observed.control, demands)
-    expected = _with_probes(plan, run, result.course, expected, watch)
+    expected = learn(first, run_record.observed.control, demands)
+    expected = _with_probes(plan, run, result.record, expected, watch)
     if not relied_on(expected, demands):
         return expected
-    course = _perform(plan, run, first._replace(input_us=_half_us(result.course)), (), watch).course
-    if course.observed is None or course.failures or course.stuck:
-        question = _unfinished(course, "a third run without faults, with half of the input")
+    run_record = _perform(plan, run, first._replace(input_us=_half_us(result.record)), (), watch).record
+    if run_record.observed is None or run_record.failures or run_record.services.backlog.instances:
+        question = _unfinished(run_record, "a third run without faults, with half of the input")
         return expected._replace(questions=[*expected.questions, question])
-    return with_sensitivity(expected, course.observed.control.traces, demands)
+    return with_sensitivity(expected, run_record.observed.control.traces, demands)
 
 
 def _with_probes(
-    plan: Plan, run: Run, first: Course, expected: ExpectedEffects, watch: ProgressListener
+    plan: Plan, run: Run, first: RunRecord, expected: ExpectedEffects, watch: ProgressListener
 ) -> ExpectedEffects:
     """A crash or a stall in this run is no finding. It only shows that the service parses its input."""
     assert first.observed is not None
@@ -63,7 +63,7 @@ def _with_probes(
     consumers = unproven(expected, demands, plan.deployment.fed)
     feeds = [
         feed
-        for feed in first.feeds
+        for feed in first.setup.feeds
         if feed.endpoint is None and any(consumer.source == feed.topic for consumer in consumers)
     ]
     if not (probes := probes_for(feeds, plan.never, 2 * control.late_us)):
@@ -73,14 +73,14 @@ def _with_probes(
     plan = replace(plan, deployment=replace(plan.deployment, expected=checks))
     with run_directory() as directory:
         probing = run._replace(script=None, probes=probes, is_quiet=True, directory=Path(directory))
-        course = plan.perform(plan, probing, watch).course
-    if course.observed is None:
+        run_record = plan.perform(plan, probing, watch).record
+    if run_record.observed is None:
         return expected._replace(
-            questions=[*expected.questions, _unfinished(course, "a further run, with bad records")]
+            questions=[*expected.questions, _unfinished(run_record, "a further run, with bad records")]
         )
     parsing = {
         record.service
-        for record in course.processes.supervisors
+        for record in run_record.processes.supervisors
         if record.exits or record.logged or any(site.act == PARSE for site in record.call_sites)
     }
     parts = [
@@ -88,18 +88,18 @@ def _with_probes(
     ]
     tokens = frozenset(token for part in parts for token in tokens_in(text_of(part or b"")))
     topics = [topic.name for topic in plan.deployment.cluster.topics if topic.name not in first.observed.read_topics]
-    probed = Probed(course.observed.control.stages, tokens, parsing, topics)
+    probed = Probed(run_record.observed.control.stages, tokens, parsing, topics)
     return with_rejections(expected, consumers, control, probed, demands)
 
 
-def _half_us(course: Course) -> int:
+def _half_us(run_record: RunRecord) -> int:
     """A feed that does not repeat may have ended long before the run's input."""
-    written_us = course.fed.written_us
-    return round(max(feed.due(written_us) / feed.per_second for feed in course.feeds) * 1_000_000 / 2)
+    written_us = run_record.fed.written_us
+    return round(max(feed.due(written_us) / feed.per_second for feed in run_record.setup.feeds) * 1_000_000 / 2)
 
 
-def _unfinished(course: Course, which: str) -> str:
-    why = next((gap.message for gap in course.gaps), "it stalled")
+def _unfinished(run_record: RunRecord, which: str) -> str:
+    why = next((gap.message for gap in run_record.gaps), "it stalled")
     return f"{which}, did not finish: {why}; correct that, or declare a pipeline"
 
 

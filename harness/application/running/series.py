@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from fencepost.checkers.core.gaps import Gap, GapKind
-from fencepost.harness.application.deployment.course import Outputs
+from fencepost.harness.application.deployment.run_plan import Outputs
 from fencepost.harness.application.deployment.scenarios import (
     SCENARIOS,
     Occurrence,
@@ -158,8 +158,8 @@ def run_without_faults(
             run, began_s = Run(name, seed, is_quiet=is_quiet, script=script, effects=effects), time.monotonic()
             with showing(title) as watch:
                 result = plan.run(run, watch)
-                is_sound = result.verdict != "invalid" and not (result.course.failures or result.is_interrupted)
-                if effects is None and is_sound and result.course.observed is not None:
+                is_sound = result.verdict != "invalid" and not (result.record.failures or result.is_interrupted)
+                if effects is None and is_sound and result.record.observed is not None:
                     watch.begin("finding the effects of the input")
                     effects = expected_effects(plan, run, result, watch)
                     result = result.with_effects(effects)

@@ -8,8 +8,8 @@ from collections.abc import Iterator
 from itertools import islice
 from pathlib import Path
 
-from fencepost.harness.application.deployment.course import Course
 from fencepost.harness.application.deployment.description import Deployment
+from fencepost.harness.application.deployment.run_records import RunRecord
 from fencepost.harness.application.processes.footprint import Footprint, files_written_by
 from fencepost.harness.application.processes.socket_holders import PROC
 from fencepost.harness.application.running.fingerprint import command_texts, why_elsewhere
@@ -25,10 +25,10 @@ _CLIENT = re.compile(r"\b(?:psql|mysql|mariadb|mongosh|redis-cli|valkey-cli|cqls
 _PATH = re.compile(r"(?<![\w}])(?:~|\.\.)?/[\w./-]+")
 
 
-def why_shared(course: Course, footprint: Footprint) -> str | None:
+def why_shared(run_record: RunRecord, footprint: Footprint) -> str | None:
     """Return what two runs at once would share, with the remedy; or None."""
-    deployment = course.deployment
-    if why := why_elsewhere(deployment) or _shared_server(course, footprint):
+    deployment = run_record.deployment
+    if why := why_elsewhere(deployment) or _shared_server(run_record, footprint):
         return why
     if port := next(filter(None, _fixed_ports(deployment, footprint)), None):
         return f"each run needs port {port}; leave the choice to Fencepost, as with {{port}}"
@@ -37,16 +37,16 @@ def why_shared(course: Course, footprint: Footprint) -> str | None:
     return None
 
 
-def _shared_server(course: Course, footprint: Footprint) -> str | None:
-    for dependency in course.deployment.dependencies:
+def _shared_server(run_record: RunRecord, footprint: Footprint) -> str | None:
+    for dependency in run_record.deployment.dependencies:
         if dependency.command is None:
             return f"all runs use one {dependency.name}; give that dependency a `server` or a `command`"
-    client = _CLIENT.search(" ".join(command_texts(course.deployment)))
-    if client and not course.deployment.dependencies:  # its call may be too short to be seen
+    client = _CLIENT.search(" ".join(command_texts(run_record.deployment)))
+    if client and not run_record.deployment.dependencies:  # its call may be too short to be seen
         return f"a command uses {client[0]}; make its server a dependency with a `server` or a `command`"
-    if course.deployment.schema_registry is not None:
+    if run_record.deployment.schema_registry is not None:
         return "all runs use one schema registry; leave out --schema-registry"
-    if ports := (footprint.called | course.called_ports) - footprint.listening:
+    if ports := (footprint.called | run_record.clock.called_ports) - footprint.listening:
         where = f"port {max(ports)}" if max(ports) else "a Unix socket"
         return f"the application calls a server on {where}; make that a dependency with a `command`"
     return None

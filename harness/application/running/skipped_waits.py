@@ -14,8 +14,9 @@ from pathlib import Path
 from urllib.parse import urlsplit
 
 from fencepost.harness.application.cluster.live_cluster import DeployedCluster, LiveCluster
-from fencepost.harness.application.deployment.course import Durations
 from fencepost.harness.application.deployment.description import Deployment
+from fencepost.harness.application.deployment.run_plan import RunPlan
+from fencepost.harness.application.deployment.run_records import ClockRecord, Durations, RunRecord
 from fencepost.harness.application.processes.socket_holders import with_descendants
 from fencepost.harness.application.processes.stack_dumps import is_go
 from fencepost.harness.application.results.verdict import ApplicationResult
@@ -37,9 +38,10 @@ _LEAST_JUMP_NS = 1_000_000_000
 class _SkippingCluster(DeployedCluster):
     """A cluster on a clock of its own, which its server closes."""
 
-    def __init__(self, deployment: Deployment, run: Run, clock: SkippingClock) -> None:
+    def __init__(self, run_plan: RunPlan, clock: SkippingClock) -> None:
         self._clock, self._began_ns = clock, clock.monotonic_ns()
-        super().__init__(deployment, run.seed, run.baseline, run.directory)
+        self._clock_record: ClockRecord | None = None
+        super().__init__(run_plan)
         self.variables |= clock.mark
         servers = self.dependencies
         clock.on_dependencies(lambda: servers.owes_answer, with_descendants(servers.databases), servers.database_ports)
@@ -50,19 +52,26 @@ class _SkippingCluster(DeployedCluster):
 
     def stop(self, watch: ProgressListener = NO_PROGRESS) -> None:
         super().stop(watch)
+        self._clock_record = self._clock_record or self._read_clock()
+
+    def _completed(self, run_record: RunRecord) -> RunRecord:
+        return replace(super()._completed(run_record), clock=self._clock_record or ClockRecord())
+
+    def _read_clock(self) -> ClockRecord:
         real_rate_ns, clock_ns = self._clock.real_rate_ns, self._clock.monotonic_ns() - self._began_ns
         # Fencepost's own servers answer at once, and in one piece.
-        own = [self.control_url, *([] if self.course.deployment.schema_registry else [self.schema_registry_url])]
+        own = [self.control_url, *([] if self.plan.deployment.schema_registry else [self.schema_registry_url])]
         own += self.dependencies.token_urls
-        self.course.called_ports = self._clock.called_ports - {urlsplit(url).port for url in own}
-        has_called = bool(self.dependencies.databases or self.course.called_ports)
-        self.course.durations = self.course.durations or Durations(
+        called_ports = self._clock.called_ports - {urlsplit(url).port for url in own}
+        has_called = bool(self.dependencies.databases or called_ports)
+        durations = Durations(
             clock_us=clock_ns // 1000,
             real_us=(time.monotonic_ns() - self._began_ns) // 1000,
             real_rate_us=real_rate_ns.total() // 1000,
             reason=real_rate_ns.most_common()[0][0] if real_rate_ns.total() > _NOTABLE_NS else None,
             may_mislead=has_called and clock_ns - real_rate_ns.total() > _LEAST_JUMP_NS,
         )
+        return ClockRecord(durations=durations, called_ports=frozenset(called_ports))
 
 
 @dataclass
@@ -77,10 +86,10 @@ class SkippedWaits(Time):
     causes_file: str = field(repr=False)
     skips_waits = True
 
-    def new_cluster(self, deployment: Deployment, run: Run, watch: ProgressListener) -> LiveCluster:
+    def new_cluster(self, run_plan: RunPlan, run: Run, watch: ProgressListener) -> LiveCluster:
         clock = SkippingClock(self.library)
         try:
-            return _SkippingCluster(deployment, run, clock)
+            return _SkippingCluster(run_plan, clock)
         except BaseException:
             clock.close()
             raise

@@ -108,7 +108,7 @@ def _rejections(target: SweptService, dependency: str) -> Iterator[SweepCase]:
 
 def _protocol_of(target: SweptService, dependency: str) -> str | None:
     """Return the protocol in which the service's calls at work can be rejected, if there is one."""
-    own, since_us = target.deployment.numbers_of(target.name), target.watched.course.script.disturbed_us or 0
+    own, since_us = target.deployment.numbers_of(target.name), target.watched.record.script.disturbed_us or 0
     calls = (event for event in target.watched.events if isinstance(event, DependencyCall) and event.key == dependency)
     return next(
         (call.protocol for call in calls if call.protocol and call.instance in own and call.time_us >= since_us), None
@@ -153,7 +153,7 @@ def _per_record(target: SweptService, dependency: str) -> int:
     batches = {(one.key, *batch) for one in work if isinstance(one, AppFetch) for batch in one.batches}
     read = sum(end - base for _, name, base, end in batches if name is not None)
     written = sum(one.count_ for one in work if isinstance(one, AppProduce))
-    requests = len(target.watched.course.fed.accepted_ids)
+    requests = len(target.watched.record.fed.accepted_ids)
     return math.ceil(target.profile.times_of(f"{CALLING}:{dependency}", own) / max(1, read or written or requests))
 
 
@@ -164,7 +164,7 @@ def _occurrences(target: SweptService, dependency: str) -> dict[str, int]:
     counted from the moment at which a run schedules its faults.
     """
     watched, own = target.watched, target.deployment.numbers_of(target.name)
-    since_us = watched.course.script.disturbed_us or 0  # that moment; 0 if Fencepost writes no input (no feed)
+    since_us = watched.record.script.disturbed_us or 0  # that moment; 0 if Fencepost writes no input (no feed)
     every = [
         one
         for one in watched.events

@@ -145,27 +145,29 @@ def _run_with_one_error(plan: Plan, case: SweepCase, store_policy: StorePolicy) 
     outcome = _outcome_of(case, run, result)
     outcome.extra["repeated_for_load"] = was_late
     outcome.gaps = [missed] if missed else sorted(outcome.gaps, key=lambda gap: gap.kind != GapKind.ACCEPTED)
-    if not result.course.is_cut_off:
+    if not result.record.services.is_cut_off:
         return outcome
     if outcome.verdict == "invalid":
         return unconfirmed(outcome, "--time-limit ended the run")
     # The other gaps, such as a fault that has not come, only follow from that.
-    return replace(outcome, gaps=[gap for gap in result.course.gaps if gap.kind is GapKind.UNFINISHED])
+    return replace(outcome, gaps=[gap for gap in result.record.gaps if gap.kind is GapKind.UNFINISHED])
 
 
 def _outcome_of(case: SweepCase, run: Run, result: ApplicationResult) -> SeedOutcome:
     # The first violation gives the cause, and the story.
     result.data["violations"].sort(key=lambda violation: (bool(violation["client_bug"]), harm_rank(violation["rule"])))
     outcome = outcome_of(run, result)
-    course = result.course
+    run_record = result.record
     outcome.extra |= {
         # The sweep's second round fails the requests that this fault has provoked.
         "requests": [one for one in requests_in(result) if one.times and one.is_before_work],
-        "restarts": result.course.processes.restarts,
+        "restarts": result.record.processes.restarts,
         "fault": case.what,
-        "exited": case.area is not Area.RESTART and any(record.exits for record in result.course.processes.supervisors),
+        "exited": case.area is not Area.RESTART and any(record.exits for record in result.record.processes.supervisors),
         "steps": steps_in(result),
-        "keepers": course.observed.keepers(course.effects) if course.observed and course.effects else [],
+        "keepers": run_record.observed.keepers(run_record.plan.effects)
+        if run_record.observed and run_record.plan.effects
+        else [],
     }
     return outcome
 

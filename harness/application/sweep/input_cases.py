@@ -8,9 +8,9 @@ from typing import Any
 from fencepost.checkers.kafka.application.header import ApplicationHeader
 from fencepost.harness.application.cluster.fed_input import ID_STEP, fed_record
 from fencepost.harness.application.cluster.scripted_services import fixed_amount_us, stretch_of
-from fencepost.harness.application.deployment.course import Course
 from fencepost.harness.application.deployment.feeds import Feed
 from fencepost.harness.application.deployment.input_mutations import NO_FIELDS, UNPARSABLE, InputMutation
+from fencepost.harness.application.deployment.run_records import RunRecord
 from fencepost.harness.application.running.plan import Run
 from fencepost.harness.application.sweep import scripts
 from fencepost.harness.application.sweep.cases import Area, Likelihood, Proof, Row, SweepCase, in_manual
@@ -65,20 +65,20 @@ def _before_restart(declared: "InputCase", target: SweptService, feed: Feed) -> 
         yield replace(case, run=case.run._replace(script=script), can_provoke=False)
 
 
-def can_flood(course: Course, feed: Feed) -> bool:
+def can_flood(run_record: RunRecord, feed: Feed) -> bool:
     """Return whether a run can give a topic much more input than usual."""
-    is_fast = all(one.per_second <= _MOST_RATIO * feed.per_second for one in course.feeds)
-    return is_fast and fixed_amount_us(course) is None
+    is_fast = all(one.per_second <= _MOST_RATIO * feed.per_second for one in run_record.setup.feeds)
+    return is_fast and fixed_amount_us(run_record.plan, run_record.setup.feeds) is None
 
 
 def _flood(declared: "InputCase", target: SweptService, feed: Feed) -> Iterator[SweepCase]:
-    course = target.watched.course
+    run_record = target.watched.record
     # Records of one key that come together show whether it keeps the right one.
     overwrites = feed.topic in target.overwritten_sources
-    is_whole = can_flood(course, feed)
+    is_whole = can_flood(run_record, feed)
     if is_whole or overwrites:
-        per_second = feed.per_second if is_whole else max(other.per_second for other in course.feeds)
-        amount_s = _FLOOD_RECORDS / per_second / stretch_of(course.feeds)
+        per_second = feed.per_second if is_whole else max(other.per_second for other in run_record.setup.feeds)
+        amount_s = _FLOOD_RECORDS / per_second / stretch_of(run_record.setup.feeds)
         case = declared.case(target, feed, target.run(scripts.flooded(round(amount_s * 1_000_000))))
         yield replace(
             case, what=case.what if is_whole else f"{feed.topic} gets its input at once", is_always_quick=overwrites
@@ -258,7 +258,7 @@ UNUSUAL = {declared.unusual.name: declared.unusual for declared in INPUTS}
 @in_manual("input:TOPIC", "Unusual input in each fed topic; see below.")
 def unusual_input(target: SweptService) -> Iterator[SweepCase]:
     """Yield the cases of each fed topic that the service reads."""
-    for feed in target.watched.course.feeds:
+    for feed in target.watched.record.setup.feeds:
         if feed.endpoint is None and target.times_of(f"fetched:{feed.topic}"):
             for declared in INPUTS:
                 yield from declared.cases(declared, target, feed)

@@ -31,7 +31,7 @@ _LONGEST_LIFETIME_US = 900 * _SECOND_US
 def of_logins(target: SweptService) -> Iterator[SweepCase]:
     """Yield the cases of a service, if it has logged in with a token."""
     own = target.deployment.numbers_of(target.name)
-    events = target.watched.events[target.watched.course.first_event :]
+    events = target.watched.events[target.watched.record.setup.first_event :]
     logins = [event for event in events if isinstance(event, AppLogin) and event.instance in own and not event.error]
     if not logins:
         return

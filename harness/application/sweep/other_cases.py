@@ -71,7 +71,7 @@ def evictions(target: SweptService) -> Iterator[SweepCase]:
     """Yield the cases in which the brokers evict the fetch sessions of its consumers, if they have any."""
     own = target.deployment.numbers_of(target.name)
     tallies = {
-        sender: tally for sender, tally in target.watched.course.processes.requests.items() if sender.instance in own
+        sender: tally for sender, tally in target.watched.record.processes.requests.items() if sender.instance in own
     }
     if not (has_fetch_sessions(tallies) and target.times_of("fetched")):
         return

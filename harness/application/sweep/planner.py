@@ -71,7 +71,7 @@ class SweepPlanner:
     """
 
     def __init__(self, plan: Plan, reference: Reference, watched: ApplicationResult, seed: int, never: Never) -> None:
-        self._plan, self._never, self._course = plan, never, watched.course
+        self._plan, self._never, self._record = plan, never, watched.record
         self.requests = requests_in(watched)
         self._usual_steps = steps_in(watched)
         self._input_us = input_began_us(watched)
@@ -133,7 +133,7 @@ class SweepPlanner:
 
     def doubts(self) -> list[str]:
         """Return what the run without faults has shown against VALID, although no run is long enough for the harm."""
-        return growing_queue_notes(self._course)
+        return growing_queue_notes(self._record)
 
     def limits(self) -> list[str]:
         """Return what the sweep leaves out, a phrase each."""
@@ -142,10 +142,12 @@ class SweepPlanner:
             limits.append("unusual input, new partitions and idle rebalances (they need a --feed)")
         elif deployment.feeds and self._plan.needs_baseline:
             limits.append("new partitions, and values that a bad or repeated record can change (they have no baseline)")
-        if self._course.effects is not None and (states := [state.place for state in self._course.effects.states]):
+        if self._record.plan.effects is not None and (
+            states := [state.place for state in self._record.plan.effects.states]
+        ):
             limits.append(f"{', '.join(dict.fromkeys(states))} after unusual input (no run without faults had that)")
-        feeds = [one for one in self._course.feeds if one.endpoint is None]
-        if calm := [one.topic for one in feeds if not input_cases.can_flood(self._course, one)]:
+        feeds = [one for one in self._record.setup.feeds if one.endpoint is None]
+        if calm := [one.topic for one in feeds if not input_cases.can_flood(self._record, one)]:
             limits.append(
                 f"a flood in {', '.join(calm)} (the amount of input is fixed, or another feed is much faster)"
             )
@@ -190,7 +192,7 @@ class SweepPlanner:
         """Whether the service sends it before its first input. It fetches then with the same code as later."""
         own = self._plan.deployment.numbers_of(request.service)
         tallies = (
-            self._course.processes.requests.get(Sender(number, request.title, request.subject)) for number in own
+            self._record.processes.requests.get(Sender(number, request.title, request.subject)) for number in own
         )
         return request.title not in _OF_POLLING and any(tally and tally.first_us < self._input_us for tally in tallies)
 

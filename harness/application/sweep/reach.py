@@ -29,20 +29,20 @@ _HANDOVER_US = 1_000_000
 
 def work_in(result: ApplicationResult) -> list[AppRequest]:
     """Return the application's reads, writes and commits until it was stopped."""
-    course = result.course
+    run_record = result.record
     return [
         event
-        for event in result.events[course.first_event : course.last_event]
+        for event in result.events[run_record.application_span]
         if isinstance(event, AppFetch | AppProduce | AppCommit)
         and event.client_id != OWN_CLIENT_ID
-        and event.time_us <= (course.ended_us or 0)
+        and event.time_us <= (run_record.processes.ended_us or 0)
     ]
 
 
 def why_not_reached(case: SweepCase, result: ApplicationResult) -> str | None:
     """Return why the run says nothing about its case, or None."""
-    course, events = result.course, result.events
-    own = course.deployment.numbers_of(case.row.service)
+    run_record, events = result.record, result.events
+    own = run_record.deployment.numbers_of(case.row.service)
     if result.data["application"]["missed_scenarios"]:
         return "the scenario did not happen"
     assert case.run.script is not None
@@ -51,16 +51,16 @@ def why_not_reached(case: SweepCase, result: ApplicationResult) -> str | None:
     needed = [fault for fault in result.run.spec.schedule if fault.is_required]
     if len(injected_faults(events)) < max(planned, len(needed)):
         return "the service did not take that step"
-    if Proof.UNUSUAL_INPUT in case.proofs and course.script.unusual is None:
+    if Proof.UNUSUAL_INPUT in case.proofs and run_record.script.unusual is None:
         return "the feed is too short to put two suitable records into one partition at once"
     hits_us = [event.time_us for event in events if isinstance(event, Injected) and event.error is None]
     # Work must follow the last fault. For a scenario, a predefined series of faults, the first is enough, because the
     # later ones may outlast the work. That does not hold if the case adds its own fault to a scenario (`under`).
-    is_plain_scenario = course.scenarios and case.under is None
+    is_plain_scenario = run_record.faults.scenarios and case.under is None
     first_or_last = min if is_plain_scenario else max
-    hit_us = first_or_last(hits_us, default=course.script.disturbed_us or 0)
+    hit_us = first_or_last(hits_us, default=run_record.script.disturbed_us or 0)
     work = [event for event in work_in(result) if event.instance in own]
-    if not any(sender.instance in own for sender in course.processes.requests):
+    if not any(sender.instance in own for sender in run_record.processes.requests):
         has_called = any(isinstance(one, DependencyCall) and one.instance in own for one in events)
         return None if has_called else "the service uses neither Kafka nor a dependency; declare its database as one"
     later = [event for event in work if event.time_us >= hit_us]

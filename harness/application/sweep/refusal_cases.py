@@ -79,7 +79,7 @@ def commit_at_revoke(target: SweptService, request: Request, commit: StepFault) 
     after the rebalance.
     """
     own, hosts = target.deployment.numbers_of(target.name), target.hosts()
-    sent = (tally.last for sender, tally in target.watched.course.processes.requests.items() if sender.instance in own)
+    sent = (tally.last for sender, tally in target.watched.record.processes.requests.items() if sender.instance in own)
     if not (target.deployment.feeds and any(frame.api.title == "Heartbeat" for frame in sent)):
         return
     error = replace(

@@ -156,7 +156,7 @@ def at_start(target: SweptService, request: Request, is_also_at_work: bool = Fal
 
 def of_loading(target: SweptService, request: Request) -> Iterator[SweepCase]:
     """Yield a late and a failed Fetch at the start, if its topic has only records from before that."""
-    events = target.watched.events[target.watched.course.first_event :]
+    events = target.watched.events[target.watched.record.setup.first_event :]
     is_written = any(isinstance(event, AppProduce) and topic_of(event.key) == request.subject for event in events)
     if is_written or not _brings_records(target, request):
         return

@@ -46,20 +46,20 @@ class Request(NamedTuple):
 
 def requests_in(result: ApplicationResult) -> list[Request]:
     """Return the requests in the order of their API keys, without those that only open a connection."""
-    course, found = result.course, dict[tuple[str, str], Request]()
+    run_record, found = result.record, dict[tuple[str, str], Request]()
     worked_us = max((event.time_us for event in work_in(result)), default=0)
     for sender, tally in sorted(
-        course.processes.requests.items(), key=lambda item: (item[1].last.api.key, item[0].subject)
+        run_record.processes.requests.items(), key=lambda item: (item[1].last.api.key, item[0].subject)
     ):
         if tally.last.api.name in LOGIN_REQUESTS or (sender.request == "Fetch" and not sender.subject):
             continue
         # The tally as it was at the end of the warm-up, before any fault.
-        early = course.script.early_requests.get(sender)
-        if course.script.unusual is not None and sender.request == "Produce":  # that input is part of the warm-up
+        early = run_record.script.early_requests.get(sender)
+        if run_record.script.unusual is not None and sender.request == "Produce":  # that input is part of the warm-up
             early = None
-        has_member_epoch = sender._replace(request="ConsumerGroupHeartbeat") in course.processes.requests
+        has_member_epoch = sender._replace(request="ConsumerGroupHeartbeat") in run_record.processes.requests
         request = Request(
-            service=course.deployment.instances[sender.instance].name,
+            service=run_record.deployment.instances[sender.instance].name,
             title=sender.request,
             subject=sender.subject,
             times=tally.times - (early.times if early else 0),

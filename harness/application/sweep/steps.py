@@ -35,23 +35,23 @@ class ServiceStep(NamedTuple):
 
 def input_began_us(result: ApplicationResult) -> int:
     """Return when the first input of a feed came, which ends the start. Without a feed, all of a run is work."""
-    course = result.course
-    writes = (event for event in result.events[course.first_event :] if isinstance(event, AppProduce))
+    run_record = result.record
+    writes = (event for event in result.events[run_record.setup.first_event :] if isinstance(event, AppProduce))
     fed_us = [write.time_us for write in writes if write.client_id == OWN_CLIENT_ID]
-    return min([*fed_us, *(request.sent_us for request in course.fed.requests)], default=0)
+    return min([*fed_us, *(request.sent_us for request in run_record.fed.requests)], default=0)
 
 
 def steps_in(result: ApplicationResult) -> list[ServiceStep]:
     """Return the steps of a run. One run cannot tell a recovery from work, so both count as work."""
-    course = result.course
+    run_record = result.record
     began_us = input_began_us(result)
     steps = []
-    for event in result.events[course.first_event : course.last_event]:
+    for event in result.events[run_record.application_span]:
         if isinstance(event, AppProduce | AppCommit | DependencyCall) and (name := _name_of(event)):
             phase = Phase.START if event.time_us < began_us else Phase.WORK
-            if event.time_us > (course.ended_us or NEVER):
+            if event.time_us > (run_record.processes.ended_us or NEVER):
                 phase = Phase.STOP
-            steps.append(ServiceStep(course.deployment.instances[event.instance].name, name, phase))
+            steps.append(ServiceStep(run_record.deployment.instances[event.instance].name, name, phase))
     return list(dict.fromkeys(steps))
 
 

@@ -156,7 +156,7 @@ class SweptService:
 
         faults: those that are there from its start.
         """
-        restart = Restart.ALWAYS if self.watched.course.processes.was_stopped else Restart.ON_FAILURE
+        restart = Restart.ALWAYS if self.watched.record.processes.was_stopped else Restart.ON_FAILURE
         script = Script(steps, self.name, restart)
         return self.reference.run("sweep", self.seed, faults)._replace(
             script=script, instances=instances, is_quiet=True

@@ -3,20 +3,22 @@
 The application's Python processes get a simulated clock and network, and run in turn with the cluster, so a run
 repeats exactly. What needs a real port or real time is refused here.
 
-`DeployedCluster`, the base class, leads a test of the user's application, which `deployment` describes. This class
+`DeployedCluster`, the base class, leads a test of the user's application, which `plan` describes. This class
 replaces two of its parts: the server that connects clients to the simulation, and the supervisor that starts and
 signals the processes. The user's `--setup` has already run against another cluster, and `prepared` has the topics and
-records that it left. `course` is the record of the run from which the verdict is made.
+records that it left.
 """
 
 import contextlib
-from collections.abc import Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
-from typing import Any, Self
+from pathlib import Path
+from typing import Self
 
 from fencepost.harness.application.cluster.live_cluster import DeployedCluster
-from fencepost.harness.application.deployment.description import Deployment
+from fencepost.harness.application.deployment.run_plan import RunPlan
+from fencepost.harness.application.deployment.run_records import ClockRecord, RunRecord
 from fencepost.harness.application.processes.command import Command
 from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.application.virtual.forks import serving_copy
@@ -39,7 +41,8 @@ class VirtualCluster(DeployedCluster):
     """A cluster whose application runs in virtual time.
 
     prepared: what it begins with, or None.
-    salt: the key of the hashes in the history. The other arguments are those of `DeployedCluster`.
+    salt: the key of the hashes in the history.
+    files: further files of the stored run, each with its writer.
     observed: what the processes have done so far.
     """
 
@@ -48,11 +51,12 @@ class VirtualCluster(DeployedCluster):
     def __init__(
         self,
         launcher: Launcher,
-        deployment: Deployment,
+        plan: RunPlan,
         prepared: Prepared | None = None,
         salt: str = KNOWN_SALT,
-        **arguments: Any,
+        files: Mapping[str, Callable[[Path], None]] | None = None,
     ) -> None:
+        deployment = plan.deployment
         if command := next((service.after_ready for service in deployment.services if service.after_ready), None):
             raise InputError(f"{command.option} cannot reach a service in virtual time; use setup, or real time")
         if deployment.dependencies:
@@ -71,14 +75,16 @@ class VirtualCluster(DeployedCluster):
         self._launcher, self._prepared, self._salt = launcher, prepared or Prepared(), salt
         self._started: list[VirtualSupervisor] = []
         self.observed = Observed()
-        super().__init__(deployment, **arguments)
-        self.course.is_virtual = True
-        self.course.files[OUTPUT] = partial(write_lines, self.observed.lines)
+        self._files: dict[str, Callable[[Path], None]] = {
+            OUTPUT: partial(write_lines, self.observed.lines),
+            **(files or {}),
+        }
+        super().__init__(plan)
 
     def __enter__(self) -> Self:
         """Write the setup's records. Do not start the HTTP control port, whose requests would come at no exact time."""
         self.note_failures(self._prepared.failures)
-        self.course.output = self._prepared.output
+        self.diagnostics.add_output(self._prepared.output)
         for topic, partition, records in self._prepared.records:
             self._writer.write(topic, records, partition)
         return self
@@ -112,6 +118,6 @@ class VirtualCluster(DeployedCluster):
         """The commands may use any client, in real time. They get a copy of the cluster, so the run stays exact."""
         return serving_copy(self.server.execution, self._address)
 
-    def _stop_application(self) -> None:
-        super()._stop_application()
-        self.course.unsupported = self.observed.unsupported
+    def _completed(self, run_record: RunRecord) -> RunRecord:
+        clock = ClockRecord(is_virtual=True, unsupported=self.observed.unsupported, files=self._files)
+        return replace(super()._completed(run_record), clock=clock)

@@ -11,6 +11,7 @@ from dataclasses import dataclass, field, replace
 from fencepost.harness.application.cluster.live_cluster import DeployedCluster
 from fencepost.harness.application.cluster.topic_access import NOW_MS, read_client_records, topics_of
 from fencepost.harness.application.deployment.description import Deployment, Expectations
+from fencepost.harness.application.deployment.run_plan import RunPlan
 from fencepost.harness.application.running.plan import Run
 from fencepost.harness.application.running.real_time import run_setup
 from fencepost.harness.application.virtual.launch import boot_variables
@@ -57,7 +58,8 @@ def prepare(deployment: Deployment, output: int | None, run: Run, watch: Progres
     if deployment.setup is None:
         return None
     began_ms = time.time_ns() // 1_000_000
-    with DeployedCluster(replace(deployment, expected=Expectations()), run.seed, directory=run.directory) as cluster:
+    run_plan = RunPlan(replace(deployment, expected=Expectations()), run.seed, directory=run.directory)
+    with DeployedCluster(run_plan) as cluster:
         # A setup in Python then chooses the same random ids and partitions every time.
         cluster.variables |= boot_variables({"seed": "setup"})
         run_setup(cluster, None if run.is_quiet else output, watch)
@@ -67,8 +69,8 @@ def prepare(deployment: Deployment, output: int | None, run: Run, watch: Progres
         failures = [
             f"--setup {what}, which virtual time cannot copy; run the application in real time" for what in uncopied
         ]
-        if failures := cluster.course.failures or failures:
-            return Prepared(failures=failures, output=cluster.course.output)
+        if failures := cluster.diagnostics.failures or failures:
+            return Prepared(failures=failures, output=cluster.diagnostics.output)
         shares: dict[tuple[str, int], list[ClientRecord]] = {}
         for topic in topics:
             for partition, _, record in read_client_records(cluster.server, topic.name):

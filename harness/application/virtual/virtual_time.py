@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Any
 
 from fencepost.harness.application.deployment.description import Deployment
+from fencepost.harness.application.deployment.run_plan import RunPlan
 from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.application.running.plan import Plan, Run, Time
 from fencepost.harness.application.virtual.cluster import KNOWN_SALT, VirtualCluster
@@ -69,23 +70,21 @@ class VirtualTime(Time):
     def __getstate__(self) -> dict[str, Any]:
         return vars(self) | {"observed": Observed()}
 
-    def new_cluster(self, deployment: Deployment, run: Run, watch: ProgressListener) -> VirtualCluster:
+    def new_cluster(self, run_plan: RunPlan, run: Run, watch: ProgressListener) -> VirtualCluster:
         self._find_sources()
         close_fork_servers(keep=_MOST_FORK_SERVERS)
-        prepared = prepare(deployment, self.output, run, watch)
+        prepared = prepare(run_plan.deployment, self.output, run, watch)
         # The setup runs each time, and its values may hold the real time. If it has written the same keys as the first
         # time, use the first records, so that all runs get the same input.
         if prepared is not None and self.prepared is not None and prepared.is_like(self.prepared):
             prepared = self.prepared
         self.prepared = self.prepared or prepared
-        launcher = Launcher(self._launch, self.debug_us)
-        cluster = VirtualCluster(
-            launcher, deployment, prepared, self.salt, seed=run.seed, baseline=run.baseline, directory=run.directory
-        )
-        self.observed = cluster.observed
+        files = {}
         if self.arguments is not None and may_store(self.arguments):
             command = StoredCommand(self.arguments, self.directory, self.sources.digest, run, prepared)
-            cluster.course.files[COMMAND] = partial(write_command, command)
+            files[COMMAND] = partial(write_command, command)
+        cluster = VirtualCluster(Launcher(self._launch, self.debug_us), run_plan, prepared, self.salt, files)
+        self.observed = cluster.observed
         return cluster
 
     def repeat(self, plan: Plan, run: Run, run_directory: str | None) -> tuple[ApplicationResult, str | None]:

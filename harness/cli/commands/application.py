@@ -422,6 +422,7 @@ def cluster(options: ApplicationOptions) -> int:
 
     from fencepost.harness.application.cluster.console import converse, refuse_crash
     from fencepost.harness.application.cluster.live_cluster import DeployedCluster
+    from fencepost.harness.application.deployment.run_plan import RunPlan
     from fencepost.harness.application.processes.command import TOKEN_URL
     from fencepost.harness.application.running.plan import Run
     from fencepost.harness.application.running.scenario_runs import ScheduleOutcome, reported
@@ -444,7 +445,7 @@ def cluster(options: ApplicationOptions) -> int:
         refuse_crash(schedule.name)
     began = time.monotonic()
     with (
-        DeployedCluster(deployment.with_instances(instances), options.seed) as live,
+        DeployedCluster(RunPlan(deployment.with_instances(instances), options.seed)) as live,
         interruptible(),
         contextlib.suppress(KeyboardInterrupt),
     ):

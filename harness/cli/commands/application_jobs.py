@@ -2,7 +2,7 @@
 
 import math
 
-from fencepost.harness.application.deployment.course import Course
+from fencepost.harness.application.deployment.run_records import RunRecord
 from fencepost.harness.application.processes.footprint import Footprint
 from fencepost.harness.application.running.plan import Plan
 from fencepost.harness.application.running.sharing import why_shared
@@ -17,14 +17,16 @@ _CASE_CPU_SHARE = 0.5
 _LEAST_CPUS_FOR_CASE = 1 / 16
 
 
-def measured_jobs(plan: Plan, course: Course, footprint: Footprint | None) -> tuple[int, ConcurrencyLimit | None]:
+def measured_jobs(
+    plan: Plan, run_record: RunRecord, footprint: Footprint | None
+) -> tuple[int, ConcurrencyLimit | None]:
     """Return the most cases at once, and what admits each. If it is one, say why.
 
-    course, footprint: those of the run without faults.
+    run_record, footprint: those of the run without faults.
     """
     if footprint is None:
         return _one_job("only Linux shows what runs would share")
-    if why := why_shared(course, footprint):
+    if why := why_shared(run_record, footprint):
         return _one_job(why)
     by_memory = int(_MEMORY_SHARE * available_bytes() / footprint.memory_bytes)
     if by_memory < 2:

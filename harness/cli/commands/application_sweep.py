@@ -83,7 +83,7 @@ def run_and_print(plan: Plan, options: ApplicationOptions) -> int:
     if not sweep.patterns:
         remark(*(hint.words for hint in planner.hints))
     if measures_jobs:
-        jobs, room = measured_jobs(plan, watched.result.course, footprint)
+        jobs, room = measured_jobs(plan, watched.result.record, footprint)
     else:
         jobs, room = application_campaign.possible_jobs(plan, options, files), None
     done = run_cases(sweep, replace(options, jobs=jobs), room=room)

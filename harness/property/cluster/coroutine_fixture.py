@@ -7,7 +7,7 @@ assertion makes the run INVALID. One that was never reached makes it UNKNOWN.
 Under Hypothesis, an example that tested nothing by chance is set aside with `defer`. The test fails if too many are.
 
 The marker's arguments give a `Deployment`: the cluster, its topics and what to check. A `Plan` performs a `Run`, which
-is a seed with faults, on a cluster that its `time` makes. That cluster's `course` collects what goes into the verdict
+is a seed with faults, on a cluster that its `time` makes. That cluster's `RunRecord` has what goes into the verdict
 beside the history: failures, notes, and gaps, which are the reasons for UNKNOWN.
 """
 
@@ -26,9 +26,10 @@ from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.series import is_by_chance
 from fencepost.checkers.kafka.run.requested_faults import injected_faults
 from fencepost.harness.application.cluster.topic_access import Record, why_unknown
-from fencepost.harness.application.deployment.course import Verification
 from fencepost.harness.application.deployment.description import Deployment
 from fencepost.harness.application.deployment.planned_faults import planned_faults
+from fencepost.harness.application.deployment.run_plan import RunPlan
+from fencepost.harness.application.deployment.run_records import RunRecord, Verification
 from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.application.running import real_time
 from fencepost.harness.application.running.plan import Plan, Run, Time
@@ -79,19 +80,25 @@ class _TestCluster(VirtualCluster):
         super().stop(watch)
         for ending in self.endings.values():
             if ending.is_assertion:
-                # Report it like a `--verify` command that has exited with 1.
-                self.course.verification = Verification(1, [], is_assertion=True)
-            elif ending.is_unhandled:
+                continue  # a violation, which `_completed` adds
+            if ending.is_unhandled:
                 self.note_failures([f"nothing handled the {ending.error[0]} of a task, a callback or a thread"])
             elif ending.unreached is not None:
                 words = f"the coroutine was stopped before its assertion at {ending.unreached}; assert after `run`"
-                self.course.gaps.append(Gap(GapKind.NOT_CHECKED, words))
+                self.diagnostics.add_gaps(Gap(GapKind.NOT_CHECKED, words))
             elif ending.waiting is not None:
-                self.course.notes.append(f"a task was stopped before its assertion at {ending.waiting}; await it")
-        if not self.course.failures:
+                self.diagnostics.add_notes(f"a task was stopped before its assertion at {ending.waiting}; await it")
+        if not self.diagnostics.failures:
             unread, notes = unread_topics(self.server.execution.recorder.events)
-            self.course.gaps += [Gap(GapKind.NOTHING_RECEIVED, words) for words in unread]
-            self.course.notes += notes
+            self.diagnostics.add_gaps(*[Gap(GapKind.NOTHING_RECEIVED, words) for words in unread])
+            self.diagnostics.add_notes(*notes)
+
+    def _completed(self, run_record: RunRecord) -> RunRecord:
+        if any(ending.is_assertion for ending in self.endings.values()):
+            # Report it like a `--verify` command that has exited with 1.
+            checks = replace(run_record.checks, verification=Verification(1, [], is_assertion=True))
+            run_record = replace(run_record, checks=checks)
+        return super()._completed(run_record)
 
 
 @dataclass
@@ -107,17 +114,10 @@ class _TestTime(Time):
     inputs: Mapping[str, Any]
     cluster: _TestCluster = field(init=False)
 
-    def new_cluster(self, deployment: Deployment, run: Run, watch: ProgressListener) -> _TestCluster:
+    def new_cluster(self, run_plan: RunPlan, run: Run, watch: ProgressListener) -> _TestCluster:
         with _of_the_marker():
-            prepared = prepare(deployment, None, run, watch)
-            self.cluster = _TestCluster(
-                Launcher(lambda _: partial(launch_coroutine, self.program)),
-                deployment,
-                prepared,
-                seed=run.seed,
-                baseline=run.baseline,
-                directory=run.directory,
-            )
+            prepared = prepare(run_plan.deployment, None, run, watch)
+            self.cluster = _TestCluster(Launcher(lambda _: partial(launch_coroutine, self.program)), run_plan, prepared)
         self.shared.follow(self.cluster.observed)
         for topic, records in self.inputs.items():
             self.cluster.produce_many(topic, records)
@@ -141,7 +141,7 @@ class CoroutineRun:
         Raises InputError if the topic has never existed, and no pipeline has it. Under Hypothesis, the test fails only
         if that is so in every example.
         """
-        if (why := why_unknown(self._cluster.server, self._cluster.course, topic)) is None:
+        if (why := why_unknown(self._cluster.server, self._cluster.plan.expected, topic)) is None:
             note_tested((_RECORDS, topic))
         elif defer((_RECORDS, topic), why):
             return []

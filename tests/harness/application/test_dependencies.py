@@ -150,7 +150,7 @@ def test_a_dependency_that_is_down_is_a_gap() -> None:
 
 def test_neither_traffic_nor_a_password_is_stored(cluster: LiveCluster, tmp_path: Path) -> None:
     assert is_answered(cluster, "confidential")
-    command = cluster.course.deployment.services[0].command._replace(words=["echo", "{db}", "open/sesame"], output=None)
+    command = cluster.plan.deployment.services[0].command._replace(words=["echo", "{db}", "open/sesame"], output=None)
     assert cluster.supervise(command, [1]).wait(60)
     result = cluster.result()
     assert result.data["application"]["output"] == [

@@ -20,7 +20,8 @@ from fencepost.harness.application.cluster.feeder import least_us
 from fencepost.harness.application.deployment import sample_files
 from fencepost.harness.application.deployment.building import describe
 from fencepost.harness.application.deployment.config_file import read_config
-from fencepost.harness.application.deployment.course import Course
+from fencepost.harness.application.deployment.run_plan import RunPlan
+from fencepost.harness.application.deployment.run_records import RunRecord, SetupRecord
 from fencepost.harness.application.registry.client import Registry
 from fencepost.harness.application.results import load
 from fencepost.harness.runtime.clock import Clock
@@ -40,16 +41,18 @@ def _in_folder(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     Path("a.avsc").write_text('{"type": "record", "name": "A", "fields": [{"name": "id", "type": "string"}]}')
 
 
-def course_of(content: str) -> Course:
+def record_of(content: str) -> RunRecord:
     Path("fencepost.toml").write_text(content)
     file = read_config(Path("fencepost.toml"))
     deployment = describe(file.arguments(), file)
     registry = Registry(None, deployment.schemas, listens=False)
-    return Course(deployment, feeds=[prepared(one, deployment, registry, {}) for one in deployment.feeds])
+    return RunRecord(
+        RunPlan(deployment), SetupRecord(feeds=[prepared(feed, deployment, registry, {}) for feed in deployment.feeds])
+    )
 
 
 def records_of(content: str, number: int) -> list[tuple[bytes | None, bytes | None]]:
-    [feed] = course_of(content).feeds
+    [feed] = record_of(content).setup.feeds
     return [(one.key, one.value) for one in (fed_record(feed, ID_STEP + n, 5) for n in range(number))]
 
 
@@ -89,7 +92,7 @@ def test_the_second_round_of_a_sample(top: str, line: str, second: tuple[bytes |
 
 
 def test_a_feed_that_does_not_repeat_lasts_as_long_as_its_samples() -> None:
-    [feed] = course_of(TO_TOPIC + 'file = "a.jsonl"\nrepeat = false\nrate = 0.05').feeds
+    [feed] = record_of(TO_TOPIC + 'file = "a.jsonl"\nrepeat = false\nrate = 0.05').setup.feeds
     assert (least_us([feed]), feed.due(least_us([feed])), feed.due(10**12)) == (40_000_000, 2, 2)
 
 
@@ -118,19 +121,19 @@ def test_a_schema_encodes_the_feed() -> None:
 def test_a_wrong_feed_is_refused(monkeypatch: pytest.MonkeyPatch, content: str, words: str) -> None:
     monkeypatch.setattr(sample_files, "MOST_BYTES", 1000)
     with pytest.raises(InputError, match=words):
-        course_of(content)
+        record_of(content)
 
 
 def test_values_in_a_request_stay_text_and_secrets_stay_hidden(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("WORD", "se/sa&me${id}")
     url = 'url = "http://me:${WORD}@127.0.0.1:{port}/${.customer}?token=${WORD}"\nheaders.x-word = "${WORD}"\n'
-    course = course_of(TO_SERVICE + url + """file = "a.jsonl"\nid = "${.id}"\nbody = '["${.customer}"]'""")
-    request, own_id = fed_request(course.feeds[0], ID_STEP + 3, 0)
+    run_record = record_of(TO_SERVICE + url + """file = "a.jsonl"\nid = "${.id}"\nbody = '["${.customer}"]'""")
+    request, own_id = fed_request(run_record.setup.feeds[0], ID_STEP + 3, 0)
     assert request.target == "/a%2Fb%3Fc%3D%22d%22%26e?token=se%2Fsa%26me%24%7Bid%7D"
     assert (json.loads(request.body), own_id) == ([ORDERS[1]["customer"]], "A-100000003")
-    assert request.headers["X-Word"] == "se/sa&me${id}" in course.deployment.secrets
-    assert base64.b64encode(b"me:se/sa&me${id}").decode() in course.deployment.secrets
-    assert [form for form in ("se/sa", "se%2Fsa") if form in repr(course.deployment)] == []
+    assert request.headers["X-Word"] == "se/sa&me${id}" in run_record.deployment.secrets
+    assert base64.b64encode(b"me:se/sa&me${id}").decode() in run_record.deployment.secrets
+    assert [form for form in ("se/sa", "se%2Fsa") if form in repr(run_record.deployment)] == []
 
 
 class _Status(BaseHTTPRequestHandler):
@@ -173,12 +176,14 @@ def test_only_a_success_is_input(
     monkeypatch.setattr(request_sender, "MOST_OPEN", 1)
     monkeypatch.setattr(request_sender, "_FAILING_S", 0)
     Path("s").write_text(statuses.replace(" ", "\n"))
-    course = course_of(
+    run_record = record_of(
         f'{TO_SERVICE}url = "http://127.0.0.1:{port}/${{.}}"\nmethod = "get"\nfile = "s"\nid = "{own_id}"'
     )
-    with closing(request_sender.RequestSender(course, Clock(), lambda: [0], lambda: 0)) as sender:
+    with closing(
+        request_sender.RequestSender(run_record.deployment, run_record.setup, Clock(), lambda: [0], lambda: 0)
+    ) as sender:
         for number in range(len(statuses.split())):
-            sender.send(course.feeds[0], ID_STEP + number, 0)
+            sender.send(run_record.setup.feeds[0], ID_STEP + number, 0)
         while not sender.is_idle:
             threading.Event().wait(0.01)
     record = sender.record(has_met_fault=False)
@@ -259,7 +264,7 @@ def test_a_value_stays_as_it_is_written(line: str, table: str) -> None:
 def test_only_the_copies_of_an_id_are_renewed() -> None:
     lines = [{"key": "1", "value": {"id": n}, "headers": {"version": "1", "order": str(n)}} for n in (1, 2)]
     Path("s").write_text(json.dumps(lines))
-    record = fed_record(course_of(TO_TOPIC + 'file = "s"').feeds[0], ID_STEP + 2, 0)
+    record = fed_record(record_of(TO_TOPIC + 'file = "s"').setup.feeds[0], ID_STEP + 2, 0)
     assert (record.key, list(record.headers[1:])) == (b"1", [(b"version", b"1"), (b"order", b"100000002")])
 
 
@@ -271,7 +276,7 @@ def test_cells_keep_their_spaces_and_line_ends() -> None:
 
 def test_a_feed_says_how_it_read_whole_records() -> None:
     Path("s").write_text('{"key": "a", "payload": 1}\n{"offset": 1, "key": "b", "epoch": 7, "payload": 2}')
-    [feed] = course_of(TO_TOPIC + 'file = "s"').feeds
+    [feed] = record_of(TO_TOPIC + 'file = "s"').setup.feeds
     assert (fed_record(feed, ID_STEP + 1, 0).value, feed.samples.reading) == (b"2", "2 whole records, without offset")
     assert ["without their fields epoch" in note for note in feed_notes([feed])] == [True]
 
@@ -288,13 +293,13 @@ def test_a_feed_says_how_it_read_whole_records() -> None:
 def test_a_doubtful_file_is_refused(name: str, content: str, words: str) -> None:
     Path(name).write_text(content)
     with pytest.raises(InputError, match=words):
-        course_of(f'{TO_TOPIC}file = "{name}"')
+        record_of(f'{TO_TOPIC}file = "{name}"')
 
 
 def test_the_parts_of_a_key_are_limited_but_not_the_dots_of_a_value() -> None:
-    course_of(f'{TO_TOPIC}value = """{"a." * 99}""" # {"a." * 99}')
+    record_of(f'{TO_TOPIC}value = """{"a." * 99}""" # {"a." * 99}')
     with pytest.raises(InputError, match="line 1: a key has more than 24 parts"):
-        course_of('a."b".' * 25_000 + "a = 1")
+        record_of('a."b".' * 25_000 + "a = 1")
 
 
 SERVICE = '[service.a]\ncommand = "app"\n'
@@ -316,11 +321,11 @@ SERVICE = '[service.a]\ncommand = "app"\n'
 )
 def test_a_placeholder_that_stays_is_named(monkeypatch: pytest.MonkeyPatch, content: str, named: list[str]) -> None:
     monkeypatch.setenv("WORD", "a")
-    assert [note.split()[1] for note in course_of(content).deployment.unreplaced(["FENCEPOST_RUN_DIR"])] == named
+    assert [note.split()[1] for note in record_of(content).deployment.unreplaced(["FENCEPOST_RUN_DIR"])] == named
 
 
 def test_an_environment_takes_variables(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("WORD", "se{instance}same")
-    deployment = course_of(SERVICE + 'environment = {A = "${WORD}", B = "${A}-{instance}"}').deployment
+    deployment = record_of(SERVICE + 'environment = {A = "${WORD}", B = "${A}-{instance}"}').deployment
     assert deployment.services[0].command.environment.filled({"FENCEPOST_INSTANCE": "0"})["B"] == "se{instance}same-0"
     assert "se{instance}same" in deployment.secrets

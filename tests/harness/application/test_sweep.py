@@ -22,9 +22,9 @@ from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.harness.application.cluster.scripted_services import fitted
 from fencepost.harness.application.cluster.topic_access import new_record
 from fencepost.harness.application.deployment.building import describe
-from fencepost.harness.application.deployment.course import Course
 from fencepost.harness.application.deployment.description import Service
 from fencepost.harness.application.deployment.input_mutations import without_fields
+from fencepost.harness.application.deployment.run_plan import RunPlan
 from fencepost.harness.application.deployment.scenarios import SCENARIOS
 from fencepost.harness.application.deployment.script import script_from_json, script_to_json
 from fencepost.harness.application.results.client_bugs import BUG_IDS
@@ -221,9 +221,12 @@ def test_quick_has_a_budget_for_any_number_of_calls(planned: Planned) -> None:
 
 
 def test_each_script_has_the_same_input_and_can_be_stored(planned: Planned) -> None:
-    course = Course(planned.plan.deployment, feeds=planned.plan.deployment.feeds)
+    run_plan = RunPlan(planned.plan.deployment)
     for case in planned.cases.values():
-        assert sum(step.amount_us for step in fitted(case.run.script.steps, course)) == 3_000_000
+        assert (
+            sum(step.amount_us for step in fitted(case.run.script.steps, run_plan, run_plan.deployment.feeds))
+            == 3_000_000
+        )
         stored = json.dumps(script_to_json(case.run.script))
         assert json.dumps(script_to_json(script_from_json(json.loads(stored), UNUSUAL))) == stored
         assert_can_be_shrunk(case)
@@ -257,9 +260,10 @@ def test_each_unusual_input_can_be_sent_to_a_worker() -> None:
 def test_input_that_the_run_cannot_have_is_no_case(planned: Planned, monkeypatch: pytest.MonkeyPatch) -> None:
     assert "input:orders/flood" not in planned.cases
     assert any(limit.startswith("a flood in orders") for limit in planned.planner.limits())
-    course = planned.watched.course
+    run_record = planned.watched.record
     monkeypatch.setitem(planned.watched.run.header.application, "compacted", ["orders"])
-    monkeypatch.setattr(course, "feeds", [replace(course.feeds[0], headers=())])
+    setup = replace(run_record.setup, feeds=[replace(run_record.setup.feeds[0], headers=())])
+    monkeypatch.setattr(planned.watched, "_record", replace(run_record, setup=setup))
     names = {case.name for case in SweepPlanner(planned.plan, planned.reference, planned.watched, 1, []).first_round()}
     assert planned.cases.keys() - names == {"input:orders/no-key", "input:orders/no-headers"}
 

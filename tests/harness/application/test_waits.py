@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from fencepost.harness.application.cluster.live_cluster import LiveCluster
+from fencepost.harness.application.deployment.run_records import Backlog
 from fencepost.harness.application.processes.command import Command
 
 PYTHON = """import threading
@@ -68,5 +69,5 @@ def test_stacks_on_standard_output_do_not_reach_a_listener(tmp_path: Path, monke
         deadline_s = time.monotonic() + 120
         while not heard and time.monotonic() < deadline_s:
             time.sleep(0.05)
-        cluster.course.stuck = [0]
+        cluster.application.give_up(Backlog([0]))
     assert (heard, Path("asked").exists()) == ([b"line"], True)

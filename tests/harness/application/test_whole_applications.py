@@ -15,7 +15,10 @@ from plugged_pytest import run_pytest
 from fencepost.checkers.core.gaps import GapKind
 from fencepost.harness.application.cluster.live_cluster import LiveCluster
 from fencepost.harness.application.deployment.checking_commands import CheckingCommands
-from fencepost.harness.application.deployment.course import Course, Verification
+from fencepost.harness.application.deployment.description import Deployment, Expectations
+from fencepost.harness.application.deployment.diagnostics import Diagnostics
+from fencepost.harness.application.deployment.run_plan import RunPlan
+from fencepost.harness.application.deployment.run_records import RunRecord, Verification
 from fencepost.harness.application.processes.output_tail import last_lines
 from fencepost.harness.application.results import load
 from fencepost.harness.runtime.shell import ShellCommand
@@ -102,13 +105,13 @@ def test_senseless_options_get_one_line_and_leave_the_report(fencepost: Command,
     assert (code, err.count("\n"), Path("junit.xml").read_text()) == (254, 1, report)
 
 
-def after(limit_s: float = 60, **texts: str) -> Course:
-    course, commands = Course(), dict.fromkeys(("verify", "input_ids", "output_ids"))
-    commands |= {name: ShellCommand(name, text) for name, text in texts.items()}
-    checking = CheckingCommands(**commands, limit_s=limit_s)
-    checking.run_before(course, "host:1")
-    checking.run_after(course, "host:1")
-    return course
+def after(limit_s: float = 60, **texts: str) -> RunRecord:
+    expected = Expectations(**{name: ShellCommand(name, text) for name, text in texts.items()})
+    diagnostics = Diagnostics()
+    checking = CheckingCommands(expected, limit_s, {}, diagnostics)
+    checking.run_before("host:1")
+    checking.run_after("host:1")
+    return RunRecord(RunPlan(Deployment()), checks=checking.record, gaps=tuple(diagnostics.gaps))
 
 
 @pytest.mark.parametrize(
@@ -124,13 +127,15 @@ def after(limit_s: float = 60, **texts: str) -> Course:
     ],
 )
 def test_a_check_that_did_not_run_is_no_verification(text: str) -> None:
-    course = after(verify=text)
-    assert (course.verification, [gap.kind for gap in course.gaps]) == (None, [GapKind.COMMAND_FAILED])
+    run_record = after(verify=text)
+    assert (run_record.checks.verification, [gap.kind for gap in run_record.gaps]) == (None, [GapKind.COMMAND_FAILED])
 
 
 def test_a_check_that_hangs_is_no_verification_and_one_that_fails_is() -> None:
-    assert after(0.05, verify="sleep 60").verification is None
-    assert after(verify="echo {bootstrap} not found; exit 3").verification == Verification(3, ["host:1 not found"])
+    assert after(0.05, verify="sleep 60").checks.verification is None
+    assert after(verify="echo {bootstrap} not found; exit 3").checks.verification == Verification(
+        3, ["host:1 not found"]
+    )
 
 
 def test_kept_output_is_bounded_and_has_no_secrets() -> None:
@@ -146,10 +151,10 @@ def test_kept_output_is_bounded_and_has_no_secrets() -> None:
 
 def test_ids_are_read_as_programs_print_them() -> None:
     Path("ids").write_bytes(b"\xef\xbb\xbf1\r\n\r\n 2 \n2")
-    assert after(output_ids="cat ids").output_ids == ["1", "2", "2"]
-    assert after(output_ids="cat ids; false").output_ids is None
-    assert after(output_ids="cat missing | sort").output_ids is None
-    assert after(input_ids="cat ids; echo 3 > ids").input_ids == ["1", "2", "3"]
+    assert after(output_ids="cat ids").checks.output_ids == ["1", "2", "2"]
+    assert after(output_ids="cat ids; false").checks.output_ids is None
+    assert after(output_ids="cat missing | sort").checks.output_ids is None
+    assert after(input_ids="cat ids; echo 3 > ids").checks.input_ids == ["1", "2", "3"]
 
 
 def test_ids_that_are_there_before_the_application_prove_nothing() -> None:
@@ -214,7 +219,7 @@ if not os.path.exists("stopped"):
         cluster.start(f"true && {PYTHON} app.py")
         assert cluster.supervisors[0].wait(60)
         assert [record.key for record in cluster.records("events")] == [b"first", b"last"]
-    assert (cluster.course.processes.restarts, cluster.course.failures) == (1, [])
+    assert (cluster.application.record().processes.restarts, cluster.diagnostics.failures) == (1, [])
 
 
 @pytest.mark.soak
@@ -226,7 +231,10 @@ def test_a_crash_before_the_commit_hits_a_consumer_without_output_topics(when: s
         cluster.start([sys.executable, "-c", SINK, when])
         cluster.wait_until_caught_up("sink")
     assert [one["rule"] for one in cluster.result().data["violations"]] == rules
-    assert (cluster.course.processes.restarts, cluster.result().verdict) == (1, "invalid" if rules else "valid")
+    assert (cluster.application.record().processes.restarts, cluster.result().verdict) == (
+        1,
+        "invalid" if rules else "valid",
+    )
 
 
 def test_a_crash_of_another_process_than_the_client_is_none() -> None:

@@ -4,6 +4,7 @@ import json
 import shutil
 import sys
 from collections.abc import Iterator
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -140,7 +141,7 @@ def test_an_unfinished_third_run_keeps_what_two_runs_have_shown(
     def without_an_end(plan, run, first, staged, watch):
         result = perform(plan, run, first, staged, watch)
         if not staged:
-            result.course.observed = None
+            return replace(result, _record=replace(result.record, observed=None))
         return result
 
     monkeypatch.setattr(second_control, "_perform", without_an_end)

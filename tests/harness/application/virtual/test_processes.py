@@ -146,7 +146,7 @@ def test_faults_of_an_instance(tmp_path: Path, fault: dict[str, str], lines: lis
 def test_exit_codes(tmp_path: Path, source: str, failures: list[str]) -> None:
     with started(tmp_path, source) as (cluster, supervisor):
         supervisor.wait(1)
-    assert cluster.course.failures == [f"the command failed: instance 0 {how}" for how in failures]
+    assert cluster.diagnostics.failures == [f"the command failed: instance 0 {how}" for how in failures]
 
 
 @pytest.mark.soak
@@ -161,7 +161,7 @@ asyncio.run(main())
 """
     with started(tmp_path, source) as (cluster, supervisor):
         supervisor.wait(1)
-    assert cluster.course.used_apis == {"api_versions"}
+    assert cluster.application.record().used_apis == {"api_versions"}
 
 
 def test_a_module_behind_a_shell_that_replaces_itself_and_serves_health_checks(tmp_path: Path) -> None:
@@ -191,4 +191,4 @@ asyncio.run(main())
         supervisor.wait(1)
     (note,) = cluster.result().data["application"]["notes"]
     assert note.startswith("ZeroDivisionError at app.py:2 ended a task")
-    assert not cluster.course.failures
+    assert not cluster.diagnostics.failures

@@ -23,7 +23,7 @@ def refusal(folder: Path, source: str, **arguments: object) -> str:
         supervisor.wait(300)
     result = cluster.result()
     assert result.verdict == "unknown"
-    (failure,) = cluster.course.failures
+    (failure,) = cluster.diagnostics.failures
     what, _, advice = failure.removeprefix("virtual time cannot simulate ").rpartition("; ")
     assert advice.endswith("in real time" if "not Python" in what else ", or run the application in real time")
     return what
