@@ -39,7 +39,7 @@ def median_search(bug: KnownBug, most_runs: int, most_cpu_seconds: float) -> dic
             for first in list(searching_seconds):
                 outcome = workers[first].submit(run_seed, (order, first + runs - 1, None)).result()
                 searching_seconds[first] += outcome.cpu_seconds
-                if rules := [violation["rule"] for violation in outcome.violations if violation["rule"] in bug.rules]:
+                if rules := [violation.rule for violation in outcome.violations if violation.rule in bug.rules]:
                     cpu_seconds = searching_seconds.pop(first)
                     if len(searching_seconds) == len(FIRST_SEEDS) // 2:
                         return {"mode": order.spec.mode, "rule": rules[0], "runs": runs, "cpu_seconds": cpu_seconds}

@@ -51,7 +51,7 @@ def search(bug_id: str, first: int, branches: int | None, most_seconds: float) -
     spec = RunSpec(first, mode, bugs=(bug_id,), draws_cluster=True, workload_kind=bug.workload)
     for outcome in outcomes(spec, branches, bug.rules):
         used_s += outcome.cpu_seconds
-        is_found = any(violation["rule"] in bug.rules for violation in outcome.violations)
+        is_found = any(violation.rule in bug.rules for violation in outcome.violations)
         if is_found or used_s >= most_seconds:
             break
     return Search(used_s, is_found)

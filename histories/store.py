@@ -37,7 +37,7 @@ from fencepost.histories.errors import HistoryError, InputError, StoreError
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
 from fencepost.histories.history import write_history
-from fencepost.histories.streamed_json import json_rows
+from fencepost.histories.streamed_json import json_rows, to_json_data
 from fencepost.histories.text import flags
 from fencepost.histories.text.decoding import decoded
 
@@ -322,4 +322,4 @@ def _to_disk(file: IO[str]) -> None:
 
 
 def _pretty(data: Any) -> str:
-    return json.dumps(data, indent=2, sort_keys=False, ensure_ascii=True) + "\n"
+    return json.dumps(data, indent=2, sort_keys=False, ensure_ascii=True, default=to_json_data) + "\n"

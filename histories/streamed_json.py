@@ -31,9 +31,19 @@ class StreamedObject(dict[str, Any]):
         return any(True for _ in self._pairs())
 
 
+def to_json_data(value: Any) -> Any:
+    """Return the JSON data of an object with a method `to_data`, such as a violation. Raises TypeError for others."""
+    if not hasattr(value, "to_data"):
+        raise TypeError(f"an object of type {type(value).__name__} cannot be written as JSON")
+    return value.to_data()
+
+
+_encode = json.JSONEncoder(default=to_json_data).encode
+
+
 def json_chunks(data: Any, indent: int) -> Iterator[str]:
     """Yield the text of `json.dumps`, and a newline. `json.dumps` itself would take streamed values as empty."""
-    yield from json.JSONEncoder(indent=indent).iterencode(data)
+    yield from json.JSONEncoder(indent=indent, default=to_json_data).iterencode(data)
     yield "\n"
 
 
@@ -47,8 +57,8 @@ def json_rows(data: dict[str, Any]) -> Iterator[str]:
         yield f"{',' if number else ''}\n {json.dumps(name)}: "
         if isinstance(value, StreamedArray):
             yield "["
-            yield from (f"{',' if row else ''}\n  {json.dumps(element)}" for row, element in enumerate(value))
+            yield from (f"{',' if row else ''}\n  {_encode(element)}" for row, element in enumerate(value))
             yield "\n ]"
         else:
-            yield json.dumps(value)
+            yield _encode(value)
     yield "\n}\n"

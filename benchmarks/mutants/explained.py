@@ -21,6 +21,7 @@ from benchmarks.mutants.search import Outcome, baselines, try_mutants
 from fencepost.harness.results.runs.explanation import explain
 from fencepost.harness.results.runs.run import RunResult, drive, report, run, run_seeking
 from fencepost.harness.results.terminal.output import print_run
+from fencepost.harness.results.violations.reported import report_to_data
 from fencepost.harness.search.shrinking.passes import shrink
 from fencepost.harness.search.shrinking.shrinker import CandidateRunner, Shrinker, begin
 from fencepost.harness.simulation.execution import Execution
@@ -104,7 +105,7 @@ def _explained(code: LoadedCode, caught: Caught) -> Iterator[Explained]:
         print_run(result, data)
     screen = printed.getvalue()
     assert not decides(result, switch, None, -2 * _TOLERANCE_US), "the run does not replay, so every step would count"
-    steps = next((one["steps"] for one in data["violations"] if "experiments" in one), [])
+    steps = next((one["steps"] for one in report_to_data(data)["violations"] if "experiments" in one), [])
     shown = (
         number
         for number, step in enumerate(steps, 1)

@@ -18,7 +18,8 @@ from benchmarks.mutants.processes import run_forked
 from benchmarks.mutants.settings import Setting, modelled_settings, varied_settings
 from benchmarks.mutants.timers import TimerSite, TimerTracer, report_timers, timers_in
 from fencepost.checkers.core.series import OF_GENERATED_FAULTS, is_by_chance
-from fencepost.harness.results.runs.run import RunResult, begin_search_run, end_search_run, violations_of
+from fencepost.harness.results.runs.run import RunResult, begin_search_run, end_search_run
+from fencepost.harness.results.violations.reported import violations_of
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
 from fencepost.harness.search.branching.pairs import Pair, missing_pairs
 from fencepost.harness.simulation.spec import RunSpec
@@ -142,7 +143,7 @@ def _share(reached: int, total: int) -> str:
 
 def _failure(result: RunResult) -> str | None:
     if violations := violations_of(result.results):
-        return violations[0]["rule"]
+        return violations[0].rule
     return None if result or is_by_chance(result.gaps, OF_GENERATED_FAULTS) else result.evidence.reasons[0]
 
 

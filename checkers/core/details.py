@@ -40,9 +40,8 @@ class Details:
         return {name: list(value) if isinstance(value, tuple) else value for name, value in given.items()}
 
     @classmethod
-    def of(cls, violation: Mapping[str, Any]) -> Self:
+    def from_data(cls, stored: Mapping[str, Any]) -> Self:
         """Read the details of a violation in `results.json`. Another version may have stored none, or more."""
-        stored = violation.get("details") or {}
         known: dict[str, Any] = {}
         for field in fields(cls):
             value = stored.get(field.name, field.default)

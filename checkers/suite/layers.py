@@ -1,16 +1,10 @@
 """The layer of the system that each rule is about. A failure in one layer usually breaks rules of those above it."""
 
-from collections.abc import Iterable, Mapping
 from enum import IntEnum, auto
-from itertools import takewhile
-from typing import Any, TypeVar
 
 from fencepost.checkers.core.claims import ClaimKind
-from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.rule import Assumption
 from fencepost.checkers.suite.registry import CHECKERS, ZOOKEEPER_SIDE
-
-V = TypeVar("V", bound=Mapping[str, Any])
 
 
 class Layer(IntEnum):
@@ -86,32 +80,3 @@ def layer_of(rule: str, checker: str) -> Layer:
 def is_deadline(rule: str) -> bool:
     """Return whether a rule demands that something happens in time. All others are safety rules."""
     return rule in _DEADLINES
-
-
-def share_subject(first: Mapping[str, Any], second: Mapping[str, Any]) -> bool:
-    """Return whether two violations name the same partition, group or id; if one names none, the same node."""
-    if _keys(first) and _keys(second):
-        return not _keys(first).isdisjoint(_keys(second))
-    return not _nodes(first).isdisjoint(_nodes(second))
-
-
-def _keys(violation: Mapping[str, Any]) -> set[str | None]:
-    details = Details.of(violation)
-    return {violation.get("key"), *details.keys, *details.row} - {None}
-
-
-def _nodes(violation: Mapping[str, Any]) -> set[int | None]:
-    return {violation.get("node"), *Details.of(violation).nodes} - {None}
-
-
-def lowest_first(violations: Iterable[V]) -> list[V]:
-    """Order the violations of `results.json` as an explanation does: by layer, and within one as they are.
-
-    A missed deadline only says that something is stuck. So it does not lead if a safety rule broke on its subject.
-    """
-    ordered = sorted(violations, key=lambda one: layer_of(one["rule"], str(one.get("checker"))))
-    deadlines = list(takewhile(lambda violation: is_deadline(violation["rule"]), ordered))
-    for place, violation in enumerate(ordered):
-        if not is_deadline(violation["rule"]) and any(share_subject(deadline, violation) for deadline in deadlines):
-            return [violation, *ordered[:place], *ordered[place + 1 :]]
-    return ordered

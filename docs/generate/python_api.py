@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from dataclasses import is_dataclass
 from functools import cache
 from importlib import import_module
-from typing import Any
+from typing import Any, Literal, get_args, get_origin
 
 from docs.generate.markdown import from_docstring, page
 from fencepost.harness.property.cluster.coroutine_fixture import CoroutineCluster, CoroutineRun
@@ -49,6 +49,8 @@ def render() -> str:
 
 
 def _entry(name: str, value: Any) -> list[str]:
+    if get_origin(value) is Literal:
+        return [_code(f"{name} = Literal{list(get_args(value))}")]
     if not callable(value):
         return [_code(f"{name} = {value!r}")]
     members = _members(name, value) if inspect.isclass(value) else ()

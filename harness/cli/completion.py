@@ -6,6 +6,7 @@ from pathlib import Path
 
 import click
 
+from fencepost.harness.results.violations.reported import violations_in
 from fencepost.histories.errors import InputError
 
 
@@ -90,7 +91,7 @@ def broken_rules(context: click.Context) -> Iterable[str]:
 
     with contextlib.suppress(InputError):
         results = stored_results(context.params.get("run_dir") or latest_run(_store(context)))
-        return sorted({violation["rule"] for violation in results.get("violations", [])})
+        return sorted({violation.rule for violation in violations_in(results)})
     return []
 
 

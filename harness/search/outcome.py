@@ -13,10 +13,11 @@ from fencepost.checkers.core.claims import Claim, ClaimKind
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.notes import note_from_data, note_to_data
 from fencepost.checkers.core.verdict import Verdict
-from fencepost.checkers.suite.layers import lowest_first
 from fencepost.harness.results.analysis.coverage import Coverage
 from fencepost.harness.results.analysis.outages.measurement import Outage
 from fencepost.harness.results.analysis.outages.totals import OutageStats
+from fencepost.harness.results.violations.order import lowest_first
+from fencepost.harness.results.violations.reported import ReportedViolation
 from fencepost.harness.runtime.text.details import Detail, DetailKind
 from fencepost.harness.search.branching.counts import BranchCounts
 
@@ -58,7 +59,7 @@ class SeedOutcome:
     seed: int
     verdict: Verdict
     digest: str = ""
-    violations: list[dict[str, Any]] = field(default_factory=list)
+    violations: list[ReportedViolation] = field(default_factory=list)
     excused: list[dict[str, Any]] = field(default_factory=list)
     coverage: Coverage = field(default_factory=Coverage)
     run_directory: str | None = None
@@ -98,15 +99,15 @@ class SeedOutcome:
     @property
     def first_rule(self) -> str | None:
         """The rule that it broke first at the lowest layer, if any."""
-        return lowest_first(self.violations)[0]["rule"] if self.violations else None
+        return lowest_first(self.violations)[0].rule if self.violations else None
 
     @property
-    def causes(self) -> dict[tuple[str, ...], dict[str, Any]]:
+    def causes(self) -> dict[tuple[str, ...], ReportedViolation]:
         """As released: the ids of the flaws behind a violation, perhaps none -> the first such violation."""
-        causes: dict[tuple[str, ...], dict[str, Any]] = {}
+        causes: dict[tuple[str, ...], ReportedViolation] = {}
         for violation in lowest_first(self.violations):
-            if "flaws" in violation:
-                causes.setdefault(tuple(flaw["id"] for flaw in violation["flaws"]), violation)
+            if violation.flaws is not None:
+                causes.setdefault(tuple(flaw["id"] for flaw in violation.flaws), violation)
         return causes
 
     @property
@@ -138,6 +139,7 @@ class SeedOutcome:
         del data["text"], data["private"]
         return {
             **data,
+            "violations": [violation.to_data() for violation in self.violations],
             "spec": None,
             "result": None,
             "branch": None,
@@ -163,6 +165,7 @@ class SeedOutcome:
             {outage["what"]: Outage(**outage) for outage in worst},
         )
         typed = {
+            "violations": list(map(ReportedViolation.from_data, data.get("violations", ()))),
             "coverage": Coverage(**data["coverage"]),
             "away": away,
             "branches": BranchCounts.from_data(data["branches"]) if "branches" in data else BranchCounts(),

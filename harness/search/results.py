@@ -360,13 +360,13 @@ class Campaign:
         unexplained: dict[str, SeedOutcome] = {}
         for outcome in self.outcomes.values():
             if violation := outcome.causes.get(()):
-                unexplained.setdefault(violation["rule"], outcome)
+                unexplained.setdefault(violation.rule, outcome)
         cause, first = next(iter(self.first_by_cause.items()))
-        return unexplained or {first.causes[cause]["rule"]: first}
+        return unexplained or {first.causes[cause].rule: first}
 
     def sought_rules(self, outcome: SeedOutcome) -> list[str]:
         """Return the sought rules that a seed broke."""
-        broken = dict.fromkeys(violation["rule"] for violation in outcome.violations)
+        broken = dict.fromkeys(violation.rule for violation in outcome.violations)
         return [rule for rule in broken if rule in self.config.sought]
 
     def is_found(self, outcome: SeedOutcome) -> bool:

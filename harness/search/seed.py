@@ -17,6 +17,7 @@ from dataclasses import replace
 from fencepost.harness.results.report.writing import report_failure
 from fencepost.harness.results.runs.run import RunResult, begin_search_run, end_search_run, report, store_run
 from fencepost.harness.results.terminal.notes import checker_notes
+from fencepost.harness.results.violations.reported import violations_in
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
 from fencepost.harness.search.branching.explorer import Explored, Explorer, worths
 from fencepost.harness.search.branching.rarity import Guidance
@@ -66,7 +67,7 @@ def _outcome_of(config: CampaignConfig, result: RunResult) -> SeedOutcome:
     if not config.search_only or result.verdict != "valid":
         data = report(result, config.not_modelled)
         outcome.digest = result.digest
-        outcome.violations = data["violations"]
+        outcome.violations = violations_in(data)
         outcome.excused = data["excused"]  # expected losses
         outcome.coverage = result.coverage
         outcome.away = result.away  # downtime
@@ -83,7 +84,7 @@ def _add_branches(config: CampaignConfig, outcome: SeedOutcome, explored: Explor
     if (failure := explored.failure) is not None:
         outcome.verdict, outcome.gaps, outcome.claims = failure.verdict, list(failure.gaps), list(failure.claims)
         name_flaws(failure)
-        outcome.violations = report(failure, config.not_modelled)["violations"]
+        outcome.violations = violations_in(report(failure, config.not_modelled))
         outcome.branch = failure
     elif explored.gap is not None:
         # A branch has no result, for example because its process died.

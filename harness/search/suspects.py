@@ -8,6 +8,7 @@ from collections.abc import Hashable
 from dataclasses import replace
 
 from fencepost.checkers.core.gaps import Gap, GapKind
+from fencepost.harness.results.violations.reported import ReportedViolation
 from fencepost.harness.search.journal import UNCONFIRMED
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign
@@ -17,8 +18,8 @@ from fencepost.harness.search.subject import Case
 def unconfirmed(failure: SeedOutcome, why: str) -> SeedOutcome:
     """Return a failure as UNKNOWN, with its violation and its story. `why` completes "RULE failed, but"."""
     violation = failure.violations[0]
-    gap = Gap(GapKind.UNFINISHED, f"{violation['rule']} failed, but {why}. {violation['message']}")
-    extra = failure.extra | {UNCONFIRMED: failure.violations}
+    gap = Gap(GapKind.UNFINISHED, f"{violation.rule} failed, but {why}. {violation.message}")
+    extra = failure.extra | {UNCONFIRMED: [violation.to_data() for violation in failure.violations]}
     return replace(failure, verdict="unknown", violations=[], claims=[], gaps=[gap], extra=extra)
 
 
@@ -84,7 +85,8 @@ class Suspects:
 
     def resume(self, number: int, earlier: SeedOutcome) -> None:
         """Take the unconfirmed failure that an earlier command has left of a case which begins."""
-        self._repeated[number] = replace(earlier, seed=number, violations=earlier.extra[UNCONFIRMED])
+        violations = list(map(ReportedViolation.from_data, earlier.extra[UNCONFIRMED]))
+        self._repeated[number] = replace(earlier, seed=number, violations=violations)
 
     def left(self) -> list[SeedOutcome]:
         """Return the outcomes of the failures that were still open when the campaign ended."""

@@ -1,11 +1,25 @@
 """The flaws of one release of Kafka: the entries of the catalogue that its servers have."""
 
-from typing import NamedTuple
+from typing import NamedTuple, TypedDict
 
 from fencepost.histories.modes import Mode
 from fencepost.model.bugs.affected import Affected, Evidence
 from fencepost.model.bugs.catalogue import all_entries
 from fencepost.model.bugs.registry import KnownBug
+
+
+class FlawData(TypedDict):
+    """A flaw of a release, as `--json` prints it."""
+
+    id: str
+    harm: str
+    evidence: str
+    assumed: bool
+    fixed_in: str | None
+    workaround: str | None
+    needs: str | None
+    simulated: bool
+    summary: str
 
 
 class Flaw(NamedTuple):
@@ -49,7 +63,7 @@ class Flaw(NamedTuple):
         """Return its harm, its evidence and its remedy."""
         return f"{self.bug.harm_words}. Evidence: {self.evidence}; {self.remedy}"
 
-    def to_data(self) -> dict[str, str | bool | None]:
+    def to_data(self) -> FlawData:
         """Return it as `--json` prints it."""
         return {
             "id": self.bug.bug_id,

@@ -19,7 +19,7 @@ from collections.abc import Iterator
 from importlib import import_module
 from pathlib import Path
 from types import ModuleType
-from typing import Any
+from typing import Any, Literal, get_origin
 from unittest import mock
 
 import click
@@ -153,7 +153,7 @@ def python_names() -> dict[str, list[str]]:
 
 
 def _takes(thing: Any) -> list[str]:
-    if isinstance(thing, ModuleType) or not callable(thing):
+    if isinstance(thing, ModuleType) or not callable(thing) or get_origin(thing) is Literal:
         return []
     is_error = isinstance(thing, type) and issubclass(thing, BaseException)
     takes = set[str]() if is_error else {f"({name})" for name in inspect.signature(thing).parameters}

@@ -7,6 +7,8 @@ import signal
 import time
 from dataclasses import replace
 
+from reported import reported
+
 from fencepost.checkers.core.claims import Checks, Claim, ClaimKind, Count
 from fencepost.harness.results.analysis.coverage import Coverage
 from fencepost.harness.results.analysis.outages.measurement import Outage
@@ -50,7 +52,15 @@ def fake_seed(item: Item) -> SeedOutcome:
             "because": ["broker 1 was paused"],
         }
         later = {**violation, "rule": "LogMatching"}
-        outcome = SeedOutcome(seed, "invalid", f"digest {seed}", [violation, later], [], reached, f"store/kraft-{seed}")
+        outcome = SeedOutcome(
+            seed,
+            "invalid",
+            f"digest {seed}",
+            [reported(violation), reported(later)],
+            [],
+            reached,
+            f"store/kraft-{seed}",
+        )
         return replace(outcome, claims=claims_of(seed, violations=1))
     excused = (
         [

@@ -3,6 +3,8 @@
 from collections.abc import Sequence
 from typing import Any
 
+from reported import reported
+
 from fencepost.harness.results.analysis.causes import Causes
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
@@ -19,7 +21,7 @@ def because(
     key: str | None,
     indexes: Sequence[int],
 ) -> list[str]:
-    violation = {"rule": "Any", "time_us": time_us, "node": node, "key": key, "events": indexes}
+    violation = reported({"rule": "Any", "time_us": time_us, "node": node, "key": key, "events": indexes})
     return [step.words for step in Causes(header, events).steps(violation)]
 
 

@@ -12,7 +12,7 @@ is the partition or the topic. The result is a list of `Step`s: the numbered lin
 
 from bisect import bisect_right
 from collections.abc import Iterator, Mapping, Sequence
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from fencepost.checkers.kafka.client_library.facts import INPUT, OUTPUT, TOPICS, ClientFacts
 from fencepost.checkers.kafka.client_library.rules import (
@@ -25,10 +25,10 @@ from fencepost.checkers.kafka.client_library.rules import (
     SURVIVES,
 )
 from fencepost.harness.application.client.transcript import CLOSED, Exchange
-from fencepost.harness.results.analysis.causes import Step
 from fencepost.harness.results.analysis.history_index import HistoryIndex
 from fencepost.harness.results.analysis.sentences import event_sentence
-from fencepost.harness.results.runs.run import step_fields
+from fencepost.harness.results.violations.explanation import Explanation, Step
+from fencepost.harness.results.violations.reported import ReportedViolation
 from fencepost.histories.event import FAULT, INVOKE, OK, Event
 from fencepost.histories.header import Header
 from fencepost.histories.partition_names import topic_of
@@ -97,12 +97,12 @@ class ViolationSteps:
         self._facts, self._events, self._exchanges = ClientFacts.of(header), events, exchanges
         self._past = HistoryIndex(header, events)
 
-    def fields(self, violation: Mapping[str, Any]) -> dict[str, Any]:
-        """Return the violation's `steps` and `because`, and `requests`, which has the parts of each request."""
-        involved = [self._events[index] for index in violation["events"]]
-        decisive, key = involved[-1], violation["key"]
+    def explain(self, violation: ReportedViolation) -> None:
+        """Give a violation its steps, and the requests behind them."""
+        involved = [self._events[index] for index in violation.events]
+        decisive, key = involved[-1], violation.key
         partition = key if topic_of(str(key)) in TOPICS else None
-        groups = self._requests(violation["rule"], involved, key, partition)
+        groups = self._requests(violation.rule, involved, key, partition)
         summaries = [_summary(group, partition) for group in groups]
         steps = [self._step(one.sent_us[0], one.words, one.events, one.broker) for one in summaries]
         first_us = min([decisive.time_us, *(step.time_us for step in steps)])
@@ -110,9 +110,12 @@ class ViolationSteps:
         for event in (*others, *self._faults(first_us, decisive.time_us, involved)):
             steps.append(self._step(event.time_us, event_sentence(event, self._past), [event.index], event.node))
         steps.sort(key=lambda step: step.time_us)
-        return step_fields(steps) | {"requests": [one._asdict() for one in summaries]}
+        violation.explanation = Explanation(steps)
+        violation.requests = [summary._asdict() for summary in summaries]
 
-    def _requests(self, rule: str, involved: list[Event], key: str, partition: str | None) -> list[list[Exchange]]:
+    def _requests(
+        self, rule: str, involved: list[Event], key: str | None, partition: str | None
+    ) -> list[list[Exchange]]:
         """Return the requests to show, equal ones as a group."""
         decisive = involved[-1]
         instances = [decisive.instance] if isinstance(decisive, DriverLine) else self._facts.instances(_ROLES[rule])
@@ -146,7 +149,7 @@ class ViolationSteps:
             message=None,
         )
 
-    def _with_record(self, own: list[Exchange], involved: list[Event], key: str) -> list[Exchange]:
+    def _with_record(self, own: list[Exchange], involved: list[Event], key: str | None) -> list[Exchange]:
         """Return the requests that had a wrong record, the last errors before them, and those of its transaction."""
         indexes, decisive = {one.index for one in involved}, involved[-1]
         chosen = [one for one in self._exchanges if any(event.index in indexes for event in one.events)]

@@ -11,9 +11,7 @@ from the `Transcript`. In a case of the sweep, one role runs alone.
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, fields, replace
 from itertools import repeat
-from typing import Any
 
-from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.kafka.client_library.checker import ClientLibrary
 from fencepost.checkers.kafka.client_library.facts import FED, INPUT, OUTPUT, PARTITIONS, PRODUCED, TOPICS, ClientFacts
@@ -38,6 +36,7 @@ from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.application.running.plan import Plan, Run
 from fencepost.harness.application.running.series import NO_FAULTS
 from fencepost.harness.results.terminal.screen import Screen
+from fencepost.harness.results.violations.reported import ReportedViolation, violations_in
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.wire.error_cases import ErrorClass, cases_by_title
@@ -90,9 +89,9 @@ class ClientPlan(Plan):
         jobs = [job for job in jobs if job["role"] in self.roles]
         return [jobs[index] for index in run.only if index < len(jobs)] or jobs
 
-    def symptom(self, violation: Mapping[str, Any]) -> tuple[str, ...]:
+    def symptom(self, violation: ReportedViolation) -> tuple[str, ...]:
         """Several bugs can break one rule. They differ in the known bug that is named, or in the call or the error."""
-        return violation["rule"], violation.get("client_bug") or "", *Details.of(violation).symptom
+        return violation.rule, violation.client_bug or "", *violation.details.symptom
 
     def parts(self, run: Run, rule: str) -> dict[str, list[int]]:
         """For shrinking: return the instances of the role that this rule is about, if the run has others too."""
@@ -121,11 +120,11 @@ class ClientResult(ApplicationResult):
 
     @property
     def sightings(self) -> Sightings:
-        return Sightings([(f"seed {self.run.spec.seed}", self.data["extra"])])
+        return Sightings([(f"seed {self.run.spec.seed}", self.report["extra"])])
 
     def add_rows(self, screen: Screen) -> None:
         ApplicationResult.add_rows(self, screen)
-        Table([self.data["extra"]]).add_rows(screen)
+        Table([self.report["extra"]]).add_rows(screen)
         self.sightings.add_rows(screen, self.verdict == "invalid")
 
 
@@ -239,15 +238,15 @@ def _explained(
     """Return the result with the requests behind each violation, and with the table of the library's guarantees."""
     result = ClientResult(*(getattr(checked, one.name) for one in fields(checked)))
     result.exchanges = transcript.exchanges
-    own = [one for one in result.data["violations"] if one["checker"] == ClientLibrary.name]
+    own = [one for one in violations_in(result.report) if one.checker == ClientLibrary.name]
     if own:
         evidence = ViolationSteps(result.run.header, result.events, transcript.exchanges)
         for violation in own:
-            violation |= evidence.fields(violation)
-    result.data["extra"] = outcomes_of(result.run) | sightings_of(result, waste) | {"uncalled": uncalled}
-    result.data |= Table([result.data["extra"]]).to_data() | result.sightings.to_data()
+            evidence.explain(violation)
+    result.report["extra"] = outcomes_of(result.run) | sightings_of(result, waste) | {"uncalled": uncalled}
+    result.report |= Table([result.report["extra"]]).to_data() | result.sightings.to_data()
     # What a library logs under faults says little, unless the driver has failed.
     failures = [gap.message for gap in result.run.gaps if gap.kind == GapKind.COMMAND_FAILED]
-    has_aborted = any(rule.name in result.data["extra"]["violated"] for rule in SURVIVES.values())
-    result.data["application"] |= {"failures": failures} if failures or has_aborted else {"output": []}
+    has_aborted = any(rule.name in result.report["extra"]["violated"] for rule in SURVIVES.values())
+    result.report["application"] |= {"failures": failures} if failures or has_aborted else {"output": []}
     return result

@@ -26,7 +26,7 @@ def sightings_of(result: ApplicationResult, waste: Sequence[Waste]) -> dict[str,
     return {
         "fatal_errors": list(fatal.values()),
         "waste": [one._asdict() for one in worst.values()],
-        "has_flaw": any(one["reason"] == DELAYED_END.name for one in result.data["excused"]),
+        "has_flaw": any(one["reason"] == DELAYED_END.name for one in result.report["excused"]),
     }
 
 

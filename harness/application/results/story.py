@@ -2,8 +2,7 @@
 
 from bisect import bisect_right
 from collections.abc import Sequence
-from operator import attrgetter, itemgetter
-from typing import Any
+from operator import attrgetter
 
 from fencepost.checkers.core.observations import NEVER
 from fencepost.checkers.core.story import Act, StoryStep
@@ -11,6 +10,7 @@ from fencepost.checkers.kafka.application.header import instance_name
 from fencepost.harness.application.deployment.run_records import RunRecord
 from fencepost.harness.application.processes.call_sites import CallSite
 from fencepost.harness.application.processes.probe.call_sites import SEEK, THREAD_END
+from fencepost.harness.results.violations.explanation import StoryLine
 from fencepost.histories.event import Event
 
 #: The programs' clock is known to a millisecond.
@@ -23,41 +23,41 @@ _MOST_SEEKS = 2
 _THREAD_END_US = 50_000
 
 
-def story_data(story: Sequence[StoryStep], events: Sequence[Event], run_record: RunRecord) -> list[dict[str, Any]]:
-    """Return the field `story` of a violation."""
-    data: list[dict[str, Any]] = []
+def story_lines(story: Sequence[StoryStep], events: Sequence[Event], run_record: RunRecord) -> list[StoryLine]:
+    """Return a record's story, with the application's source lines and the steps that no request shows."""
+    lines: list[StoryLine] = []
     for step in story:
         first_us, last_us = events[step.first].time_us, events[step.last].time_us
         places = _places(step, first_us, last_us, run_record.processes.call_sites)
-        data.append(
-            {
-                "kind": step.act.value,
-                "time_us": first_us,
-                "events": sorted({step.first, step.last}),
-                "instance": step.instance,
-                "failed": step.has_failed,
-                "places": places,
-                "words": step.words + (f" ({', '.join(places)})" if places else ""),
-            }
+        lines.append(
+            StoryLine(
+                kind=step.act.value,
+                time_us=first_us,
+                events=sorted({step.first, step.last}),
+                instance=step.instance,
+                failed=step.has_failed,
+                places=places,
+                words=step.words + (f" ({', '.join(places)})" if places else ""),
+            )
         )
     for site in _unseen_steps(story, events, run_record):
         who = instance_name(site.instance, run_record.deployment.instances[site.instance].name)
         words = f"{who} seeked to {site.topic}" if site.act == SEEK else f"the thread that polled in {who} ended"
         # Both follow a response, which the cluster's clock may show a little later than the program's.
         latest_us = site.time_us + (_PRECISION_US if site.act == SEEK else _THREAD_END_US)
-        data.insert(
-            bisect_right(data, latest_us, key=itemgetter("time_us")),
-            {
-                "kind": site.act,
-                "time_us": site.time_us,
-                "events": [bisect_right(events, site.time_us, key=attrgetter("time_us")) - 1],
-                "instance": site.instance,
-                "failed": site.act == THREAD_END,
-                "places": [site.place] if site.place else [],
-                "words": words + (f" ({site.place})" if site.place else ""),
-            },
+        lines.insert(
+            bisect_right(lines, latest_us, key=attrgetter("time_us")),
+            StoryLine(
+                kind=site.act,
+                time_us=site.time_us,
+                events=[bisect_right(events, site.time_us, key=attrgetter("time_us")) - 1],
+                instance=site.instance,
+                failed=site.act == THREAD_END,
+                places=[site.place] if site.place else [],
+                words=words + (f" ({site.place})" if site.place else ""),
+            ),
         )
-    return data
+    return lines
 
 
 def _unseen_steps(story: Sequence[StoryStep], events: Sequence[Event], run_record: RunRecord) -> list[CallSite]:

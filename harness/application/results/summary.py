@@ -6,6 +6,7 @@ gap is a reason why the verdict is UNKNOWN, and a claim is something that the ru
 
 from collections import Counter
 from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import replace
 from itertools import groupby
 from typing import Any
 
@@ -22,6 +23,8 @@ from fencepost.harness.results.terminal import guarantees, output
 from fencepost.harness.results.terminal.layout import Rank
 from fencepost.harness.results.terminal.screen import Screen
 from fencepost.harness.results.terminal.violations import add_details
+from fencepost.harness.results.violations.explanation import Explanation
+from fencepost.harness.results.violations.reported import ReportedViolation, violations_in
 from fencepost.harness.runtime.text.details import Detail, DetailKind
 from fencepost.histories.text import flags
 from fencepost.histories.text.plurals import count
@@ -40,41 +43,38 @@ _OUTPUT_LINES = 5
 _WAIT_LINES = 4
 
 
-def shown_violations(data: Mapping[str, Any]) -> list[dict[str, Any]]:
+def shown_violations(data: Mapping[str, Any]) -> list[ReportedViolation]:
     """Return the violations without the steps of the cluster, where the message has the application's cause."""
-    hidden: dict[str, Any] = {"steps": [], "because": []}
-    return [_with_key(one) | hidden if one["checker"] == Application.name else one for one in data["violations"]]
+    return [_as_shown(violation) for violation in violations_in(data)]
 
 
-def _with_key(violation: dict[str, Any]) -> dict[str, Any]:
-    """Name the key that is out of order. The checkers know only its hash."""
-    if violation["rule"] != ORDER.name or next(iter(violation.get("keys", ())), NO_KEY).startswith(NO_KEY):
+def _as_shown(violation: ReportedViolation) -> ReportedViolation:
+    if violation.checker != Application.name:
         return violation
-    return violation | {"message": f"Key {violation['keys'][0]}: {violation['message']}"}
+    message = violation.message
+    # The checkers know only the hash of the key that is out of order.
+    if violation.rule == ORDER.name and violation.keys and not violation.keys[0].startswith(NO_KEY):
+        message = f"Key {violation.keys[0]}: {message}"
+    return replace(violation, message=message, explanation=Explanation(), because=None)
 
 
 def details(data: Mapping[str, Any]) -> list[Detail]:
     """Return the first story, the keys of the violations' records, a stall's stacks and the last output."""
-    violations, about = data["violations"], data["application"]
+    violations, about = violations_in(data), data["application"]
     found = [Detail(DetailKind.CONFIRMED, line) for line in confirmation_lines(about)]
-    told: Mapping[str, Any] = next((one for one in violations if one.get("story")), {})
-    found += [
-        Detail(DetailKind.STORY, f"{number}. {step['words']}") for number, step in enumerate(told.get("story", ()), 1)
-    ]
-    found += [Detail(DetailKind.LOGGED, line) for line in told.get("logged", ())]
-    with_keys = [violation for violation in violations if violation.get("keys")]
+    stories = [(violation.story, violation.logged or ()) for violation in violations if violation.story]
+    story, logged = stories[0] if stories else ((), ())
+    found += [Detail(DetailKind.STORY, f"{number}. {line.words}") for number, line in enumerate(story, 1)]
+    found += [Detail(DetailKind.LOGGED, line) for line in logged]
+    with_keys = [violation for violation in violations if violation.keys]
     for violation in with_keys[: output.MAX_SHOWN]:
-        prefix = f"{violation['rule']}: " if len(violations) > 1 else ""
-        found.append(Detail(DetailKind.KEYS, prefix + ", ".join(violation["keys"])))
+        prefix = f"{violation.rule}: " if len(violations) > 1 else ""
+        found.append(Detail(DetailKind.KEYS, prefix + ", ".join(violation.keys or ())))
     for violation in violations:
-        found += [Detail(DetailKind.VERIFY, line) for line in violation.get("output", ())]
+        found += [Detail(DetailKind.VERIFY, line) for line in violation.output or ()]
     found += [Detail(DetailKind.STACK, line) for line in about.get("waits", [])[:_WAIT_LINES]]
     if violations or about["failures"]:
-        found += [
-            Detail(DetailKind.OUTPUT, line)
-            for line in _last_output(about["output"])
-            if line not in told.get("logged", ())
-        ]
+        found += [Detail(DetailKind.OUTPUT, line) for line in _last_output(about["output"]) if line not in logged]
     return found
 
 
@@ -119,7 +119,7 @@ def add_result(screen: Screen, data: Mapping[str, Any], in_gaps: Collection[str]
     about, verdict = data["application"], data["verdict"]
     gaps = _main_gaps(data)
     shown = {
-        "violations": data["violations"] if screen.verbose else shown_violations(data),
+        "violations": violations_in(data) if screen.verbose else shown_violations(data),
         "evidence": {**data["evidence"], "gaps": gaps},
         "checkers": [one for one in data["checkers"] if one["checker"] not in OWN_CHECKERS],
     }
@@ -171,4 +171,4 @@ def add_stored(screen: Screen, data: Mapping[str, Any]) -> None:
     if data["run_directory"] is not None:
         holds = [f"with the application's records; {flags.NO_RECORDS} leaves them out"]
         screen.listed("stored", holds if data["application"]["has_records"] else [], Rank.STORED)
-        output.add_commands(screen, data["replay"], data["run_directory"], bool(data["violations"]))
+        output.add_commands(screen, data["replay"], data["run_directory"], bool(violations_in(data)))

@@ -29,11 +29,17 @@ from fencepost.harness.application.results.missed_faults import missed_faults, u
 from fencepost.harness.application.results.missed_processes import process_notes
 from fencepost.harness.application.results.queues import growing_queue_notes
 from fencepost.harness.application.results.records import disagreement, keys_of, outputs_of
-from fencepost.harness.application.results.story import nearest_error, story_data
+from fencepost.harness.application.results.story import nearest_error, story_lines
 from fencepost.harness.results.report.writing import CheckedRun, write_report
-from fencepost.harness.results.runs.run import RunResult, earliest_first, finish, report
+from fencepost.harness.results.runs.run import RunResult, finish, report
 from fencepost.harness.results.terminal import output
 from fencepost.harness.results.terminal.screen import Screen
+from fencepost.harness.results.violations.reported import (
+    ReportedViolation,
+    earliest_first,
+    report_to_data,
+    violations_in,
+)
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.runtime.text.printer import Printer
@@ -46,22 +52,24 @@ from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.store import RECORDING, RESULTS, RunWriter, read_json
 from fencepost.histories.vocabulary import OWN_CLIENT_ID, AppCommit, AppEndTransaction, AppFetch, AppProduce
 
-#: The fields of a violation that hold the application's own text.
-_PRIVATE = ("keys", "output", "logged")
-
 
 @dataclass(slots=True)
 class ApplicationResult:
     """The result of one run of an application.
 
-    data: the verdict with its violations and evidence, as `fencepost exec --json` prints it.
+    report: like `data`, with the violations as objects.
     """
 
-    data: dict[str, Any]
+    report: dict[str, Any]
     _run: RunResult
     _execution: WireExecution
     _record: RunRecord
     _lag: Lag
+
+    @property
+    def data(self) -> dict[str, Any]:
+        """The verdict with its violations and evidence, as `fencepost exec --json` prints it."""
+        return report_to_data(self.report)
 
     @property
     def verdict(self) -> Verdict:
@@ -125,13 +133,13 @@ class ApplicationResult:
 
     def with_clock(self, clock: ClockRecord) -> "ApplicationResult":
         """Return the same verdict with another record of the run's clock."""
-        data = self.data | {"application": self.data["application"] | _clock_data(clock)}
-        return replace(self, data=data, _record=replace(self._record, clock=clock))
+        data = self.report | {"application": self.report["application"] | _clock_data(clock)}
+        return replace(self, report=data, _record=replace(self._record, clock=clock))
 
-    def shown_violations(self) -> list[dict[str, Any]]:
+    def shown_violations(self) -> list[ReportedViolation]:
         """Return the violations without the steps of the cluster, where the message has the application's cause."""
         keeps_records = self._record.deployment.keeps_records  # they go into a journal
-        return summary.shown_violations(self.data if keeps_records else data_without_records(self.data))
+        return summary.shown_violations(self.report if keeps_records else data_without_records(self.report))
 
     def store(self, store: Path, name: str, with_records: bool, subject: str = "") -> None:
         """Store the run with its report. `data` then has `run_directory`, or says in `unstored` why not.
@@ -139,7 +147,7 @@ class ApplicationResult:
         Without the records, their keys and the output of the commands are not stored either.
         subject: what was tested, such as the command. Only a run of the same subject and spec is replaced.
         """
-        run, data = self._run, self.data
+        run, data = self._run, self.report
         with_records = with_records and self._execution.is_simulated  # they serve only a replay
         identity = sha256(json.dumps([subject, run.spec.to_data()], sort_keys=True).encode()).hexdigest()[:16]
         data["application"] |= {"has_records": with_records, "identity": identity}
@@ -162,22 +170,22 @@ class ApplicationResult:
 
     def details(self) -> list[str]:
         """Return the keys of the records that the violations are about, and the end of the commands' output."""
-        return list(map(str, summary.details(self.data)))
+        return list(map(str, summary.details(self.report)))
 
     def add_rows(self, screen: Screen) -> None:
         """Add the verdict and what was checked."""
-        summary.add_result(screen, self.data, self.quoted_notes())
+        summary.add_result(screen, self.report, self.quoted_notes())
 
     def quoted_notes(self) -> list[str]:
         """Return the notes that a gap says too."""
-        reasons = zip(self._execution.gateway.first_refused(), self.data["application"]["refusals"], strict=False)
+        reasons = zip(self._execution.gateway.first_refused(), self.report["application"]["refusals"], strict=False)
         return [line for why, line in reasons if why in self._record.quoted_refusals]
 
     def words(self) -> str:
         """Return the verdict, what was checked, and where the run is stored."""
         text = io.StringIO()
         self.add_rows(screen := Screen(Printer(text)))
-        summary.add_stored(screen, self.data)
+        summary.add_stored(screen, self.report)
         screen.show()
         return text.getvalue()
 
@@ -191,13 +199,8 @@ def _has_identity(identity: str, directory: Path) -> bool:
 
 def data_without_records(data: dict[str, Any]) -> dict[str, Any]:
     """Return a result without the application's own text."""
-    violations = list(map(without_records, data["violations"]))
+    violations = [violation.without_records() for violation in violations_in(data)]
     return data | {"application": {**data["application"], "output": [], "waits": []}, "violations": violations}
-
-
-def without_records(violation: dict[str, Any]) -> dict[str, Any]:
-    """Return a violation without the application's own text."""
-    return {name: value for name, value in violation.items() if name not in _PRIVATE}
 
 
 def _fetched(events: Sequence[Event]) -> int:
@@ -230,17 +233,15 @@ def check_application(
         )
         data = report(run)
     own = next(result for result in run.results if result.checker in OWN_CHECKERS)
-    for violation, (checker, found) in zip(data["violations"], earliest_first(run.results), strict=True):
+    for violation, (checker, found) in zip(violations_in(data), earliest_first(run.results), strict=True):
         is_own = checker == own.checker
-        violation["client_bug"] = found.client_bug if is_own else None
-        violation["keys"] = keys_of(execution, run_record, found.records if is_own else ())
+        violation.client_bug = found.client_bug if is_own else None
+        violation.keys = keys_of(execution, run_record, found.records if is_own else ())
         story = found.story if is_own else ()
-        violation |= {
-            "story": story_data(story, events, run_record),
-            "logged": nearest_error(story, events, run_record),
-        }
-        if violation["rule"] == VERIFIED.name and run_record.checks.verification is not None:
-            violation["output"] = run_record.checks.verification.output
+        violation.story = story_lines(story, events, run_record)
+        violation.logged = nearest_error(story, events, run_record)
+        if violation.rule == VERIFIED.name and run_record.checks.verification is not None:
+            violation.output = run_record.checks.verification.output
     about = {
         "pipelines": [pipeline.sides for pipeline in run_record.expected.pipelines],
         "allow": list(run_record.expected.allow),

@@ -162,7 +162,7 @@ def run_in_worker(
             outcome.gaps = [NOT_TRIGGERED]
         if store_policy.stores(outcome) and not store_policy.is_remote:
             plan.store(result, run.name)
-    outcome.run_directory, outcome.unstored = result.data["run_directory"], result.data["unstored"]
+    outcome.run_directory, outcome.unstored = result.report["run_directory"], result.report["unstored"]
     return replace(outcome, wall_seconds=time.monotonic() - began_s, cpu_seconds=time.process_time() - cpu_s)
 
 
@@ -194,7 +194,7 @@ def applicable(plan: Plan, reference: Reference, schedules: Sequence[Schedule]) 
 
 def outcome_of(run: Run, result: ApplicationResult) -> SeedOutcome:
     """Return what a worker reports of a run."""
-    data, about = result.data, result.data["application"]
+    data, about = result.report, result.report["application"]
     kept = (
         "checked",
         "not_checked",

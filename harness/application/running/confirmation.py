@@ -15,7 +15,8 @@ from fencepost.harness.application.deployment.description import Deployment
 from fencepost.harness.application.deployment.run_records import ClockRecord, Confirmation, Durations
 from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.application.running.plan import Plan, Run, Time
-from fencepost.harness.results.terminal.violations import rules
+from fencepost.harness.results.violations.order import rules
+from fencepost.harness.results.violations.reported import violations_in
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.runtime.text.plain import say
 from fencepost.harness.runtime.text.words import joined
@@ -105,7 +106,7 @@ def _undecided(plan: Plan, run: Run, why: str, watch: ProgressListener) -> tuple
 
 
 def _rules(result: ApplicationResult) -> list[str]:
-    return rules(result.data["violations"])
+    return rules(violations_in(result.report))
 
 
 def _noted(result: ApplicationResult, durations: Durations, how: Confirmation) -> ApplicationResult:

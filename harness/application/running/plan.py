@@ -20,11 +20,11 @@ import math
 import os
 import re
 import tempfile
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from time import monotonic
-from typing import Any, ClassVar, NamedTuple
+from typing import ClassVar, NamedTuple
 
 from fencepost.harness.application.cluster.feeder import least_us
 from fencepost.harness.application.cluster.live_cluster import DeployedCluster, LiveCluster
@@ -36,6 +36,7 @@ from fencepost.harness.application.deployment.script import Script
 from fencepost.harness.application.effects.expected import ExpectedEffects, ServiceInput
 from fencepost.harness.application.processes.output_tail import without_secrets
 from fencepost.harness.application.results.verdict import ApplicationResult
+from fencepost.harness.results.violations.reported import ReportedViolation
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
 from fencepost.harness.runtime.pool import set_deadline
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
@@ -238,9 +239,9 @@ class Plan:
             result = self.perform(self, run._replace(directory=Path(directory)), watch)
         return self.time.confirmed(self, run, result, trouble, watch)
 
-    def symptom(self, violation: Mapping[str, Any]) -> tuple[str, ...]:
+    def symptom(self, violation: ReportedViolation) -> tuple[str, ...]:
         """Return what shrinking must preserve of a violation in a deterministic run. By default, only its rule."""
-        return (violation["rule"],)
+        return (violation.rule,)
 
     def parts(self, run: Run, rule: str) -> dict[str, list[int]]:
         """Return the subsets of instances with which shrinking should try to violate `rule`. By default, none.

@@ -30,6 +30,7 @@ from fencepost.harness.application.running.series import (
     run_aimed,
     why_not_applicable,
 )
+from fencepost.harness.results.violations.reported import report_from_data, report_to_data
 from fencepost.harness.runtime.pool import ending_cleanly
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.search.outcome import SeedOutcome
@@ -76,8 +77,8 @@ def reported(run: Run, result: ApplicationResult, seconds: float) -> SeedOutcome
         result.is_interrupted,
         result.quoted_notes(),
     )
-    kept = result.data if result.record.deployment.keeps_records else data_without_records(result.data)
-    outcome.extra, outcome.private = {"seen": seen, "result": kept}, result.data
+    kept = result.report if result.record.deployment.keeps_records else data_without_records(result.report)
+    outcome.extra, outcome.private = {"seen": seen, "result": report_to_data(kept)}, result.report
     outcome.gaps, outcome.wall_seconds = list(result.run.gaps), seconds
     return outcome
 
@@ -119,7 +120,11 @@ class ScheduleOutcome:
     @property
     def data(self) -> dict[str, Any] | None:
         """Its result as `--json` has it; None if it was not run, or its worker was lost."""
-        return None if self.result is None else self.result.private or self.result.extra.get("result")
+        if self.result is None or "result" not in self.result.extra:
+            return None
+        if self.result.private is None:  # it was resumed from the journal
+            self.result.private = report_from_data(self.result.extra["result"])
+        return self.result.private
 
     @property
     def is_accepted(self) -> bool:

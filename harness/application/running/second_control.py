@@ -32,7 +32,7 @@ def expected_effects(plan: Plan, run: Run, result: ApplicationResult, watch: Pro
     consumers = first.consumers
     if not consumers:
         return ExpectedEffects()
-    if consumers[1:] and result.data["application"]["real_kafka"]:  # only simulated brokers can hold a consumer back
+    if consumers[1:] and result.report["application"]["real_kafka"]:  # only simulated brokers can hold a consumer back
         plan = replace(plan, time=Time())
     run_record = _perform(plan, run, first, consumers, watch).record
     if consumers[1:] and plan.deployment.endpoints and not run_record.fed.accepted_ids:

@@ -177,6 +177,6 @@ def run_without_faults(
 
 def has_only_missed(name: str, result: ApplicationResult | None) -> bool:
     """Return whether a run is UNKNOWN only because this scenario did not happen."""
-    if result is None or result.verdict != "unknown" or name not in result.data["application"]["missed_scenarios"]:
+    if result is None or result.verdict != "unknown" or name not in result.report["application"]["missed_scenarios"]:
         return False
     return all(gap.kind.reported == GapKind.FAULT_MISSED for gap in result.run.gaps)

@@ -8,12 +8,12 @@ third commit (`at_point`). Its target is a fixed node, or a role such as `here`,
 history has an `Injected` event for each fault that happened, with its index, its real time and its node.
 """
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import replace
-from typing import Any
 
 from fencepost.checkers.kafka.application.header import ApplicationHeader
 from fencepost.harness.application.results.verdict import ApplicationResult
+from fencepost.harness.results.violations.reported import ReportedViolation
 from fencepost.histories.event import Event
 from fencepost.histories.vocabulary import Injected
 from fencepost.nemesis.core.faults import Fault, at_time
@@ -28,14 +28,14 @@ _RELATIVE = ("here", "peer", "client", "struck", "previous")
 Faults = list[Fault]
 
 
-def began_us(violation: Mapping[str, Any], events: Sequence[Event]) -> int:
+def began_us(violation: ReportedViolation, events: Sequence[Event]) -> int:
     """Return the time of the first event or step that a violation cites. It is mostly found only at the run's end."""
-    times_us = [events[index].time_us for index in violation.get("events") or () if index < len(events)]
-    times_us += [step["time_us"] for step in violation.get("steps") or () if type(step.get("time_us")) is int]
-    return int(min([violation["time_us"], *times_us]))
+    times_us = [events[index].time_us for index in violation.events if index < len(events)]
+    times_us += [step.time_us for step in violation.explanation.steps]
+    return min([violation.time_us, *times_us])
 
 
-def near_violation(violation: Mapping[str, Any], events: Sequence[Event]) -> list[int]:
+def near_violation(violation: ReportedViolation, events: Sequence[Event]) -> list[int]:
     """Return the indexes of the faults that were active about when a violation began."""
     time_us = began_us(violation, events)
     return [
@@ -53,7 +53,7 @@ def with_fewer_instances(
     The steps of the others are gone, so each fault gets the time at which it began, and the node that its step chose.
     """
     hosts = ApplicationHeader.of(result.run.header).hosts  # the node id of each instance
-    from_us = result.data["application"]["faults_from_us"]  # `at_us` counts from here
+    from_us = result.report["application"]["faults_from_us"]  # `at_us` counts from here
     # Old node id -> new one, or None if the instance is removed.
     new_ids: dict[int | None, int | None] = dict.fromkeys(hosts)
     new_ids.update((hosts[old], hosts[new]) for new, old in enumerate(instances))

@@ -13,7 +13,7 @@ import shutil
 import time
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from fencepost.checkers.kafka.run.requested_faults import injected_faults
 from fencepost.harness.application.results.verdict import ApplicationResult
@@ -28,6 +28,7 @@ from fencepost.harness.application.shrinking.exact_shrinking import (
     with_fewer_instances,
 )
 from fencepost.harness.results.report.writing import SHRUNK
+from fencepost.harness.results.violations.reported import ReportedViolation
 from fencepost.harness.runtime.pool import ending_cleanly
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.runtime.workers import Workers
@@ -82,7 +83,7 @@ class Tried:
     errors: as `Plan.errors_in` returns them.
     """
 
-    violation: dict[str, Any] | None
+    violation: ReportedViolation | None
     injected: list[int]
     digest: str
     run_directory: str | None
@@ -98,19 +99,19 @@ def attempt(one: Attempt) -> Tried | None:
             result, difference = one.plan.time.repeat(one.plan, one.run, one.repeats)
         except InputError:
             return None
-        of_rule = (each for each in result.shown_violations() if each["rule"] == one.rule)
+        of_rule = (each for each in result.shown_violations() if each.rule == one.rule)
         violation = next((each for each in of_rule if one.symptom in (None, one.plan.symptom(each))), None)
         if violation is not None and one.name is not None:
             one.plan.store(result, one.name)
     injected = sorted(injected_faults(result.events))
-    tried = Tried(violation, injected, result.data["digest"], result.data["run_directory"], difference)
+    tried = Tried(violation, injected, result.report["digest"], result.report["run_directory"], difference)
     if violation is None or not (one.plan.is_exact and _schedule_of(one.run)):
         return tried
     guesses = list(_guesses(one, result, violation)) if one.symptom is None else []
     return replace(tried, guesses=guesses, errors=one.plan.errors_in(result))
 
 
-def _guesses(one: Attempt, result: ApplicationResult, violation: dict[str, Any]) -> Iterator[Smaller]:
+def _guesses(one: Attempt, result: ApplicationResult, violation: ReportedViolation) -> Iterator[Smaller]:
     """A run with only the instances and the faults that the violation is about is much cheaper."""
     faults = _schedule_of(one.run)
     near = near_violation(violation, result.events)

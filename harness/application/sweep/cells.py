@@ -23,6 +23,7 @@ from fencepost.harness.application.sweep.cases import Area, SweepCase
 from fencepost.harness.application.sweep.reach import why_not_reached
 from fencepost.harness.application.sweep.requests import Request, request_from_json, requests_in
 from fencepost.harness.application.sweep.steps import ServiceStep, steps_in
+from fencepost.harness.results.violations.reported import violations_in
 from fencepost.harness.runtime.pool import ending_cleanly, report
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS
 from fencepost.harness.search.outcome import SeedOutcome
@@ -70,7 +71,7 @@ class Cell:
         """Why it has not passed, if it was run."""
         if self.outcome is None or not self.outcome.violations:
             return None if self.outcome is None else self.outcome.reason
-        return "{rule}: {message}".format_map(self.outcome.violations[0])
+        return f"{self.outcome.violations[0].rule}: {self.outcome.violations[0].message}"
 
     @property
     def run_directory(self) -> str | None:
@@ -155,7 +156,7 @@ def _run_with_one_error(plan: Plan, case: SweepCase, store_policy: StorePolicy) 
 
 def _outcome_of(case: SweepCase, run: Run, result: ApplicationResult) -> SeedOutcome:
     # The first violation gives the cause, and the story.
-    result.data["violations"].sort(key=lambda violation: (bool(violation["client_bug"]), harm_rank(violation["rule"])))
+    violations_in(result.report).sort(key=lambda violation: (bool(violation.client_bug), harm_rank(violation.rule)))
     outcome = outcome_of(run, result)
     run_record = result.record
     outcome.extra |= {

@@ -140,6 +140,6 @@ class Grid:
 def cause_of(cell: Cell) -> CommonCause:
     """Return the cause of a failure. A known bug is the cause only if it explains all violations."""
     assert cell.outcome is not None
-    violation = min(cell.outcome.violations, key=lambda one: bool(one.get("client_bug")))
-    bug = violation.get("client_bug")
-    return CommonCause(cell.case.row.service, violation["rule"], None if bug else cell.case.area, bug)
+    violation = min(cell.outcome.violations, key=lambda one: bool(one.client_bug))
+    bug = violation.client_bug
+    return CommonCause(cell.case.row.service, violation.rule, None if bug else cell.case.area, bug)

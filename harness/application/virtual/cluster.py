@@ -103,7 +103,7 @@ class VirtualCluster(DeployedCluster):
     def result(self, watch: ProgressListener = NO_PROGRESS) -> ApplicationResult:
         """Add notes on unhandled exceptions. They must not change the verdict, because they would not in real time."""
         result = super().result(watch)
-        notes = result.data["application"]["notes"]
+        notes = result.report["application"]["notes"]
         for what in self.observed.unhandled[:_MOST_UNHANDLED]:
             if (note := f"{what} ended a task, a callback or a thread, and nothing handled it") not in notes:
                 notes.append(note)

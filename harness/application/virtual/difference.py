@@ -40,7 +40,7 @@ def difference(run_directory: Path, result: ApplicationResult, lines: Sequence[O
     lines: what the application printed. Raises InputError if the stored run cannot be read.
     """
     stored = stored_results(run_directory)
-    if stored.get("digest") == result.data["digest"]:
+    if stored.get("digest") == result.report["digest"]:
         is_same = stored.get("verdict") == result.verdict
         return None if is_same else "the application did the same, but the checking commands had other results"
     found = list(_in_histories(read_history(run_file(run_directory, HISTORY)).events, list(result.events)))

@@ -190,7 +190,7 @@ def never_valid(plan: Plan, watched: Watched) -> ScheduleOutcome:
 def _refusals(campaign: Campaign, reference: ApplicationResult) -> dict[str, str]:
     """Return a note for each reason why any run's cluster closed a connection, such as an unsupported request."""
     runs = Counter(line for outcome in campaign.all_outcomes() for line in outcome.extra.get("refusals", ()))
-    where = dict.fromkeys(reference.data["application"]["refusals"], "the run without faults")
+    where = dict.fromkeys(reference.report["application"]["refusals"], "the run without faults")
     where |= {line: f"{number} of {count(campaign.done, 'run')}" for line, number in runs.items()}
     return {line: f"in {words}: {line}" for line, words in where.items()}
 
@@ -201,13 +201,13 @@ def _add_checked(screen: Screen, campaign: Campaign, reference: ApplicationResul
     summary.add_not_checked(screen, [outcome.extra for outcome in campaign.outcomes.values() if outcome.extra])
     add_outcomes(screen, (outcome.extra for outcome in campaign.all_outcomes()))
     screen.listed("checked", [summary.totals_words(outcome.extra for outcome in campaign.all_outcomes())])
-    without_faults = "; ".join(reference.data["application"]["checked"]) or "nothing"
+    without_faults = "; ".join(reference.report["application"]["checked"]) or "nothing"
     screen.listed("checked", [f"for example, in the run without faults: {without_faults}"], Rank.DETAIL)
     runs = count(campaign.done, "run") if config.seeds == UNLIMITED else f"{campaign.done}/{campaign.seeds} runs"
     runs += f" ({campaign.resumed} of them resumed)" if campaign.resumed else ""
     runs += f" in {clock(campaign.ended - campaign.started)}, {config.jobs} at a time"
     screen.listed("runs", [runs], Rank.RUN)
-    summary.add_release(screen, [reference.data["application"]])
+    summary.add_release(screen, [reference.report["application"]])
     add_durations(screen, (outcome.extra for outcome in campaign.all_outcomes()))
     if late := sum(bool(outcome.extra.get("repeated_for_load")) for outcome in campaign.all_outcomes()):
         screen.caveats("repeated", [f"{count(late, 'run')}, because the machine was too slow to keep time"])

@@ -31,7 +31,8 @@ from fencepost.harness.results.terminal import guarantees, junit, output
 from fencepost.harness.results.terminal.layout import Rank
 from fencepost.harness.results.terminal.progress import ProgressDisplay
 from fencepost.harness.results.terminal.screen import Screen
-from fencepost.harness.results.terminal.violations import rules
+from fencepost.harness.results.violations.order import rules
+from fencepost.harness.results.violations.reported import violations_in
 from fencepost.harness.runtime.text.fault_words import scheduled_fault_words
 from fencepost.harness.runtime.text.printer import Printer
 from fencepost.harness.search.results import Campaign
@@ -130,7 +131,7 @@ def shrunk_data(one: Reduced | None, original: str | None) -> dict[str, Any] | N
         data = stored_results(Path(directory))
     except InputError:
         return None
-    violations = sorted(data["violations"], key=lambda violation: violation["rule"] != one.rule)
+    violations = sorted(violations_in(data), key=lambda violation: violation.rule != one.rule)
     replay = output.replay_line(directory, data["application"]["has_records"])
     return data | {"violations": violations, "run_directory": directory, "replay": replay}
 
@@ -308,15 +309,15 @@ def _data(outcome: ScheduleOutcome) -> dict[str, Any]:
 def _is_not_triggered(data: dict[str, Any]) -> bool:
     """Whether the scenario did not happen, and nothing worse did."""
     about = data["application"]
-    return bool(about["missed_scenarios"]) and not data["violations"] and not about["failures"]
+    return bool(about["missed_scenarios"]) and not violations_in(data) and not about["failures"]
 
 
 def _why(outcome: ScheduleOutcome) -> str:
     data = _data(outcome)
     if why := outcome.not_applicable or outcome.stopped:
         return why
-    if data["violations"]:
-        return ", ".join(rules(data["violations"]))
+    if violations_in(data):
+        return ", ".join(rules(violations_in(data)))
     if data["application"]["failures"]:
         return "the command failed"
     if _is_not_triggered(data):

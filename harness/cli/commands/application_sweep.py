@@ -178,7 +178,7 @@ def _add_cause(screen: Screen, cause: CommonCause, cells: Sequence[Cell], place:
     rank = Rank.ALWAYS if place < _SURE_CAUSES else Rank.CAVEAT
     message_rank = Rank.IMPORTANT if place and case.never is not None else rank
     row = screen.heading((str(cause), "bold"), f", in {count(len(cells), 'case')}", rank=rank)
-    message = next(one["message"] for one in outcome.violations if one["rule"] == cause.rule)
+    message = next(one.message for one in outcome.violations if one.rule == cause.rule)
     screen.heading(f"  When {cells[0].what}: {message}", rank=message_rank, below=row)
     with screen.verbose_if(place > 0):
         add_details(screen, outcome.details)

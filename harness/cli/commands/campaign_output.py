@@ -14,7 +14,6 @@ from pathlib import Path
 from typing import Any
 
 from fencepost.checkers.core.gaps import GapKind
-from fencepost.checkers.suite.layers import lowest_first
 from fencepost.harness.cli import options as shared
 from fencepost.harness.cli.commands import shrink_output
 from fencepost.harness.cli.commands.flaw_output import add_flaw_rows, flaw_rows
@@ -31,7 +30,8 @@ from fencepost.harness.results.terminal import guarantees, junit, output, totals
 from fencepost.harness.results.terminal.failure import FailureSummary
 from fencepost.harness.results.terminal.layout import Rank
 from fencepost.harness.results.terminal.screen import Screen
-from fencepost.harness.results.terminal.violations import add_details, rules
+from fencepost.harness.results.terminal.violations import add_details
+from fencepost.harness.results.violations.order import lowest_first, rules
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.runtime.text.words import joined, shape_words, workers_words
 from fencepost.harness.search.outcome import ReasonKind, SeedOutcome
@@ -234,12 +234,12 @@ def _add_failures(screen: Screen, campaign: Campaign, smallest: dict[str, Failur
             shrunk = "" if failure.faults is None else f", shrunk to {count(failure.faults, 'fault')}"
             row = screen.heading((f"  {rule}", "bold"), f" in {seeds}{shrunk}", hang=4, rank=rank)
             message_rank = Rank.SHRUNK_VIOLATION if shrunk else Rank.OTHER_VIOLATION
-            screen.heading(f"    {failure.violation['message']}", hang=4, rank=message_rank, below=row)
+            screen.heading(f"    {failure.violation.message}", hang=4, rank=message_rank, below=row)
             screen.command("replay", failure.replay or replay_of(campaign, first), rank, below=row)
             continue
         failure._replace(replay=failure.replay or replay_of(campaign, first)).add_to(screen)
         screen.listed("failed", [seeds], Rank.NEXT_STEP)
-        others = [other for other in rules(first.violations) if other != failure.violation["rule"]]
+        others = [other for other in rules(first.violations) if other != failure.violation.rule]
         screen.listed("failed", [f"{first.name} also broke {joined(others)}"] if others else [], Rank.NEXT_STEP)
         for outcome in outcomes[:MAX_SEEDS]:
             screen.command(f"seed {outcome.seed}", replay_of(campaign, outcome), Rank.VERBOSE)
@@ -248,7 +248,7 @@ def _add_failures(screen: Screen, campaign: Campaign, smallest: dict[str, Failur
 def _add_failures_as_released(screen: Screen, campaign: Campaign, smallest: Mapping[str, FailureSummary]) -> None:
     """Tell the failures that no flaw explains, or else the first one. Then add a row for each flaw."""
     for rule, outcome in campaign.failures_to_tell().items():
-        violation = next(violation for violation in outcome.violations if violation["rule"] == rule)
+        violation = next(violation for violation in outcome.violations if violation.rule == rule)
         smallest.get(rule, failure_of(campaign, outcome)._replace(violation=violation)).add_to(screen)
     add_flaw_rows(screen, campaign, partial(replay_of, campaign))
 
@@ -383,7 +383,7 @@ def campaign_data(campaign: Campaign) -> dict[str, Any]:
 
     def violations(outcome: SeedOutcome) -> Iterator[dict[str, Any]]:
         where = {"seed": outcome.seed, "run_directory": outcome.run_directory, "replay": replay_of(campaign, outcome)}
-        return (where | violation for violation in outcome.violations)
+        return (where | violation.to_data() for violation in outcome.violations)
 
     return {
         "verdict": campaign.verdict,

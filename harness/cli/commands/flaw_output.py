@@ -47,9 +47,9 @@ def flaw_rows(campaign: Campaign, replay_of: Callable[[SeedOutcome], str]) -> li
     causes = sorted(campaign.runs_by_cause, key=lambda cause: (bool(cause), -campaign.runs_by_cause[cause]))
     return [
         {
-            "flaws": (first := campaign.first_by_cause[cause]).causes[cause]["flaws"],
+            "flaws": (first := campaign.first_by_cause[cause]).causes[cause].flaws,
             "runs": campaign.runs_by_cause[cause],
-            "rule": first.causes[cause]["rule"],
+            "rule": first.causes[cause].rule,
             "seed": first.seed,
             "replay": replay_of(first),
         }

@@ -12,6 +12,7 @@ from fencepost.harness.results.terminal import output
 from fencepost.harness.results.terminal.failure import FailureSummary
 from fencepost.harness.results.terminal.layout import Rank
 from fencepost.harness.results.terminal.screen import Screen
+from fencepost.harness.results.violations.reported import violations_in
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.runtime.text.fault_words import scheduled_fault_words
 from fencepost.harness.runtime.text.words import shape_words
@@ -66,7 +67,7 @@ def print_shrunk(shrunk: Shrunk, verbose: bool = False) -> None:
 
 def failure_of(shrunk: Shrunk) -> FailureSummary:
     """Return the minimal failure. If it could not be stored, it has no command."""
-    violation = next(one for one in report(shrunk.result)["violations"] if one["rule"] == shrunk.rule)
+    violation = next(one for one in violations_in(report(shrunk.result)) if one.rule == shrunk.rule)
     directory = shrunk.result.run_directory
     replay = None if directory is None else output.replay_line(str(directory))
     return FailureSummary(violation, (), replay, directory, partial(_add_size, shrunk))

@@ -34,6 +34,7 @@ from fencepost.harness.results.runs import replay as replays
 from fencepost.harness.results.terminal import output, replay_output
 from fencepost.harness.results.terminal.progress import ProgressDisplay
 from fencepost.harness.results.terminal.screen import Screen
+from fencepost.harness.results.violations.reported import violations_in
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS
 from fencepost.histories.errors import EXIT_CODES, EXIT_UNKNOWN, EXIT_VALID, InputError
 from fencepost.histories.history import read_history
@@ -71,7 +72,7 @@ def shrink_application(
     run_dir: Path, store: Path, rule: str | None, budget_us: int, as_json: bool, may_run: bool, verbose: bool
 ) -> int:
     """Repeat and shrink a stored failure, one run at a time. Return the exit code."""
-    broken = [violation["rule"] for violation in replays.stored_results(run_dir).get("violations", [])]
+    broken = [violation.rule for violation in violations_in(replays.stored_results(run_dir))]
     if not broken or rule not in (None, *broken):
         raise InputError(f"{run_dir}: this run did not break {rule or 'a rule'}, so there is nothing to shrink")
     if isinstance(command := _permitted(run_dir, may_run), str):
@@ -153,7 +154,7 @@ def _compare(plan: Plan, time: VirtualTime, command: StoredCommand, run_dir: Pat
     else:
         verdict = "invalid"
     if as_json:
-        again: dict[str, Any] = {name: result.data[name] for name in ("verdict", "violations", "gaps")}
+        again: dict[str, Any] = {name: result.report[name] for name in ("verdict", "violations", "gaps")}
         again |= {"difference": where, "code": replays.CHANGED if is_changed else replays.SAME}
         own = {"verdict": verdict, "identical": where is None, "application": again}
         output.print_json(replay_output.replay_data(compared) | own)
@@ -171,7 +172,7 @@ def _compare(plan: Plan, time: VirtualTime, command: StoredCommand, run_dir: Pat
 
 def _show(screen: Screen, result: ApplicationResult) -> None:
     result.add_rows(screen)
-    summary.add_stored(screen, result.data)
+    summary.add_stored(screen, result.report)
     screen.show(result.run.verdict)
 
 
@@ -191,7 +192,7 @@ def _debug(plan: Plan, time: VirtualTime, command: StoredCommand, time_us: int) 
 
 def _violation_us(run_dir: Path) -> int:
     """Return when the first violation began."""
-    violations = replays.stored_results(run_dir).get("violations")
+    violations = violations_in(replays.stored_results(run_dir))
     if not violations:
         raise InputError(f"{run_dir}: this run has no violation; give --at a time, such as 12.5s")
     return began_us(violations[0], read_history(run_file(run_dir, HISTORY)).events)

@@ -58,7 +58,7 @@ def store_failed_application(
     if context.folder != Path.cwd():
         store = context.folder / store
     result.store(store, _name(context.test), with_records, context.test)
-    return result.data["run_directory"]  # type: ignore[no-any-return]
+    return result.report["run_directory"]  # type: ignore[no-any-return]
 
 
 def _name(owner: str) -> str:

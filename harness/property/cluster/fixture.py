@@ -26,7 +26,6 @@ from fencepost.checkers.core.notes import Note, NoteKind
 from fencepost.checkers.core.series import OF_GENERATED_EXAMPLES, is_by_chance
 from fencepost.checkers.core.verdict import VALID, Verdict
 from fencepost.checkers.kafka.run.requested_faults import NO_FAULT_INJECTED, injected_faults
-from fencepost.checkers.suite.layers import lowest_first
 from fencepost.harness.property.cluster.failed_runs import is_shown, store_failed_run
 from fencepost.harness.property.cluster.given_faults import Faults
 from fencepost.harness.property.cluster.marker import OPTIONS
@@ -39,6 +38,8 @@ from fencepost.harness.property.untraced import untraced
 from fencepost.harness.results.analysis.skips import skip_line, skipped_faults
 from fencepost.harness.results.runs.run import RunResult, report, run
 from fencepost.harness.results.terminal.notes import checker_notes, expected_losses
+from fencepost.harness.results.violations.order import lowest_first
+from fencepost.harness.results.violations.reported import violations_in
 from fencepost.harness.runtime.frameworks.of_hypothesis import after_example
 from fencepost.harness.runtime.text.printer import Printer
 from fencepost.harness.simulation.as_released import model_of
@@ -238,9 +239,9 @@ class ClusterRun:
         text = StringIO()
         page = Printer(text, context.width)
         print_verdict(page, data)
-        if not data["violations"]:
+        if not violations_in(data):
             page.listed("skipped", [skip_line(skip) for skip in data["skipped"][:_SHOWN]], 2)
-        events = (lowest_first(data["violations"])[0]["events"] if data["violations"] else [])[-_SHOWN:]
+        events = (lowest_first(violations_in(data))[0].events if violations_in(data) else [])[-_SHOWN:]
         page.listed("event", [_short(event_line(self.result.events[index])) for index in events], 2)
         bugs = f", with {', '.join(spec.bugs)}" if spec.bugs else ""
         page.listed("model", [] if spec.flaws is None else [model_of(spec).words()], 2)

@@ -33,6 +33,7 @@ from fencepost.harness.real.run.redaction import redacted
 from fencepost.harness.real.system import linux, namespaces
 from fencepost.harness.results.report.writing import SHRUNK
 from fencepost.harness.results.terminal.notes import checker_notes
+from fencepost.harness.results.violations.reported import violations_in
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.overdue import overdue_outcome
 from fencepost.histories.errors import FencepostError
@@ -169,7 +170,7 @@ def _outcome(job: RealJob, notes: int) -> SeedOutcome:
             job.request.seed,
             result.verdict,
             digest=result.digest,
-            violations=data["violations"],
+            violations=violations_in(data),
             excused=data["excused"],
             coverage=result.coverage,
             run_directory=data["run_directory"],

@@ -84,7 +84,7 @@ class Shrinking:
         result.runs += 1
         result.elapsed_s = time.monotonic() - self._began_s
         self._watch.at(result.runs, f"{count(len(result.faults), 'fault')} left")
-        outcome.violations = [violation for violation in outcome.violations if violation["rule"] == result.rule]
+        outcome.violations = [violation for violation in outcome.violations if violation.rule == result.rule]
         return outcome if outcome.violations else None
 
     def _keep(self, outcome: SeedOutcome, faults: list[Fault]) -> None:

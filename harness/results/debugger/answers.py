@@ -21,6 +21,8 @@ from fencepost.harness.results.debugger.what_if import WhatIfResult
 from fencepost.harness.results.terminal.replay_output import plain
 from fencepost.harness.results.terminal.screen import Screen
 from fencepost.harness.results.terminal.violations import add_explanation
+from fencepost.harness.results.violations.explanation import Step
+from fencepost.harness.results.violations.reported import ReportedViolation
 from fencepost.harness.runtime.text.printer import Printer
 from fencepost.harness.runtime.text.words import NodeNames
 from fencepost.histories import vocabulary as ev
@@ -46,14 +48,14 @@ class Answers:
         self._positions = positions
         self._history_index = positions.history_index
 
-    def why(self, at: Event | Message, violation: dict[str, Any] | None, limit: int) -> None:
+    def why(self, at: Event | Message, violation: ReportedViolation | None, limit: int) -> None:
         """Print the causes of an event or a message, the latest first.
 
         violation: the violation that the event shows, if any; it is printed first.
         limit: the number of causes.
         """
         if violation is not None:
-            self._printer.line((f"  {violation['rule']}  ", "bold red"), plain_message(violation["message"]), hang=4)
+            self._printer.line((f"  {violation.rule}  ", "bold red"), plain_message(violation.message), hang=4)
             add_explanation(screen := Screen(self._printer, verbose=True), violation)
             screen.show()
             if isinstance(at, Event) and at.type == FAULT:
@@ -70,13 +72,13 @@ class Answers:
         if next(causes, None) is not None:
             self._printer.line((f"  `why {3 * limit}` shows more steps", "dim"))
 
-    def step(self, number: int, step: dict[str, Any], at: Event | Message | None) -> None:
+    def step(self, number: int, step: Step, at: Event | Message | None) -> None:
         """Print a step of the explanation, and the functions of the model that took it."""
-        self._printer.line((f"{number}. ", "bold"), step["words"], hang=3)
-        for remark in step.get("remarks", ()):
+        self._printer.line((f"{number}. ", "bold"), step.words, hang=3)
+        for remark in step.remarks:
             self._printer.line((f"   {remark}", "dim"), hang=5)
-        if at is not None and step["kind"] in ("event", "contrary"):
-            is_sent = isinstance(at, Message) and (at.destination, at.read_us) != (step["node"], step["time_us"])
+        if at is not None and step.kind in ("event", "contrary"):
+            is_sent = isinstance(at, Message) and (at.destination, at.read_us) != (step.node, step.time_us)
             handlers = handlers_of(self._run, at, is_sent)
             self._printer.listed("handler", [f"{one.function} ({one.file}:{one.line})" for one in handlers])
 

@@ -7,8 +7,8 @@ other. A `Position` is a place in both.
 
 import re
 from bisect import bisect_right
-from collections.abc import Callable, Mapping, Sequence
-from typing import Any, NamedTuple
+from collections.abc import Callable, Sequence
+from typing import NamedTuple
 
 from fencepost.harness.results.analysis.causes import Causes
 from fencepost.harness.results.analysis.causes.messages import is_for_zookeeper
@@ -16,6 +16,7 @@ from fencepost.harness.results.analysis.causes.trace import Message
 from fencepost.harness.results.analysis.kafka_names import api_of
 from fencepost.harness.results.analysis.sentences import event_sentence, message_sentence
 from fencepost.harness.results.debugger.stored_run import StoredRun
+from fencepost.harness.results.violations.explanation import Step
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
 
@@ -72,13 +73,13 @@ class Positions:
         arrivals = bisect_right(self._arrival_steps, self._trace.step_of(index))
         return Position(event.time_us, index + 1, arrivals, event)
 
-    def at_step(self, step: Mapping[str, Any]) -> Position:
+    def at_step(self, step: Step) -> Position:
         """Return the position of a step of an explanation, as `results.json` has it."""
-        if step["events"] and step["events"][-1] < len(self._events):
-            return self.at_event(step["events"][-1])
-        number = step.get("message_number")
+        if step.events and step.events[-1] < len(self._events):
+            return self.at_event(step.events[-1])
+        number = step.message_number
         message = self.messages[number] if number is not None and number < len(self.messages) else None
-        return self.at_time(step["time_us"])._replace(at=message)
+        return self.at_time(step.time_us)._replace(at=message)
 
     def _at_arrival(self, number: int) -> Position:
         message = self.arrivals[number]

@@ -10,7 +10,6 @@ from contextlib import AbstractContextManager
 from functools import partial
 from typing import NamedTuple
 
-from fencepost.checkers.suite.layers import lowest_first
 from fencepost.harness.results.analysis.sentences import event_sentence
 from fencepost.harness.results.debugger.answers import Answers
 from fencepost.harness.results.debugger.cluster_state import ClusterState
@@ -20,6 +19,7 @@ from fencepost.harness.results.debugger.stored_run import StoredRun
 from fencepost.harness.results.debugger.transactions import coordinated, print_transactions
 from fencepost.harness.results.debugger.views import print_cluster, print_node, print_partition
 from fencepost.harness.results.debugger.what_if import with_setting, without_fault
+from fencepost.harness.results.violations.order import lowest_first
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.runtime.text.printer import Printer
 from fencepost.histories.errors import InputError
@@ -64,13 +64,11 @@ class Session:
         self._positions = Positions(run)
         self._names = self._positions.history_index.names
         self._answers = Answers(run, printer, self._positions)
-        violations = sorted(lowest_first(run.violations), key=lambda one: "experiments" not in one)
+        violations = sorted(lowest_first(run.reported), key=lambda violation: violation.explanation.experiments is None)
         #: The violation that the run's result explains.
-        self._explained = violations[0] if violations else {}
+        self._explained = violations[0] if violations else None
         #: index of a violation's last event -> the violation
-        self._violations = {
-            violation["events"][-1]: violation for violation in reversed(violations) if violation.get("events")
-        }
+        self._violations = {violation.events[-1]: violation for violation in reversed(violations) if violation.events}
         self.position: Position = self._positions.at_time(0)
         self._state: ClusterState | None = None
         self._step_number = 0
@@ -112,7 +110,7 @@ class Session:
     def begin(self) -> None:
         """Print a summary of the run, and go to the violation that is explained, if any."""
         run = self.run
-        found = ", ".join(dict.fromkeys(violation["rule"] for violation in lowest_first(run.violations)))
+        found = ", ".join(dict.fromkeys(violation.rule for violation in lowest_first(run.reported)))
         self._printer.listed("note", run.notes, style="yellow")
         self._printer.line(
             (str(run.run_directory), "bold"),
@@ -194,7 +192,7 @@ class Session:
                 time, (f"#{at.index}  ", "dim"), event_sentence(at, self._positions.history_index), hang=4
             )
             if at.index in self._violations:
-                self._printer.line((f"    this violates {self._violations[at.index]['rule']}", "bold red"))
+                self._printer.line((f"    this violates {self._violations[at.index].rule}", "bold red"))
         else:
             self._printer.line(time, self._positions.message_words(at), hang=4)
 
@@ -214,8 +212,8 @@ class Session:
         events = self.run.events
         if word in ("start", "end"):
             return self._positions.at_time(0 if word == "start" else self.run.end_us)
-        if word == "violation" and self._explained.get("events"):
-            return self._positions.at_event(self._explained["events"][-1])
+        if word == "violation" and self._explained and self._explained.events:
+            return self._positions.at_event(self._explained.events[-1])
         if word.startswith("#"):
             if not word[1:].isdecimal() or int(word[1:]) >= len(events):
                 raise InputError(f"{word:.60}: events are numbered from #0 to #{len(events) - 1}")
@@ -228,7 +226,7 @@ class Session:
         self._go(self._moment(words[0]))
 
     def _go_to_step(self, words: Sequence[str]) -> None:
-        steps = self._explained.get("story") or self._explained.get("steps")
+        steps = self._explained.shown_steps if self._explained else ()
         if not steps:
             raise InputError("step: this run has no explained violation; move with `next` or `goto`")
         number = " ".join(words) or str(self._step_number + 1)

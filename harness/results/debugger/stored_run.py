@@ -26,6 +26,7 @@ from fencepost.harness.results.runs.replay import (
     stored_results,
     stored_spec,
 )
+from fencepost.harness.results.violations.reported import violations_in
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.simulation.spec import RunSpec
@@ -62,7 +63,8 @@ class StoredRun:
         if isinstance(crash, dict):
             self.notes.append(f"the model crashed at the end of this run: {crash.get('error')}")
         self.verdict: Verdict = verdict_word(results.get("verdict", UNKNOWN))
-        self.violations: list[dict[str, Any]] = results.get("violations", [])
+        self.reported = violations_in(results)
+        self.violations = [violation.to_data() for violation in self.reported]
         self.has_application = "application" in results
         #: The simulator raised an exception in the stored run, so the same is expected of each replay.
         self._crashes = crash is not None
@@ -90,7 +92,7 @@ class StoredRun:
                 f"{run_directory}: {why}, and the replay differs from event {difference} on; `fencepost replay` "
                 "shows the difference, and `fencepost replay --at 12.5s` shows the cluster from the stored history"
             )
-        named = (index for violation in self.violations for index in violation.get("events") or ())
+        named = (index for violation in self.reported for index in violation.events)
         missing = [index for index in named if index >= len(self.events)]
         if missing:
             raise InputError(
@@ -130,7 +132,7 @@ class StoredRun:
         if when == "violation":
             if not self.violations:
                 raise InputError(f"{self.run_directory}: this run has no violation; give a time, such as 12.5s")
-            return int(self.violations[0]["time_us"])
+            return self.reported[0].time_us
         time_us = when if isinstance(when, int) else read_duration(when)
         return max(0, min(time_us, self.end_us))
 

@@ -77,7 +77,7 @@ def _run_to_end(run: StoredRun, time_us: int, copy: Execution, header: Header, w
         for result in check_events(header, events, watch, run.spec.user_rules)
         for violation in result.violations
     ]
-    was = [(one["rule"], one["time_us"], one["message"]) for one in run.violations if one["time_us"] > time_us]
+    was = [(one.rule, one.time_us, one.message) for one in run.reported if one.time_us > time_us]
     now = [(one.rule, one.time_us, one.message) for one in found if one.time_us > time_us]
     return WhatIfResult(was, sorted(now, key=lambda one: one[1]), _first_difference(run.events, events))
 

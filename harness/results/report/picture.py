@@ -13,7 +13,6 @@ in the whole history.
 from collections.abc import Sequence
 from typing import Any
 
-from fencepost.checkers.suite.layers import lowest_first
 from fencepost.checkers.suite.registry import find_rule
 from fencepost.checkers.suite.requested import user_rules_of
 from fencepost.harness.results.analysis.causes import Causes
@@ -31,6 +30,8 @@ from fencepost.harness.results.analysis.outages.measurement import (
 from fencepost.harness.results.analysis.sentences import plain_message
 from fencepost.harness.results.report.lanes import node_lanes, partition_lanes
 from fencepost.harness.results.report.panels import panels, shown_partitions
+from fencepost.harness.results.violations.order import lowest_first
+from fencepost.harness.results.violations.reported import ReportedViolation
 from fencepost.harness.runtime.text.words import NodeNames
 from fencepost.histories.event import COMPLETIONS, FAULT, INVOKE, OBSERVE, Event
 from fencepost.histories.header import Header
@@ -89,7 +90,7 @@ def _outage_span(outage: Outage) -> list[Any]:
 
 
 def explained_violations(
-    header: Header, events: Sequence[Event], violations: Sequence[dict[str, Any]]
+    header: Header, events: Sequence[Event], violations: Sequence[ReportedViolation]
 ) -> list[dict[str, Any]]:
     """Return the first violations of `results.json`, each with its rule, steps, panels and the lanes that matter.
 
@@ -99,28 +100,29 @@ def explained_violations(
     user_rules = {rule.name: rule for rule in user_rules_of(header)}
     shown: list[dict[str, Any]] = []
     for violation in lowest_first(violations)[:_MAX_VIOLATIONS]:
-        steps = violation["steps"] if "steps" in violation else [one.to_data() for one in causes.steps(violation)]
-        if violation.get("story"):
-            steps = [_as_step(one) for one in violation["story"]]
+        steps = violation.explanation.steps if violation.because is None else causes.steps(violation)
+        if violation.story:
+            steps = [line.as_step()._replace(kind="contrary" if line.failed else line.kind) for line in violation.story]
+        stored = violation.to_data()
         # The subject has the nodes and partitions that the violation is about.
         subject = causes.scope(violation)
-        rule = user_rules.get(violation["rule"]) or find_rule(violation["rule"], violation.get("checker"))
-        indexes = {index for step in steps for index in step["events"]}
+        rule = user_rules.get(violation.rule) or find_rule(violation.rule, violation.checker or None)
+        indexes = {index for step in steps for index in step.events}
         keys = {event.key for event in events if event.index in indexes}.union(
             shown_partitions(causes.history_index, subject)
         )
         shown.append(
             {
-                **{name: violation.get(name) for name in _COPIED},
+                **{name: stored.get(name) for name in _COPIED},
                 "message": " ".join(
                     [
-                        plain_message(violation.get("message", "")),
+                        plain_message(violation.message),
                         *(f"Flaw: {line}." for line in flaw_lines([violation])),
                     ]
                 ),
-                "steps": steps,
-                "has_story": bool(violation.get("story")),
-                "logged": violation.get("logged", []),
+                "steps": [step.to_data() for step in steps],
+                "has_story": bool(violation.story),
+                "logged": violation.logged or [],
                 "means": None if rule is None else rule.statement.replace("`", ""),
                 # A violation without steps gets panels only if it is the first.
                 "panels": panels(causes.history_index, subject, steps) if steps or not shown else [],
@@ -129,12 +131,6 @@ def explained_violations(
             }
         )
     return shown
-
-
-def _as_step(told: dict[str, Any]) -> dict[str, Any]:
-    """Return a step of a record's story in the form of the cluster's steps."""
-    own = {"kind": "contrary" if told["failed"] else told["kind"], "position": told["events"][-1]}
-    return told | own | {"remarks": [], "nodes": [], "node": None, "message": None}
 
 
 def _with_positions(violation: dict[str, Any], positions: dict[int, int]) -> dict[str, Any]:

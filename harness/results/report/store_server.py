@@ -21,8 +21,10 @@ from fencepost.harness.results.runs.recheck import recheck
 from fencepost.harness.results.runs.replay import stored_results
 from fencepost.harness.results.runs.store import stored_runs
 from fencepost.harness.results.terminal import guarantees
+from fencepost.harness.results.violations.reported import violations_in
 from fencepost.histories.errors import FencepostError, InputError
 from fencepost.histories.store import REPLAY, read_json
+from fencepost.histories.streamed_json import to_json_data
 from fencepost.histories.text.plurals import count
 
 _SUMMARIES = "campaign-*.json"
@@ -72,7 +74,7 @@ class _Handler(BaseHTTPRequestHandler):
             elif run is not None and parts[2] == "report":
                 self._answer(report_page(stored_run(run)), "text/html")
             elif run is not None and parts[2] == "check":
-                self._answer(json.dumps(_rechecked(run)), "application/json")
+                self._answer(json.dumps(_rechecked(run), default=to_json_data), "application/json")
             else:
                 self.send_error(HTTPStatus.NOT_FOUND, "There is no such run in this store")
         except FencepostError as error:
@@ -172,7 +174,7 @@ def _run_row(name: str, run: Path) -> dict[str, Any]:
 
 
 def _rules(results: Mapping[str, Any]) -> str:
-    return ", ".join(dict.fromkeys(violation["rule"] for violation in results.get("violations", [])))
+    return ", ".join(dict.fromkeys(violation.rule for violation in violations_in(results)))
 
 
 def _campaign_row(path: Path) -> dict[str, Any] | None:

@@ -12,12 +12,13 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from fencepost.checkers.core.verdict import INVALID
-from fencepost.checkers.suite.layers import lowest_first
 from fencepost.harness.results.analysis.history_index import TRAFFIC
 from fencepost.harness.results.report.page import packed, page
 from fencepost.harness.results.report.picture import explained_violations, picture
 from fencepost.harness.results.runs.output_lines import read_lines
 from fencepost.harness.results.runs.replay import stored_results
+from fencepost.harness.results.violations.order import lowest_first
+from fencepost.harness.results.violations.reported import violations_in
 from fencepost.harness.runtime.output_files import OutputKind, check_output, output_file, require_directory
 from fencepost.harness.runtime.text.words import joined
 from fencepost.harness.simulation.as_released import ReleaseModel
@@ -120,7 +121,7 @@ def report_page(run: CheckedRun) -> str:
                 {"name": name, "packed": text, "facts": _facts(one, original), "notes": [*_notes(one), *left_out]}
             )
     verdict = run.results.get("verdict", "unknown")
-    rules = dict.fromkeys(violation["rule"] for violation in lowest_first(run.results.get("violations", [])))
+    rules = dict.fromkeys(violation.rule for violation in lowest_first(violations_in(run.results)))
     title = f"{joined(rules)} in {run.directory.name}" if rules else run.directory.name
     return page(f"{title} - Fencepost", {"title": title, "verdict": str(verdict), "pictures": pictures})
 
@@ -142,7 +143,7 @@ def _counterpart(run: CheckedRun) -> CheckedRun | None:
 def _fitting(run: CheckedRun, room: int) -> tuple[str, list[str]]:
     """Return the packed picture of as many events as fit into `room` bytes, and a note if some were left out."""
     with malformed_events_reported(run):
-        violations = explained_violations(run.header, run.events, run.results.get("violations", []))
+        violations = explained_violations(run.header, run.events, violations_in(run.results))
     lines = read_lines(run.directory)
     for events in _shorter_and_shorter(run):
         text = packed({**run_picture(run, events, violations), "output": lines})
@@ -156,12 +157,12 @@ def _fitting(run: CheckedRun, room: int) -> tuple[str, list[str]]:
 def _shorter_and_shorter(run: CheckedRun) -> Iterator[Sequence[Event]]:
     """Yield all events; then those that are not routine; then ever fewer around the first violation."""
     yield run.events
-    violations = lowest_first(run.results.get("violations", []))
-    holders = [holder for violation in violations for holder in (violation, *violation.get("steps", ()))]
-    evidence = {index for holder in holders for index in holder.get("events") or ()}
+    violations = lowest_first(violations_in(run.results))
+    evidence = {index for violation in violations for index in violation.events}
+    evidence.update(index for violation in violations for step in violation.explanation.steps for index in step.events)
     events = [event for event in run.events if event.f not in TRAFFIC or event.index in evidence]
     yield events
-    broken_us = violations[0]["time_us"] if violations else 0
+    broken_us = violations[0].time_us if violations else 0
     while len(events) > 1:
         nearest = sorted(events, key=lambda event: abs(event.time_us - broken_us))[: len(events) * 2 // 3]
         events = sorted(nearest, key=lambda event: event.index)

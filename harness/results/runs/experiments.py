@@ -6,10 +6,11 @@ on every machine.
 """
 
 from collections.abc import Iterator, Sequence
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from fencepost.harness.results.analysis.history_index import HistoryIndex, fault_nodes
 from fencepost.harness.results.runs.online_checker import OnlineChecker
+from fencepost.harness.results.violations.explanation import ExperimentResult
 from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.simulation.procedures.execution import execution_of
 from fencepost.harness.simulation.spec import RunSpec
@@ -69,10 +70,10 @@ class Experiment(NamedTuple):
     skipped: int
     events: Sequence[Event]
 
-    def to_data(self) -> dict[str, Any]:
-        """Return the experiment as `results.json` stores it."""
+    def summary(self) -> ExperimentResult:
+        """Return the experiment as an explanation shows it, without its history."""
         also = f" (and {count(self.skipped, 'fault')} that depended on it)" if self.skipped > 0 else ""
-        return {"change": self.variation.words + also, "outcome": self.outcome, "rules": self.rules}
+        return ExperimentResult(self.variation.words + also, self.outcome, self.rules)
 
 
 def variations(spec: RunSpec, history_index: HistoryIndex, until_us: int) -> Iterator[Variation]:

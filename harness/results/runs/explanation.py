@@ -1,18 +1,18 @@
 """Explains a failing simulated run: replays it with a trace, and varies it if it is small.
 
 The trace shows which event caused which, and gives the steps that led to the violation. An experiment is the same run
-with one variation, such as one fault less. If it passes, that fault was needed, and the parting is where the two runs
-begin to differ. A budget of simulation work limits the replay and the experiments.
+with one variation, such as one fault less. If it passes, that fault was needed, and the divergence is where the two
+runs begin to differ. A budget of simulation work limits the replay and the experiments.
 """
 
-from typing import Any
-
-from fencepost.checkers.suite.layers import lowest_first
 from fencepost.harness.results.analysis.causes import Causes
 from fencepost.harness.results.analysis.causes.contrast import PassingRun
 from fencepost.harness.results.analysis.causes.trace import Trace
 from fencepost.harness.results.runs.experiments import FAILS, PASSES, Budget, Experiment, try_variation, variations
-from fencepost.harness.results.runs.run import RunResult, step_fields, violations_of
+from fencepost.harness.results.runs.run import RunResult
+from fencepost.harness.results.violations.explanation import Explanation
+from fencepost.harness.results.violations.order import lowest_first
+from fencepost.harness.results.violations.reported import ReportedViolation, violations_of
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.simulation.procedures.execution import execution_of
@@ -26,32 +26,33 @@ MAX_FAULTS = 8
 def explain(result: RunResult, rule: str | None = None, watch: ProgressListener = NO_PROGRESS) -> None:
     """Explain the first violation of `rule`, or else of the lowest layer. `report` and `store_run` include that."""
     violations = violations_of(result.results)
-    violation = next((one for one in lowest_first(violations) if rule in (None, one["rule"])), None)
+    violation = next((one for one in lowest_first(violations) if rule in (None, one.rule)), None)
     if violation is None or not WORK:
         return
     watch.begin("explaining")
     with infrequent_gc():
         budget = Budget(WORK)
-        causes = Causes(result.header, result.events, _trace(result, violation["time_us"], budget))
+        causes = Causes(result.header, result.events, _trace(result, violation.time_us, budget))
         experiments, untried = _experiments(result, causes, violation, budget)
         result.explained[violations.index(violation)] = explanation(causes, violation, experiments, untried)
 
 
 def explanation(
-    causes: Causes, violation: dict[str, Any], experiments: list[Experiment], untried: int
-) -> dict[str, Any]:
-    """Return the fields of a violation in `results.json` that explain it."""
+    causes: Causes, violation: ReportedViolation, experiments: list[Experiment], untried: int
+) -> Explanation:
+    """Return the explanation of a violation, with what the experiments have shown."""
     passing = [PassingRun(one.variation.words, one.events) for one in experiments if one.outcome == PASSES]
     # By the index of each fault that was left out: whether the violation then disappeared.
     needed = {one.variation.without: one.outcome != FAILS for one in experiments if one.variation.without is not None}
     steps = causes.steps(violation, passing, needed)
-    return {
-        **step_fields(steps),
-        "before": causes.before(violation, steps),
-        "experiments": [one.to_data() for one in experiments],
-        "untried": untried,
-        "parting": causes.parting(violation, passing),
-    }
+    return Explanation(
+        steps,
+        is_about_servers=True,
+        before=causes.before(violation, steps),
+        experiments=[experiment.summary() for experiment in experiments],
+        untried=untried,
+        divergence=causes.divergence(violation, passing),
+    )
 
 
 def _trace(result: RunResult, until_us: int, budget: Budget) -> Trace | None:
@@ -70,16 +71,14 @@ def _trace(result: RunResult, until_us: int, budget: Budget) -> Trace | None:
 
 
 def _experiments(
-    result: RunResult, causes: Causes, violation: dict[str, Any], budget: Budget
+    result: RunResult, causes: Causes, violation: ReportedViolation, budget: Budget
 ) -> tuple[list[Experiment], int]:
     """Return the experiments that have a result, and the number of the others."""
-    history_index, time_us = causes.history_index, violation["time_us"]
+    history_index, time_us = causes.history_index, violation.time_us
     faults = {fault.fault or 0 for fault in history_index.faults if fault.time_us <= time_us}
     changes = list(variations(result.spec, history_index, time_us))
     if len(faults) > MAX_FAULTS:
         return [], len(changes)
-    tried = [
-        try_variation(change, violation["rule"], faults, budget) if budget.left > 0 else None for change in changes
-    ]
+    tried = [try_variation(change, violation.rule, faults, budget) if budget.left > 0 else None for change in changes]
     experiments = [one for one in tried if one is not None]
     return experiments, len(changes) - len(experiments)

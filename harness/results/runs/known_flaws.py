@@ -10,10 +10,10 @@ into its message. If the repaired run still fails, that sentence could hide anot
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
-from typing import Any
 
 from fencepost.checkers.core.findings import Result, Violation
 from fencepost.checkers.core.gaps import Gap, GapKind
+from fencepost.harness.results.violations.reported import ReportedViolation
 from fencepost.harness.simulation.as_released import exact_release
 from fencepost.harness.simulation.careful_clients import with_epoch_per_transaction
 from fencepost.harness.simulation.spec import RunSpec
@@ -55,8 +55,10 @@ def doubt_about(spec: RunSpec, fails: Callable[[RunSpec], bool]) -> Gap | None:
     )
 
 
-def add_flaws(violations: Sequence[dict[str, Any]], spec: RunSpec, flaws_by_rule: Mapping[str, Sequence[str]]) -> None:
+def add_flaws(
+    violations: Sequence[ReportedViolation], spec: RunSpec, flaws_by_rule: Mapping[str, Sequence[str]]
+) -> None:
     """Give the first violation of each traced rule its field `flaws`."""
     for rule, flaws in flaws_by_rule.items():
-        first = next(violation for violation in violations if violation["rule"] == rule)
-        first["flaws"] = [Flaw(all_entries()[flaw], exact_release(spec), spec.mode).to_data() for flaw in flaws]
+        first = next(violation for violation in violations if violation.rule == rule)
+        first.flaws = [Flaw(all_entries()[flaw], exact_release(spec), spec.mode).to_data() for flaw in flaws]

@@ -16,6 +16,7 @@ from fencepost.checkers.suite.requested import user_rules_of
 from fencepost.harness.results.analysis.known_state import state_at
 from fencepost.harness.results.runs.fingerprint import written_by
 from fencepost.harness.results.runs.run import RunResult
+from fencepost.harness.results.violations.reported import MALFORMED_VIOLATION, report_from_data, violations_in
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.simulation.procedures.execution import execution_of
@@ -136,7 +137,12 @@ def stored_results(run_directory: Path) -> dict[str, Any]:
             raise InputError(
                 f"{path}: the events of violation {number} are {events!r:.60}; they must be a list of whole numbers"
             )
-    return results
+    try:
+        return report_from_data(results)
+    except MALFORMED_VIOLATION:
+        raise InputError(
+            f"{path}: a violation's explanation is malformed; `fencepost check` checks the run's history file again"
+        ) from None
 
 
 def is_virtual(run_directory: Path) -> bool:
@@ -186,8 +192,8 @@ def replay(run_directory: Path, watch: ProgressListener = NO_PROGRESS, again: Ru
     if difference is not None:
         stored = _line(history.events, difference)
         replayed = _line(events, difference)
-    broken = next((violation.get("events") for violation in results.get("violations", [])), None)
-    breaking = [event for event in history.events if isinstance(broken, list) and event.index in broken]
+    broken = next((violation.events for violation in violations_in(results)), ())
+    breaking = [event for event in history.events if event.index in broken]
     return Replay(
         spec=spec,
         events=len(events),
@@ -232,11 +238,11 @@ def moment(run_directory: Path, at: str, time_us: int | None, watch: ProgressLis
     results = stored_results(run_directory)
     why = f"at {at}"
     if time_us is None:
-        violations = results.get("violations", [])
+        violations = violations_in(results)
         if not violations:
             raise InputError(f"{run_directory}: this run has no violation; give --at a time, such as 12.5s")
-        time_us = int(violations[0]["time_us"])
-        why = f"at the first violation: {violations[0]['rule']}: {violations[0]['message']}"
+        time_us = violations[0].time_us
+        why = f"at the first violation: {violations[0].rule}: {violations[0].message}"
     if model_of(results) == SAME:
         return _replayed_moment(stored_execution(run_directory, results).with_progress(watch, time_us), time_us, why)
     history = read_history(run_file(run_directory, HISTORY))

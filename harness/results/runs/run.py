@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast
 from fencepost.checkers.core.claims import Claim
 from fencepost.checkers.core.conclusion import Conclusion
 from fencepost.checkers.core.decision import Evidence
-from fencepost.checkers.core.findings import Result, Violation
+from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.verdict import INVALID, UNKNOWN, VALID, Verdict, verdict_word
 from fencepost.checkers.kafka.run.requested_faults import injected_faults
@@ -22,7 +22,7 @@ from fencepost.checkers.suite.checker_set import run_checkers
 from fencepost.checkers.suite.conclusion import conclude
 from fencepost.checkers.suite.layers import Layer, layer_of
 from fencepost.checkers.suite.requested import with_claims
-from fencepost.harness.results.analysis.causes import Causes, Step
+from fencepost.harness.results.analysis.causes import Causes
 from fencepost.harness.results.analysis.coverage import Coverage, coverage
 from fencepost.harness.results.analysis.outages.measurement import outages
 from fencepost.harness.results.analysis.outages.totals import OutageStats
@@ -32,6 +32,8 @@ from fencepost.harness.results.runs.cluster_under_test import cluster_under_test
 from fencepost.harness.results.runs.fingerprint import written_by
 from fencepost.harness.results.runs.known_flaws import add_flaws, confirm_flaws, doubt_about
 from fencepost.harness.results.runs.online_checker import OnlineChecker
+from fencepost.harness.results.violations.explanation import Explanation
+from fencepost.harness.results.violations.reported import ReportedViolation, violations_in, violations_of
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.simulation.execution import Execution
@@ -127,7 +129,7 @@ class RunResult:
     away: Deferred[OutageStats] = Deferred(partial(OutageStats))
     digest: Deferred[str] = Deferred("")
     evidence: Evidence = field(default_factory=Evidence)
-    explained: dict[int, dict[str, Any]] = field(default_factory=dict)
+    explained: dict[int, Explanation] = field(default_factory=dict)
     gaps: "Sequence[Gap]" = ()
     claims: "Sequence[Claim]" = ()
     flaws_by_rule: dict[str, tuple[str, ...]] = field(default_factory=dict)
@@ -387,7 +389,7 @@ def report(result: RunResult, not_modelled: "Sequence[str]" = ()) -> dict[str, A
         "judged": result.under_test(),
         "written_by": written_by(),
     }
-    add_flaws(data["violations"], result.spec, result.flaws_by_rule)
+    add_flaws(violations_in(data), result.spec, result.flaws_by_rule)
     if result.stopped_at is not None:
         data["stopped_at"] = result.stopped_at
     if result.crash is not None:
@@ -406,29 +408,13 @@ def verdict_report(
     header: Header,
     events: "Sequence[Event]",
     results: "Sequence[Result]",
-    explained: dict[int, dict[str, Any]] | None = None,
+    explained: dict[int, Explanation] | None = None,
 ) -> dict[str, Any]:
     """Return the part of a report that any history has: verdict, violations, expected losses and checkers' notes.
 
     explained: as in `RunResult`; the violations that it lacks are added.
     """
-    causes, violations = Causes(header, events), violations_of(results)
-    explained = {} if explained is None else explained
-    keys: dict[str, list[str | None]] = {}
-    for place, violation in enumerate(violations):
-        earlier = keys.setdefault(violation["rule"], [])
-        is_new = violation["key"] not in earlier and len(earlier) < _EXPLAINED_PER_RULE
-        if is_new:
-            earlier.append(violation["key"])
-        if place not in explained:
-            steps = causes.steps(violation) if is_new else []
-            explained[place] = step_fields(steps)
-            # A mistake of a user's program is no decision of a server.
-            if steps and layer_of(violation["rule"], violation["checker"]) is not Layer.PROGRAM:
-                explained[place]["before"] = causes.before(violation, steps)
-        violation.update(explained[place])
-        if header.target is not None:
-            violation["faults"] = causes.faults(violation) if is_new else []
+    violations = _explained_violations(header, events, results, {} if explained is None else explained)
     excused = [
         {
             "rule": loss.rule,
@@ -460,32 +446,30 @@ def verdict_report(
     }
 
 
-def violations_of(results: "Sequence[Result]") -> list[dict[str, Any]]:
-    """Return the violations as JSON data, the earliest first."""
-    return [
-        {
-            "rule": violation.rule,
-            "checker": checker,
-            "message": violation.message,
-            "time_us": violation.time_us,
-            "node": violation.node,
-            "key": violation.key,
-            "events": list(violation.events),
-            "details": violation.details.to_data(),
-        }
-        for checker, violation in earliest_first(results)
-    ]
+def _explained_violations(
+    header: Header, events: "Sequence[Event]", results: "Sequence[Result]", explained: dict[int, Explanation]
+) -> list[ReportedViolation]:
+    causes, violations = Causes(header, events), violations_of(results)
+    keys_by_rule: dict[str, list[str | None]] = {}
+    for position, violation in enumerate(violations):
+        explained_keys = keys_by_rule.setdefault(violation.rule, [])
+        is_new = violation.key not in explained_keys and len(explained_keys) < _EXPLAINED_PER_RULE
+        if is_new:
+            explained_keys.append(violation.key)
+        if position not in explained:
+            explained[position] = _explanation(causes, violation) if is_new else Explanation()
+        violation.explanation = explained[position]
+        if header.target is not None:
+            violation.faults = causes.faults(violation) if is_new else []
+    return violations
 
 
-def earliest_first(results: "Sequence[Result]") -> list[tuple[str, Violation]]:
-    """Return each violation with the name of its checker, in the order of a report."""
-    found = [(result.checker, violation) for result in results for violation in result.violations]
-    return sorted(found, key=lambda one: (one[1].time_us, one[1].rule))
-
-
-def step_fields(steps: "Sequence[Step]") -> dict[str, Any]:
-    """Return the steps to a violation as its fields: `because` has a line for each, and `steps` the parts."""
-    return {"because": [step.line for step in steps], "steps": [step.to_data() for step in steps]}
+def _explanation(causes: Causes, violation: ReportedViolation) -> Explanation:
+    steps = causes.steps(violation)
+    # A mistake of a user's program is no decision of a server.
+    if not steps or layer_of(violation.rule, violation.checker) is Layer.PROGRAM:
+        return Explanation(steps)
+    return Explanation(steps, is_about_servers=True, before=causes.before(violation, steps))
 
 
 def _crash(error: Exception, time_us: int) -> Crash:

@@ -5,20 +5,20 @@ run was shrunk, which means repeated with ever fewer faults, the smallest one th
 collects the rows, and later prints those that fit.
 """
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from fencepost.harness.results.terminal.output import add_commands
 from fencepost.harness.results.terminal.screen import Screen
 from fencepost.harness.results.terminal.violations import add_details, add_explanation, add_flaws, add_message
+from fencepost.harness.results.violations.reported import ReportedViolation
 from fencepost.harness.runtime.text.details import Detail
 
 
 class FailureSummary(NamedTuple):
     """What is shown of a failing run.
 
-    violation: as `--json` prints it.
     details: for a user's application, the keys of the affected records, its stacks and its last output.
     replay: the command that repeats the run, or None.
     run_directory: where the run is stored, or None.
@@ -26,7 +26,7 @@ class FailureSummary(NamedTuple):
     faults: how many it was shrunk to, or None.
     """
 
-    violation: Mapping[str, Any]
+    violation: ReportedViolation
     details: Sequence[Detail]
     replay: str | None
     run_directory: str | Path | None

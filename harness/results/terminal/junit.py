@@ -14,6 +14,7 @@ from xml.etree.ElementTree import Element, SubElement, tostring
 
 from fencepost.checkers.core.verdict import Verdict
 from fencepost.harness.results.terminal.notes import expected_losses, notes_of
+from fencepost.harness.results.violations.reported import violations_in
 from fencepost.harness.runtime.output_files import OutputKind, check_output, output_file, remove_output
 from fencepost.histories.text.escaping import printable
 
@@ -48,10 +49,10 @@ class JunitCase(NamedTuple):
 def case_of(name: str, results: Mapping[str, Any], replay: str, seconds: float = 0.0) -> JunitCase:
     """Return the case for a verdict with `violations` and `evidence`, as `--json` prints it."""
     lines = []
-    for violation in results["violations"]:
+    for violation in violations_in(results):
         lines += [
-            f"{violation['rule']}: {violation['message']}",
-            *(f"  because {cause}" for cause in violation.get("because", ())),
+            f"{violation.rule}: {violation.message}",
+            *(f"  because {cause}" for cause in violation.step_lines),
         ]
     lines = lines or list(results["evidence"]["gaps"])
     notes = [

@@ -15,7 +15,6 @@ from typing import TYPE_CHECKING, Any
 from fencepost.checkers.core.claims import Claim, Count
 from fencepost.checkers.core.rule import ENSEMBLE
 from fencepost.checkers.core.verdict import Verdict
-from fencepost.checkers.suite.layers import lowest_first
 from fencepost.harness.results.analysis.coverage import checked_words
 from fencepost.harness.results.analysis.outages.totals import outage_lines
 from fencepost.harness.results.analysis.skips import skip_line
@@ -23,7 +22,9 @@ from fencepost.harness.results.terminal import guarantees
 from fencepost.harness.results.terminal.layout import Rank
 from fencepost.harness.results.terminal.notes import by_reason_words, notes_of
 from fencepost.harness.results.terminal.screen import Screen
-from fencepost.harness.results.terminal.violations import add_explanation, add_flaws, add_message, rules, rules_words
+from fencepost.harness.results.terminal.violations import add_explanation, add_flaws, add_message, rules_words
+from fencepost.harness.results.violations.order import lowest_first, rules
+from fencepost.harness.results.violations.reported import violations_in
 from fencepost.harness.runtime.text.plain import say
 from fencepost.harness.runtime.text.printer import Printer
 from fencepost.harness.runtime.text.results import COLOURS as COLOURS
@@ -83,7 +84,7 @@ def print_run(
         add_model(screen, cluster, verdict)
     with screen.verbose_if(verdict == "invalid"):
         _add_run_details(screen, result, data)
-    add_commands(screen, data["replay"], data["run_directory"], bool(data["violations"]))
+    add_commands(screen, data["replay"], data["run_directory"], bool(violations_in(data)))
     guarantees.add_rule_table(screen, result.claims)
     screen.show(verdict)
 
@@ -220,7 +221,7 @@ def add_verdict(
 
     shown_by: where the user finds all violations.
     """
-    violations, verdict = lowest_first(data["violations"]), data["verdict"]
+    violations, verdict = lowest_first(violations_in(data)), data["verdict"]
     broken = f"  {rules_words(violations)}" if violations else ""
     claims = guarantees.claims_in(data)
     shown = f": {guarantees.runs_words(1, guarantees.faults_in(claims))}" if verdict == "valid" and claims else ""
@@ -232,7 +233,7 @@ def add_verdict(
     for place, violation in enumerate(violations if screen.verbose else violations[:MAX_SHOWN]):
         if place == 0:
             rank = Rank.ALWAYS
-        elif violation["rule"] in rules(violations[:place]):
+        elif violation.rule in rules(violations[:place]):
             rank = Rank.DETAIL
         else:
             rank = Rank.OTHER_VIOLATION
@@ -268,7 +269,7 @@ def _add_evidence(screen: Screen, data: Mapping[str, Any]) -> None:
     gaps = [f"{checker['checker']}: {note}" for checker in undecided for note in checker["notes"]]
     evidence = data.get("evidence") or {"left_out": {}, "gaps": gaps}
     for place, gap in enumerate(evidence["gaps"]):
-        screen.listed("unknown", [gap], Rank.IMPORTANT if place or data["violations"] else Rank.ALWAYS)
+        screen.listed("unknown", [gap], Rank.IMPORTANT if place or violations_in(data) else Rank.ALWAYS)
     add_caveats(screen, data["verdict"], "note", notes_of(data))
     left_out = ", ".join(f"{what}: {number}" for what, number in evidence["left_out"].items())
     screen.listed("left out", [left_out] if left_out else [], Rank.VERBOSE)

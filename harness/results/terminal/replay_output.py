@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any
 from fencepost.harness.results.terminal.layout import Rank
 from fencepost.harness.results.terminal.output import add_verdict
 from fencepost.harness.results.terminal.screen import Screen
+from fencepost.harness.results.violations.reported import violations_in
 from fencepost.harness.runtime.text.printer import Printer
 from fencepost.harness.runtime.text.words import NodeNames
 from fencepost.histories.event import Event
@@ -39,7 +40,7 @@ def replay_data(result: "Replay") -> dict[str, Any]:
         "digest": result.digest,
         "stored_digest": result.stored_digest,
         "events": result.events,
-        "violations": result.results.get("violations", []) if shows_stored else [],
+        "violations": violations_in(result.results) if shows_stored else [],
         "excused": result.results.get("excused", []) if shows_stored else [],
         "difference": result.difference,
         "stored": result.stored,

@@ -5,13 +5,15 @@ state. An experiment is the same run with one change, such as a fault less. Each
 drops rows if room is short.
 """
 
-from collections.abc import Iterable, Mapping, Sequence
-from typing import Any
+from collections.abc import Iterable, Sequence
 
 from fencepost.harness.results.analysis.flaw_lines import flaw_lines
 from fencepost.harness.results.analysis.sentences import plain_message
 from fencepost.harness.results.terminal.layout import Rank
 from fencepost.harness.results.terminal.screen import Row, Screen
+from fencepost.harness.results.violations.explanation import Step
+from fencepost.harness.results.violations.order import rules
+from fencepost.harness.results.violations.reported import ReportedViolation
 from fencepost.harness.runtime.text.details import Detail, DetailKind
 from fencepost.harness.runtime.text.words import joined
 from fencepost.histories.text.durations import seconds
@@ -27,12 +29,7 @@ _OUTCOMES = {
 }
 
 
-def rules(violations: Iterable[Mapping[str, Any]]) -> list[str]:
-    """Return the violated rules, each once, in the order of their first violation."""
-    return list(dict.fromkeys(violation["rule"] for violation in violations))
-
-
-def rules_words(violations: Sequence[Mapping[str, Any]]) -> str:
+def rules_words(violations: Sequence[ReportedViolation]) -> str:
     """Name the rule that is explained, and the others as what followed from it."""
     first, *others = rules(violations)
     if len(others) > _MOST_OTHERS + 1:
@@ -40,67 +37,68 @@ def rules_words(violations: Sequence[Mapping[str, Any]]) -> str:
     return f"{first}, then {joined(others)}" if others else first
 
 
-def add_message(screen: Screen, violation: Mapping[str, Any], rank: Rank = Rank.ALWAYS) -> Row:
+def add_message(screen: Screen, violation: ReportedViolation, rank: Rank = Rank.ALWAYS) -> Row:
     """Add the rule and what happened."""
-    message, when = plain_message(violation["message"]), seconds(violation["time_us"])
+    message, when = plain_message(violation.message), seconds(violation.time_us)
     when = "" if when in message else f" at {when}"
-    return screen.heading((f"  {violation['rule']}", "bold"), f"{when}: {message}", hang=4, rank=rank)
+    return screen.heading((f"  {violation.rule}", "bold"), f"{when}: {message}", hang=4, rank=rank)
 
 
-def add_explanation(screen: Screen, violation: Mapping[str, Any]) -> None:
+def add_explanation(screen: Screen, violation: ReportedViolation) -> None:
     """Add the steps to a violation, each with its remarks, then the experiments and where the runs part."""
-    if "steps" not in violation:  # an earlier version stored it
-        screen.listed("because", violation.get("because", ()), Rank.IMPORTANT)
-    _add_steps(screen, violation.get("steps", ()))
-    if before := violation.get("before"):
+    explanation = violation.explanation
+    screen.listed("because", violation.because or (), Rank.IMPORTANT)
+    _add_steps(screen, explanation.steps)
+    if before := explanation.before:
         # Without a known mistake, any traced step may be the cause, and must not give way.
-        is_mistake = violation["steps"][before["step"] - 1]["kind"] == "contrary"
-        first, *others = before["state"]
+        is_mistake = explanation.steps[before.step - 1].kind == "contrary"
+        first, *others = before.state
         for label, lines in (
-            ("state", [f"before step {before['step']}, {first}", *others]),
-            ("pending", before["in_progress"]),
+            ("state", [f"before step {before.step}, {first}", *others]),
+            ("pending", before.in_progress),
         ):
             screen.listed(label, lines[:1], Rank.STATE_AT_MISTAKE if is_mistake else Rank.STATE, hang=2)
             screen.listed(label, lines[1:], Rank.FURTHER_STATE, hang=2)
-    faults = violation.get("faults", [])
+    faults = violation.faults or []
     if len(faults) > _MOST_FAULTS and not screen.verbose:
         faults = [*faults[: _MOST_FAULTS - 1], f"and {len(faults) - _MOST_FAULTS + 1} more (--verbose shows all)"]
     screen.listed("in force", faults, hang=2)
     for outcome, (label, rank) in _OUTCOMES.items():
-        experiments = [one for one in violation.get("experiments", ()) if one["outcome"] == outcome]
-        breaks = [f": breaks {joined(one['rules'])}" if label == "differs" else "" for one in experiments]
+        experiments = [experiment for experiment in explanation.experiments or () if experiment.outcome == outcome]
+        breaks = [f": breaks {joined(experiment.rules)}" if label == "differs" else "" for experiment in experiments]
         screen.listed(
-            label, [one["change"] + more for one, more in zip(experiments, breaks, strict=True)], rank, hang=2
+            label,
+            [experiment.change + more for experiment, more in zip(experiments, breaks, strict=True)],
+            rank,
+            hang=2,
         )
     # The first moment at which the failing run differs from an experiment that passes.
-    if parting := violation.get("parting"):
-        lines = [f"at {seconds(parting['time_us'])} from the run {parting['run']}"]
-        lines += [f"only here: {line}" for line in parting["failing"][:1]]
-        lines += [f"only there: {line}" for line in parting["passing"][:1]]
+    if divergence := explanation.divergence:
+        lines = [f"at {seconds(divergence.time_us)} from the run {divergence.run}"]
+        lines += [f"only here: {line}" for line in divergence.failing[:1]]
+        lines += [f"only there: {line}" for line in divergence.passing[:1]]
         screen.listed("parts", lines, Rank.VERBOSE, hang=2)
 
 
-def _add_steps(screen: Screen, steps: Sequence[Mapping[str, Any]]) -> None:
+def _add_steps(screen: Screen, steps: Sequence[Step]) -> None:
     """If room is short, the last mistake and the faults come first, then the other steps from the latest on."""
-    mistakes = [step for step in steps if step["kind"] == "contrary"]
+    mistakes = [step for step in steps if step.kind == "contrary"]
     for number, step in enumerate(steps, 1):
-        is_mistake = step["kind"] == "contrary"
+        is_mistake = step.kind == "contrary"
         if is_mistake and step is mistakes[-1]:
             rank, main_rank = Rank.LAST_MISTAKE, Rank.LAST_MISTAKE_REMARK
-        elif step.get("is_traced"):
+        elif step.is_traced:
             rank, main_rank = Rank.TRACED_STEP, Rank.TRACED_REMARK
         elif is_mistake:
             rank, main_rank = Rank.STEP, Rank.MISTAKE_REMARK
         else:
-            rank = Rank.FAULT_STEP if step["kind"] == "fault" else Rank.STEP
+            rank = Rank.FAULT_STEP if step.kind == "fault" else Rank.STEP
             main_rank = Rank.STEP_REMARK
-        row = screen.listed("because", [f"{number}. {step['words']}"], rank, hang=3)
-        # Earlier releases did not store which remark matters most.
-        main = step.get("main_remark", next(iter(step["remarks"]), None))
-        for place, remark in enumerate(step["remarks"]):
-            rank = main_rank if remark == main else Rank.STEP_REMARK
+        row = screen.listed("because", [f"{number}. {step.words}"], rank, hang=3)
+        for place, remark in enumerate(step.remarks):
+            rank = main_rank if remark == step.main_remark else Rank.STEP_REMARK
             # The first remark may say what triggered the step. Keep that for the last mistake and for the last step.
-            if place == 0 and step.get("has_trigger") and step in (*mistakes[-1:], steps[-1]):
+            if place == 0 and step.has_trigger and step in (*mistakes[-1:], steps[-1]):
                 rank = Rank.LAST_MISTAKE_REMARK
             screen.listed("because", [f"   {remark}"], rank, "yellow" if is_mistake else "dim", hang=5, below=row)
 
@@ -132,6 +130,6 @@ def add_details(screen: Screen, details: Iterable[Detail]) -> None:
             screen.quote(label, lines, Rank.IMPORTANT if is_aside else Rank.PROGRAM_OUTPUT)
 
 
-def add_flaws(screen: Screen, violations: Iterable[Mapping[str, Any]]) -> None:
+def add_flaws(screen: Screen, violations: Iterable[ReportedViolation]) -> None:
     """For a run as released, add the flaws behind its violations, or that none explains one."""
     screen.listed("flaw", flaw_lines(violations), hang=2)

@@ -11,11 +11,12 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any
 
-from fencepost.checkers.suite.layers import lowest_first
 from fencepost.harness.results.report.writing import SHRUNK, report_failure, stored_run, write_report
 from fencepost.harness.results.runs.explanation import explain
 from fencepost.harness.results.runs.replay import SAME, SINCE, model_of, stored_results, stored_spec
 from fencepost.harness.results.runs.run import report, run, store_run
+from fencepost.harness.results.violations.order import lowest_first, rules
+from fencepost.harness.results.violations.reported import violations_in
 from fencepost.harness.search.results import Campaign
 from fencepost.harness.search.shrinking.attribution import name_flaws
 from fencepost.harness.search.shrinking.passes import shrink
@@ -162,7 +163,7 @@ def shrink_failures(
 
 def _rule(run_directory: Path, results: dict[str, Any], rule: str | None) -> str:
     """Return the rule to keep broken. Raises InputError if the run did not break it."""
-    broken = list(dict.fromkeys(violation["rule"] for violation in lowest_first(results.get("violations", []))))
+    broken = rules(lowest_first(violations_in(results)))
     if not broken:
         raise InputError(f"{run_directory}: the run broke no rule; there is nothing to shrink")
     if rule is not None and rule not in broken:

@@ -12,8 +12,9 @@ from dataclasses import replace
 from functools import cached_property
 
 from fencepost.checkers.core.verdict import VALID
-from fencepost.checkers.suite.layers import lowest_first
-from fencepost.harness.results.runs.run import RunResult, drive, run, violations_of
+from fencepost.harness.results.runs.run import RunResult, drive, run
+from fencepost.harness.results.violations.order import lowest_first, rules
+from fencepost.harness.results.violations.reported import violations_of
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.search.shrinking.passes import shrink
 from fencepost.harness.search.shrinking.shrinker import CandidateRunner, begin
@@ -62,7 +63,7 @@ def name_flaws(result: RunResult, rule: str | None = None, watch: ProgressListen
 
 
 def _broken_rules(result: RunResult) -> list[str]:
-    return list(dict.fromkeys(violation["rule"] for violation in lowest_first(violations_of(result.results))))
+    return rules(lowest_first(violations_of(result.results)))
 
 
 def _is_known_for(flaw: str, rule: str) -> bool:

@@ -4,10 +4,11 @@ Example: a broker obeys a deposed controller, and its leader epoch goes back fro
 broker still obeys, but the request changes nothing.
 """
 
-from collections.abc import Mapping, Sequence
-from typing import Any
+from collections.abc import Sequence
 
-from fencepost.checkers.suite.layers import is_deadline, share_subject
+from fencepost.checkers.suite.layers import is_deadline
+from fencepost.harness.results.violations.order import share_subject
+from fencepost.harness.results.violations.reported import ReportedViolation
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
 
@@ -16,15 +17,15 @@ CHANGED_STATE = "changed state"
 
 
 def harm_of(
-    violation: Mapping[str, Any], violations: Sequence[Mapping[str, Any]], events: Sequence[Event]
+    violation: ReportedViolation, violations: Sequence[ReportedViolation], events: Sequence[Event]
 ) -> frozenset[str]:
     """Return the harm of one of a run's violations: `CHANGED_STATE`, and the safety rules behind a missed deadline."""
-    if is_deadline(violation["rule"]):
+    if is_deadline(violation.rule):
         return frozenset(
-            other["rule"] for other in violations if not is_deadline(other["rule"]) and share_subject(violation, other)
+            other.rule for other in violations if not is_deadline(other.rule) and share_subject(violation, other)
         )
     # The evidence of the effect can follow that of the violation, in the same step.
-    step = (event for event in events if event.time_us == violation["time_us"] and event.node == violation["node"])
+    step = (event for event in events if event.time_us == violation.time_us and event.node == violation.node)
     return frozenset([CHANGED_STATE] if any(map(_changes_state, step)) else [])
 
 

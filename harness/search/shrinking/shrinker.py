@@ -14,7 +14,8 @@ from dataclasses import asdict, dataclass, field, replace
 from typing import Any
 
 from fencepost.harness.results.analysis.causes import Causes
-from fencepost.harness.results.runs.run import RunResult, run_until_broken, violations_of
+from fencepost.harness.results.runs.run import RunResult, run_until_broken
+from fencepost.harness.results.violations.reported import violations_of
 from fencepost.harness.runtime.workers import Workers
 from fencepost.harness.search.shrinking.harm import harm_of
 from fencepost.harness.simulation.spec import RunSpec
@@ -79,7 +80,7 @@ def _failure(result: RunResult, rule: str) -> FailedRun:
         if isinstance(event, Injected) and event.error is None and event.fault is not None
     }
     violations = violations_of(result.results)
-    violation = next(violation for violation in violations if violation["rule"] == rule)
+    violation = next(violation for violation in violations if violation.rule == rule)
     return FailedRun(
         spec=result.spec,
         end_us=result.end_us,

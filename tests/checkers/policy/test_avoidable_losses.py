@@ -6,7 +6,8 @@ from typing import Any, NamedTuple
 
 import pytest
 
-from fencepost.harness.results.runs.run import run, violations_of
+from fencepost.harness.results.runs.run import run
+from fencepost.harness.results.violations.reported import violations_of
 from fencepost.harness.simulation.schedules.bug_reproductions import reproduction_from_data
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.model.broker.log_settings import TopicSettings
@@ -174,4 +175,4 @@ def test_only_the_run_with_the_mistake_breaks_the_rule(mistake: Mistake, monkeyp
 
     correct = getattr(*mistake.method)
     monkeypatch.setattr(*mistake.method, lambda *arguments: mistake.wrong(correct, *arguments))
-    assert mistake.rule in {violation["rule"] for violation in violations_of(run(mistake.spec).results)}
+    assert mistake.rule in {violation.rule for violation in violations_of(run(mistake.spec).results)}

@@ -1,7 +1,9 @@
 import pytest
+from reported import reported
 
-from fencepost.checkers.suite.layers import RULE_NAMES, Layer, layer_of, lowest_first
+from fencepost.checkers.suite.layers import RULE_NAMES, Layer, layer_of
 from fencepost.checkers.suite.registry import CHECKERS, RULES, ZOOKEEPER_SIDE
+from fencepost.harness.results.violations.order import lowest_first
 
 
 def _checkers_of(rule: str) -> list[str]:
@@ -10,8 +12,8 @@ def _checkers_of(rule: str) -> list[str]:
 
 def test_a_hanging_deletion_leads_although_its_group_was_noticed_first() -> None:
     rules = ["GroupEventuallyConverges", "EventuallyWriteAcked", "AcceptedOperationEnds", "EpochFencing"]
-    ordered = lowest_first({"rule": rule, "checker": _checkers_of(rule)[0]} for rule in rules)
-    assert [one["rule"] for one in ordered] == [*rules[2:], *rules[:2]]
+    ordered = lowest_first(reported({"rule": rule, "checker": _checkers_of(rule)[0]}) for rule in rules)
+    assert [one.rule for one in ordered] == [*rules[2:], *rules[:2]]
 
 
 def test_the_checker_tells_rules_of_one_name_apart() -> None:
@@ -38,6 +40,6 @@ def test_every_listed_rule_exists() -> None:
     ],
 )
 def test_a_safety_rule_leads_before_a_deadline_only_on_the_same_subject(subject, leads):
-    deadline = {"rule": "LeaderBoundedTime", "key": "orders-0", "node": 1}
-    safety = {"rule": "NoAckedRecordLost", **subject}
+    deadline = reported({"rule": "LeaderBoundedTime", "key": "orders-0", "node": 1})
+    safety = reported({"rule": "NoAckedRecordLost", **subject})
     assert lowest_first([deadline, safety]) == ([safety, deadline] if leads else [deadline, safety])

@@ -5,6 +5,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 import pytest
+from reported import reported
 
 from fencepost.harness.application.deployment.description import Deployment
 from fencepost.harness.application.deployment.planned_faults import faults_to_json
@@ -35,13 +36,13 @@ def reduce(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Reduce:
 
         def attempt(one: Attempt) -> Tried:
             runs.append(numbers := {fault.draws for fault in one.run.faults})
-            return Tried({"rule": one.rule} if fails(numbers, len(runs)) else None, sorted(numbers), "", None)
+            return Tried(reported({"rule": one.rule}) if fails(numbers, len(runs)) else None, sorted(numbers), "", None)
 
         monkeypatch.setattr(reduction, "attempt", attempt)
         reference = Reference(Profile({"application:fetched": 9}))
         subject = ApplicationSubject(Plan(Deployment(), real_time.perform, **plan), reference)
         failure = SeedOutcome(
-            1, "invalid", violations=[{"rule": "NoLostWrite"}], faults=json.dumps(faults_to_json(FAULTS))
+            1, "invalid", violations=[reported({"rule": "NoLostWrite"})], faults=json.dumps(faults_to_json(FAULTS))
         )
         campaign = Campaign(CampaignConfig(subject, 1, 1, 1, tmp_path), [failure])
         return reduce_failures(campaign, budget_s, shrinks, NO_PROGRESS)["NoLostWrite"]
@@ -81,7 +82,7 @@ def test_an_exact_run_keeps_only_a_part_and_gets_errors_in_place_of_faults(monke
         has = {fault.request or fault.draws for fault in one.run.faults}
         fails = has >= {1, 2, 3} or has >= {2, "Metadata"}
         guesses = [Smaller(pauses[:2], [1], "the reader"), Smaller(pauses[:4], [1], "the reader")]
-        return Tried({"rule": one.rule} if fails else None, list(range(5)), "", None, None, guesses, errors)
+        return Tried(reported({"rule": one.rule}) if fails else None, list(range(5)), "", None, None, guesses, errors)
 
     monkeypatch.setattr(reduction, "attempt", attempt)
     plan = Plan(Deployment(), real_time.perform, is_exact=True)

@@ -16,6 +16,7 @@ import pytest
 from browser import opened
 from command_line import Command, in_process
 from locations import ROOT
+from reported import reported
 from sweep_cases import assert_can_be_shrunk
 
 from fencepost.checkers.core.gaps import Gap, GapKind
@@ -160,7 +161,9 @@ def test_a_step_that_no_case_has_failed_in_its_phase_is_listed(planned: Planned)
 
 def test_the_most_harmful_cause_comes_first(planned: Planned) -> None:
     rules = ["ConsumerProgress", "NoReorderedWrite", "NoRepeatedInput", "NoLostWrite"]
-    outcomes = (SeedOutcome(1, "invalid", violations=[{"rule": rule}], extra={"restarts": 0}) for rule in rules)
+    outcomes = (
+        SeedOutcome(1, "invalid", violations=[reported({"rule": rule})], extra={"restarts": 0}) for rule in rules
+    )
     grid = Grid([Cell(planned.restart.case, outcome) for outcome in outcomes])
     assert [cause.rule for cause in grid.causes()] == rules[::-1]
 
@@ -290,7 +293,7 @@ def test_failures_are_grouped_and_stay_on_the_screen(planned: Planned) -> None:
     for cell in grid.cells:
         if cell.case.name in restarts:
             cell.outcome = SeedOutcome(
-                1, "invalid", violations=[{"rule": "R"}], extra={"restarts": restarts[cell.case.name]}
+                1, "invalid", violations=[reported({"rule": "R"})], extra={"restarts": restarts[cell.case.name]}
             )
     causes = {str(cause): [cell.case.column for cell in cells] for cause, cells in grid.causes().items()}
     assert causes == {"R after a restart": ["kill-after", "final-once"], "R after a failed commit": ["lost"]}

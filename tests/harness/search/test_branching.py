@@ -326,7 +326,7 @@ def test_branches_cause_handovers_of_the_quorum_that_the_run_lacks(bug, kind, ta
     faults = [{"kind": "pause", "at": "2900ms", "duration": "1ms", "target": "broker"}]
     outcome = outcome_of(tmp_path, 32, replace(SMALL, bugs=(bug,), draw_from="all", faults=faults), is_remote=True)
     assert (outcome.verdict, outcome.branches.failed) == ("invalid", 1)
-    assert any(one["rule"] in all_bugs()[bug].rules for one in outcome.violations)
+    assert any(one.rule in all_bugs()[bug].rules for one in outcome.violations)
 
 
 def test_a_branch_keeps_the_users_acks_and_operations():
@@ -384,7 +384,7 @@ def test_a_branch_that_leaves_work_outstanding_is_healed_and_finished(hangs, mon
     assert explored.counts.finished == hangs
     if hangs:
         assert explored.failure.spec.duration_us < 5_000_000
-        assert report(explored.failure)["violations"][0]["rule"] == "AcceptedOperationEnds"
+        assert report(explored.failure)["violations"][0].rule == "AcceptedOperationEnds"
 
 
 @pytest.mark.soak

@@ -95,7 +95,7 @@ def test_the_seed_that_broke_a_sought_rule_is_printed_in_full(config, capsys):
     campaign = run_campaign(replace(config, first=6, seeds=12, sought=("WeakIsr",)), quiet)
     late = replace(
         campaign.outcomes[14],
-        violations=[*campaign.outcomes[14].violations, {**campaign.outcomes[14].violations[0], "rule": "WeakIsr"}],
+        violations=[*campaign.outcomes[14].violations, replace(campaign.outcomes[14].violations[0], rule="WeakIsr")],
     )
     campaign.outcomes[14] = late
     campaign_output.print_campaign(campaign)

@@ -7,6 +7,7 @@ from types import SimpleNamespace
 import pool_tasks
 import pytest
 from command_line import in_process
+from reported import reported
 
 from fencepost.harness.cli.commands import bug_output
 from fencepost.harness.search import hunt as hunts
@@ -84,7 +85,7 @@ def hunt(fencepost, monkeypatch, tmp_path):
     def call(*more, search=lambda bug_id: None, shrinks=shrunk):
         def campaign(order, *_, **__):
             search(order.spec.bugs[0])
-            violation = {"rule": order.sought[0]}
+            violation = reported({"rule": order.sought[0]})
             return Campaign(order, [SeedOutcome(0, "invalid", violations=[violation], run_directory="run")])
 
         monkeypatch.setattr(hunts, "run_campaign", campaign)

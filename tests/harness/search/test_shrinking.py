@@ -6,6 +6,7 @@ from dataclasses import replace
 
 import pytest
 from command_line import in_process
+from reported import reported
 from steady_workload import with_steady_workload
 
 from fencepost.harness.cli.commands import shrink_output
@@ -255,7 +256,7 @@ def test_an_interrupt_before_the_first_try_goes_on_to_the_next_failure(failing, 
 
     monkeypatch.setattr(shrinking, "shrink_run", interrupted_at_first)
     outcomes = {
-        seed: SeedOutcome(seed, "invalid", violations=[{"rule": f"Rule{seed}"}], run_directory=f"run-{seed}")
+        seed: SeedOutcome(seed, "invalid", violations=[reported({"rule": f"Rule{seed}"})], run_directory=f"run-{seed}")
         for seed in (1, 2)
     }
     campaign = Campaign(CampaignConfig(RunSpec(seed=0), 1, 2, 1, tmp_path), outcomes.values())

@@ -6,6 +6,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from reported import reported
 
 from fencepost.harness.runtime.pool import NotYet, TaskResult
 from fencepost.harness.search.campaign import run_campaign
@@ -44,7 +45,7 @@ class Scripted(SystemUnderTest):
                 for mark in self.runs[task.case.name].pop(0):
                     if mark == "!":
                         raise KeyboardInterrupt
-                    violations = [] if mark == "+" else [{"rule": "NoLostWrite", "message": "One is lost."}]
+                    violations = [] if mark == "+" else [reported({"rule": "NoLostWrite", "message": "One is lost."})]
                     verdict = "invalid" if violations else "valid"
                     outcome = SeedOutcome(task.number, verdict, violations=violations, case=task.case.name)
                     yield TaskResult(task, outcome, is_part=mark == "x", death="killed" if mark == "?" else None)

@@ -5,7 +5,7 @@
 - `steps`: what led to the violation? `origins` goes back from the offending state, and `waits` follows work that
   never ended. Their steps are *traced*. `ranking` fills the rest of at most six steps, by a heuristic.
 - `before`: what was the state of the subject just before the wrong decision, and what was in progress?
-- `parting`: where does the failing run first differ from a similar run that passes, such as one with a fault less?
+- `divergence`: where does the failing run first differ from a similar run that passes, such as one with a fault less?
 - `chain`: exactly which simulation step triggered an event, and which step triggered that one?
 
 A violation's *subject* is its partitions, groups and nodes, and its *evidence* the events that the checker named. It is
@@ -19,7 +19,7 @@ adds the messages between nodes. `chain` needs it, and `steps` is better with it
 
 from collections.abc import Iterator, Mapping, Sequence
 from functools import cached_property
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from fencepost.harness.results.analysis.causes.candidates import Candidates, notable
 from fencepost.harness.results.analysis.causes.chain import Cause, StepChain
@@ -29,17 +29,19 @@ from fencepost.harness.results.analysis.causes.in_force import faults_in_force
 from fencepost.harness.results.analysis.causes.ranking import rank
 from fencepost.harness.results.analysis.causes.scope import Closeness, Scope
 from fencepost.harness.results.analysis.causes.situation import situation
-from fencepost.harness.results.analysis.causes.steps import Step, Wording, choose
+from fencepost.harness.results.analysis.causes.steps import Wording, choose
 from fencepost.harness.results.analysis.causes.trace import Message, Trace
 from fencepost.harness.results.analysis.facts.remarks import MALFORMED
 from fencepost.harness.results.analysis.history_index import HistoryIndex
 from fencepost.harness.results.analysis.sentences import event_sentence
+from fencepost.harness.results.violations.explanation import Divergence, Situation, Step
+from fencepost.harness.results.violations.reported import ReportedViolation
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
 from fencepost.histories.text.durations import seconds
 from fencepost.histories.vocabulary import Injected
 
-__all__ = ["Cause", "Causes", "Step"]
+__all__ = ["Cause", "Causes"]
 
 #: The number of events that are shown of each run after they part.
 _PARTING_EVENTS = 2
@@ -72,17 +74,14 @@ class Causes:
     def _exchanges(self) -> Exchanges | None:
         return None if self._trace is None else Exchanges(self.history_index, self._trace)
 
-    def scope(self, violation: Mapping[str, Any]) -> Scope:
-        """Return what a violation is about.
-
-        violation: as in `results.json`.
-        """
-        indexes = list(violation.get("events") or ())
+    def scope(self, violation: ReportedViolation) -> Scope:
+        """Return what a violation is about."""
+        indexes = list(violation.events)
         evidence = {event.index: event for event in self._events if event.index in indexes}
         return Scope(self.history_index, violation, [evidence[index] for index in indexes if index in evidence])
 
     def steps(
-        self, violation: Mapping[str, Any], passing: Sequence[PassingRun] = (), needed: Mapping[int, bool] | None = None
+        self, violation: ReportedViolation, passing: Sequence[PassingRun] = (), needed: Mapping[int, bool] | None = None
     ) -> list[Step]:
         """Return the steps that lead to a violation, in time order; none if an event is malformed.
 
@@ -100,10 +99,10 @@ class Causes:
         except MALFORMED:
             return []  # the violation must still be reported
 
-    def _of_procedure(self, violation: Mapping[str, Any], needed: Mapping[int, bool]) -> list[Step]:
+    def _of_procedure(self, violation: ReportedViolation, needed: Mapping[int, bool]) -> list[Step]:
         """Return the faults, the operator's step, and the event with which the trouble began."""
         faults = [fault.index for fault in self.history_index.faults if needed.get(fault.fault or 0, True)]
-        indexes = {*faults, *violation["events"][:-1]}
+        indexes = {*faults, *violation.events[:-1]}
         return [
             Step(
                 time_us=event.time_us,
@@ -123,26 +122,24 @@ class Causes:
         sentence = event_sentence(event, self.history_index)
         return sentence if isinstance(event, Injected) else f"{sentence} at {seconds(event.time_us)}"
 
-    def before(self, violation: Mapping[str, Any], steps: Sequence[Step]) -> dict[str, Any] | None:
-        """Return the `Situation` before the decisive one of these steps as JSON data, or None if there is none."""
+    def before(self, violation: ReportedViolation, steps: Sequence[Step]) -> Situation | None:
+        """Return the `Situation` before the decisive one of these steps, or None if there is none."""
         try:
-            found = None if self._is_procedure else situation(self.history_index, self.scope(violation), steps)
+            return None if self._is_procedure else situation(self.history_index, self.scope(violation), steps)
         except MALFORMED:
             return None
-        return None if found is None else found._asdict()
 
-    def faults(self, violation: Mapping[str, Any]) -> list[str]:
+    def faults(self, violation: ReportedViolation) -> list[str]:
         """Describe the faults that were in force for a violation's partition; none if an event is malformed."""
         try:
             return list(map(self.history_index.fault_words, faults_in_force(self.history_index, self.scope(violation))))
         except MALFORMED:
             return []
 
-    def parting(self, violation: Mapping[str, Any], passing: Sequence[PassingRun]) -> dict[str, Any] | None:
+    def divergence(self, violation: ReportedViolation, passing: Sequence[PassingRun]) -> Divergence | None:
         """Compare the run with the passing run that differs least in what happens to the violation's subject.
 
-        Returns {run: what was changed, time_us: of the first difference, failing and passing: the first events that
-        only that run has}, or None if no run differs in that.
+        Returns None if no run differs in that.
         """
         scope = self.scope(violation)
         own = notable(scope, self._events)
@@ -174,12 +171,12 @@ class Causes:
             wording = Wording(history_index, scope, None)
             return [f"{wording.sentence(event)} at {seconds(event.time_us)}" for event in sorted(closest)]
 
-        return {
-            "run": run.words,
-            "time_us": min(event.time_us for event in (*here, *there)),
-            "failing": lines(self.history_index, here),
-            "passing": lines(HistoryIndex(self._header, run.events), there),
-        }
+        return Divergence(
+            run=run.words,
+            time_us=min(event.time_us for event in (*here, *there)),
+            failing=lines(self.history_index, here),
+            passing=lines(HistoryIndex(self._header, run.events), there),
+        )
 
     def chain(self, effect: Event | Message) -> Iterator[Cause]:
         """Yield the simulation steps that led to an event or to the arrival of a message, the latest first."""

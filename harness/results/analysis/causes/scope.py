@@ -8,7 +8,7 @@ replicas 0.8, and a write to another topic 0.
 """
 
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from typing import Any
 
 from fencepost.checkers.core.details import Details
@@ -22,6 +22,7 @@ from fencepost.harness.results.analysis.history_index import (
     records_of,
     stored_in,
 )
+from fencepost.harness.results.violations.reported import ReportedViolation
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAULT, INVOKE, OBSERVE, Event
 from fencepost.histories.fault_traits import Trait, has_trait
@@ -122,17 +123,17 @@ class Scope:
     row: the parts of the name of a wrong row of derived state.
     """
 
-    def __init__(self, history_index: HistoryIndex, violation: Mapping[str, Any], evidence: Sequence[Event]) -> None:
-        self.time_us: int = violation["time_us"]
+    def __init__(self, history_index: HistoryIndex, violation: ReportedViolation, evidence: Sequence[Event]) -> None:
+        self.time_us: int = violation.time_us
         # The end of the recovery period is a deadline too. But the loss of a record is only noticed then.
         is_loss = any(isinstance(one, ev.Produce | ev.ProduceAnswered) for one in evidence)
         is_at_end = any(isinstance(one, ev.QuietEnd) for one in evidence)
-        self.is_overdue = bool(_DEADLINE.search(violation["rule"])) or (is_at_end and not is_loss)
+        self.is_overdue = bool(_DEADLINE.search(violation.rule)) or (is_at_end and not is_loss)
         self.last_us = self.time_us - (1 if self.is_overdue else 0)
         self.end = next((one.index + 1 for one in reversed(history_index.events) if one.time_us <= self.last_us), 0)
         self.evidence = [one for one in evidence if one.type != FAULT and one.index < self.end]
         # What the checker has attached for explanations. Its `row` names an entry of a node's state that is wrong.
-        details = Details.of(violation)
+        details = violation.details
         self.onset_us = self.time_us if details.since_us is None else _as_printed(details.since_us)
         self.times_us = [
             _as_printed(time_us) for time_us in details.times_us or self._usual_times_us(history_index, details)
@@ -141,7 +142,7 @@ class Scope:
         self.input = details.input
         self.row = details.row
         self.errors = {event.error for event in evidence[-1:] if event.error}
-        own = self._own_keys(history_index, violation.get("key"), details)
+        own = self._own_keys(history_index, violation.key, details)
         transactions = self._transaction_states(history_index, own, details)
         self.producers = {state.producer_id for state in transactions}
         own += _keys_of_transactions(transactions)
@@ -154,15 +155,15 @@ class Scope:
             topic_of(key) if is_partition(key) and not history_index.all(*_COORDINATED, key=key) else key
             for key in self.keys
         }
-        named = [violation.get("node"), *details.nodes, *(one.node for one in self.evidence)]
+        named = [violation.node, *details.nodes, *(one.node for one in self.evidence)]
         named += map(broker_of, self.evidence)
-        if "details" not in violation:  # An earlier version stored it, and named the sender only in the message.
+        if violation.lacks_details:  # An earlier version stored it, and named the sender only in the message.
             named += [one.from_ for one in self.evidence if isinstance(one, ev.RequestAccepted) and one.value]
         self.nodes = {node for node in named if node is not None}
         self.replicas = {one.node for key in self.partitions for one in history_index.all(ev.LogOpened, key=key)}
         self._session_owners = history_index.session_owners
         self._sections = {_SECTION.get(one.f) for one in self.evidence} | {
-            section for section in SECTIONS if section in violation["rule"]
+            section for section in SECTIONS if section in violation.rule
         }
 
     def _usual_times_us(self, history_index: HistoryIndex, details: Details) -> list[int]:

@@ -5,14 +5,13 @@ cluster's state. Without one it is the step that broke a safety rule, or else th
 """
 
 from collections.abc import Iterator, Sequence
-from typing import NamedTuple
 
 from fencepost.checkers.state.metadata_view import NO_LEADER
 from fencepost.checkers.state.roles import Replica
 from fencepost.harness.results.analysis.causes.scope import Closeness, Scope
-from fencepost.harness.results.analysis.causes.steps import Step
 from fencepost.harness.results.analysis.history_index import HistoryIndex, at
 from fencepost.harness.results.analysis.sentences import event_sentence
+from fencepost.harness.results.violations.explanation import Situation, Step
 from fencepost.harness.runtime.text.words import joined
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE, Event
@@ -20,17 +19,6 @@ from fencepost.histories.partition_names import topic_of
 
 _MOST_KEYS = 2
 _MOST_OPERATIONS = 3
-
-
-class Situation(NamedTuple):
-    """The field `before` of a violation. The most important line of each list is its first.
-
-    step: the number of the decision among the steps, from 1.
-    """
-
-    step: int
-    state: list[str]
-    in_progress: list[str]
 
 
 def situation(history_index: HistoryIndex, scope: Scope, steps: Sequence[Step]) -> Situation | None:

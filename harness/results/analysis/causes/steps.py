@@ -9,7 +9,7 @@ of candidates that would repeat it, and goes on. `Wording` then writes each step
 
 import re
 from collections.abc import Sequence
-from typing import Any, NamedTuple
+from typing import Any
 
 from fencepost.harness.results.analysis.causes.candidates import Candidate, notable, weight_of
 from fencepost.harness.results.analysis.causes.exchanges import Exchanges
@@ -36,6 +36,7 @@ from fencepost.harness.results.analysis.history_index import (
     records_of,
 )
 from fencepost.harness.results.analysis.sentences import event_sentence, records_words, without_topic_ids
+from fencepost.harness.results.violations.explanation import Step
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAULT, Event
 from fencepost.histories.text.durations import rounded_duration, seconds
@@ -57,45 +58,6 @@ _SAME_MESSAGE, _SAME_ON_OTHER_NODE, _SAME_ON_SAME_NODE, _SAME_REMARK, _FURTHER_R
 _CLOSENESS_MARGIN = 0.15
 #: If something is overdue, a silence that is longer than this is worth a remark.
 _SILENCE_US = 1_000_000
-
-
-class Step(NamedTuple):
-    """One step to a violation.
-
-    time_us, node: when and where it happened.
-    words: what happened, with the time.
-    remarks: the circumstances.
-    kind: "fault", "event", or "contrary" if a remark says that the node acted against the state of the cluster.
-    events: the indexes of its events.
-    position: the index of the last event up to the step.
-    message: (sender, sent_us, receiver, read_us) of the message that the node handled or sent.
-    main_remark: the one to show if there is room for only one.
-    has_trigger: the first remark names the message of Raft or Zab that made the node take the step.
-    is_traced: the offending state, or the work that never ended, leads to this step. The others are only likely.
-    message_number: the place of its message among all that the run has sent.
-    """
-
-    time_us: int
-    node: int | None
-    kind: str
-    words: str
-    remarks: list[str]
-    events: list[int]
-    position: int
-    message: tuple[int, int, int, int] | None
-    main_remark: str | None = None
-    has_trigger: bool = False
-    is_traced: bool = False
-    message_number: int | None = None
-
-    @property
-    def line(self) -> str:
-        """The step with its remarks, in one line."""
-        return ". ".join([self.words, *(remark[:1].upper() + remark[1:] for remark in self.remarks)])
-
-    def to_data(self) -> dict[str, Any]:
-        """Return the step as `results.json` stores it."""
-        return {**self._asdict(), "message": self.message and list(self.message)}
 
 
 def _is_fault(candidate: Candidate) -> bool:

@@ -13,7 +13,7 @@ Other panels show a group's members, a transaction, or who believed in which con
 """
 
 from bisect import bisect_right
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from typing import Any
 
 from fencepost.harness.results.analysis.causes.scope import Scope
@@ -21,6 +21,7 @@ from fencepost.harness.results.analysis.facts.remarks import remarks_on
 from fencepost.harness.results.analysis.history_index import HistoryIndex, RemarkKind
 from fencepost.harness.results.report.panels.logs import log_panel, tiers_panel
 from fencepost.harness.results.report.panels.tables import PanelMoment, controller_panel, group_panel, transaction_panel
+from fencepost.harness.results.violations.explanation import Step
 from fencepost.histories import vocabulary as ev
 
 #: The maximum number of partitions whose logs are shown.
@@ -29,7 +30,7 @@ _MAX_LOGS = 2
 _COMMIT_US = 20_000
 
 
-def panels(history_index: HistoryIndex, subject: Scope, steps: Sequence[Mapping[str, Any]]) -> list[dict[str, Any]]:
+def panels(history_index: HistoryIndex, subject: Scope, steps: Sequence[Step]) -> list[dict[str, Any]]:
     """Return the panels for a violation, the most important first.
 
     steps: as in `results.json`.
@@ -47,20 +48,20 @@ def panels(history_index: HistoryIndex, subject: Scope, steps: Sequence[Mapping[
     return [panel for panel in found if panel is not None]
 
 
-def _shows_deposed_controller(history_index: HistoryIndex, step: Mapping[str, Any]) -> bool:
+def _shows_deposed_controller(history_index: HistoryIndex, step: Step) -> bool:
     """Whether a controller acted in this step, or sent its message, after another had taken over.
 
     Stored steps have only the words of their remarks, so this asks the history.
     """
-    if step["kind"] != "contrary":
+    if step.kind != "contrary":
         return False
-    events = [event for event in history_index.events if event.index in step["events"]]
+    events = [event for event in history_index.events if event.index in step.events]
     if any(remark.kind is RemarkKind.DEPOSED for event in events for remark in remarks_on(history_index, event, ())):
         return True
-    if step["message"] is None:
+    if step.message is None:
         return False
-    sender, sent_us, _, _ = step["message"]
-    before = next((event.index for event in history_index.events if event.time_us > sent_us), step["position"])
+    sender, sent_us, _, _ = step.message
+    before = next((event.index for event in history_index.events if event.time_us > sent_us), step.position)
     return history_index.successor(sender, before) is not None
 
 
@@ -89,25 +90,25 @@ def _may_matter(history_index: HistoryIndex, partition: str, end: int) -> bool:
     )
 
 
-def _moments(history_index: HistoryIndex, subject: Scope, steps: Sequence[Mapping[str, Any]]) -> list[PanelMoment]:
+def _moments(history_index: HistoryIndex, subject: Scope, steps: Sequence[Step]) -> list[PanelMoment]:
     """Return the steps and the violation as moments. They never go back in the history.
 
     That of a fault includes the fault's immediate effects, and that of a metadata write its prompt commit.
     """
     moments: list[PanelMoment] = []
     for number, step in enumerate(steps, 1):
-        index = step["position"]
-        if step["kind"] == "fault":
+        index = step.position
+        if step.kind == "fault":
             index = history_index.events[
-                bisect_right(history_index.events, step["time_us"], key=lambda one: one.time_us) - 1
+                bisect_right(history_index.events, step.time_us, key=lambda one: one.time_us) - 1
             ].index
-        next_position = steps[number]["position"] if number < len(steps) else subject.end
-        for write in (one for one in history_index.all(ev.MetadataWrite) if one.index in step["events"]):
+        next_position = steps[number].position if number < len(steps) else subject.end
+        for write in (one for one in history_index.all(ev.MetadataWrite) if one.index in step.events):
             later = history_index.later(write.index, ev.MetadataApplied)
             commit = next((one for one in later if one.end_offset == write.end_offset), None)
             if commit is not None and commit.index < next_position and commit.time_us - write.time_us <= _COMMIT_US:
                 index = max(index, commit.index)
-        moments.append(PanelMoment(str(number), step["time_us"], max([index, *(one.index for one in moments)])))
+        moments.append(PanelMoment(str(number), step.time_us, max([index, *(one.index for one in moments)])))
     # The violation itself has the label "!".
     shown = [event.index for event in subject.evidence if event.time_us == subject.time_us] or [subject.end - 1]
     return [*moments, PanelMoment("!", subject.time_us, max([*shown, *(moment.index for moment in moments)]))]

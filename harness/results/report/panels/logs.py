@@ -19,6 +19,7 @@ from fencepost.checkers.state.snapshots import Log, Logs
 from fencepost.harness.results.analysis.facts.tiers import local_words, stored_at
 from fencepost.harness.results.analysis.history_index import HistoryIndex, producer_of
 from fencepost.harness.results.report.panels.tables import Cells, PanelMoment, distinct, heading, table
+from fencepost.harness.results.violations.explanation import Step
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.text.plurals import count
 
@@ -46,7 +47,7 @@ _MAX_MOMENTS, _MAX_COLUMNS = 3, 6
 
 
 def log_panel(
-    history_index: HistoryIndex, partition: str, moments: Sequence[PanelMoment], steps: Sequence[Mapping[str, Any]]
+    history_index: HistoryIndex, partition: str, moments: Sequence[PanelMoment], steps: Sequence[Step]
 ) -> dict[str, Any] | None:
     """Return {title, columns: [text], cards: [{`heading`, note, rows: [{name, role, cells, high_watermark}]}]}.
 
@@ -109,16 +110,16 @@ def _kinds(history_index: HistoryIndex, partition: str) -> _Kinds:
 
 
 def _decisive(
-    history_index: HistoryIndex, partition: str, moments: Sequence[PanelMoment], steps: Sequence[Mapping[str, Any]]
+    history_index: HistoryIndex, partition: str, moments: Sequence[PanelMoment], steps: Sequence[Step]
 ) -> list[list[PanelMoment]]:
     """Choose the violation, the last step against the cluster's state with the moment before it, then the latest."""
     logs = history_index.logs(partition)
-    contrary = [place for place, step in enumerate(steps) if step["kind"] == "contrary"]
+    contrary = [place for place, step in enumerate(steps) if step.kind == "contrary"]
     wanted = [moments[-1]]
     before = None
     if contrary:
         step, moment = steps[contrary[-1]], moments[contrary[-1]]
-        before = PanelMoment(f"before {moment.mark}", moment.time_us, min([*step["events"], step["position"] + 1]) - 1)
+        before = PanelMoment(f"before {moment.mark}", moment.time_us, min([*step.events, step.position + 1]) - 1)
         wanted += [moment, before]
         moments = sorted([*moments, before], key=lambda one: (one.index, one is not before))
 

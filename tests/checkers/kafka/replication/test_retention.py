@@ -9,7 +9,8 @@ from checked_history import broken_rules
 from partition_history import PartitionHistory
 
 from fencepost.checkers.kafka.replication.retention import Retention
-from fencepost.harness.results.runs.run import run, violations_of
+from fencepost.harness.results.runs.run import run
+from fencepost.harness.results.violations.reported import violations_of
 from fencepost.harness.simulation.features import Feature, features_of
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.model.broker.log_retention import LogRetention
@@ -103,7 +104,7 @@ def first_violations(seeds: int) -> set[str]:
     with_retention = (seed for seed in count(1) if Feature.RETENTION in features_of("kraft", seed))
     for _, seed in zip(range(seeds), with_retention, strict=False):
         if violations := violations_of(run(RunSpec(seed, "kraft", draws_cluster=True)).results):
-            return {violation["rule"] for violation in violations}
+            return {violation.rule for violation in violations}
     return set()
 
 

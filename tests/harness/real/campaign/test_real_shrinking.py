@@ -3,6 +3,8 @@
 import json
 from pathlib import Path
 
+from reported import reported
+
 from fencepost.harness.real.campaign.one_run import RealJob
 from fencepost.harness.real.campaign.shrinking import Shrinking
 from fencepost.harness.real.run.course import RunRequest
@@ -16,9 +18,11 @@ FAULTS = [Fault("kill", 1, at=f"{node}s", target=f"node {node}") for node in (1,
 def _shrunk(rule_of, budget_s=600):
     def perform(job):
         rule = rule_of(job.request.faults)
-        return SeedOutcome(1, "invalid", violations=[{"rule": rule}]) if rule else SeedOutcome(1, "valid")
+        return SeedOutcome(1, "invalid", violations=[reported({"rule": rule})]) if rule else SeedOutcome(1, "valid")
 
-    failure = SeedOutcome(1, "invalid", violations=[{"rule": "Lost"}], faults=json.dumps(schedule_data(FAULTS)))
+    failure = SeedOutcome(
+        1, "invalid", violations=[reported({"rule": "Lost"})], faults=json.dumps(schedule_data(FAULTS))
+    )
     shrinking = Shrinking(
         RealJob(object, True, RunRequest(1, 9_000_000, FAULTS), Path()), failure, budget_s, NO_PROGRESS, perform
     )

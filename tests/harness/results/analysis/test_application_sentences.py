@@ -3,6 +3,7 @@
 from typing import Any
 
 import pytest
+from reported import reported
 
 from fencepost.harness.results.analysis.causes import Causes
 from fencepost.harness.results.analysis.history_index import HistoryIndex
@@ -94,7 +95,7 @@ def test_the_steps_to_a_skipped_input_follow_that_record() -> None:
         "events": [1, 6],
         "details": {"input": ["orders-0", 2]},
     }
-    assert [step.line for step in Causes(HEADER, events).steps(violation)] == [
+    assert [step.line for step in Causes(HEADER, events).steps(reported(violation))] == [
         "instance 0 fetched the offsets 0 to 5 of orders-0 at 3.000 s",
         "instance 0 committed offset 4 of orders-0 for group g at 5.000 s. This was the first commit past offset 2 of "
         "orders-0; the instance had no acknowledged output since that record was first fetched",

@@ -1,3 +1,5 @@
+from reported import reported
+
 from fencepost.harness.results.analysis.causes import Causes
 from fencepost.histories.header import Header
 from fencepost.histories.recorder import Recorder
@@ -11,7 +13,9 @@ def _faults(lost_us: int) -> list[str]:
         value = {"fault": number, "nodes": [node], "duration_us": 2_000_000}
         recorder.fault(begin_s * 1_000_000, "stalled-disk", node, value)
     header = Header(mode="kraft", target="kafka", brokers=[1, 2, 3], controllers=[101])
-    return Causes(header, recorder.events).faults({"rule": "NoAckedRecordLost", "key": "orders-0", "time_us": lost_us})
+    return Causes(header, recorder.events).faults(
+        reported({"rule": "NoAckedRecordLost", "key": "orders-0", "time_us": lost_us})
+    )
 
 
 def test_only_faults_on_its_replicas_and_controllers_at_that_time_are_listed() -> None:

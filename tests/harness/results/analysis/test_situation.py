@@ -19,7 +19,7 @@ from fencepost.harness.simulation.schedules.bug_reproductions import bug_reprodu
     ],
 )
 def test_it_names_what_makes_the_decision_wrong(bug_id, field, words):
-    before = report(run(bug_reproduction(bug_id).run))["violations"][0]["before"]
+    before = report(run(bug_reproduction(bug_id).run))["violations"][0].to_data()["before"]
     assert words in "\n".join(before[field])
 
 

@@ -17,11 +17,11 @@ from documents import words
 from report_data import violations_on
 from wrong_decisions import Decision, wrong_decisions
 
-from fencepost.checkers.suite.layers import lowest_first
 from fencepost.harness.results.analysis.causes import Causes
 from fencepost.harness.results.runs import explanation
 from fencepost.harness.results.runs.explanation import explain
 from fencepost.harness.results.runs.run import RunResult, report, run, run_seeking
+from fencepost.harness.results.violations.order import lowest_first
 from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction
 from fencepost.model.bugs.catalogue import all_bugs
 
@@ -33,7 +33,7 @@ _TOLERANCE_US = 10_000
 def _explained(bug_id: str) -> tuple[RunResult, dict[str, Any]]:
     result = run(bug_reproduction(bug_id).run)
     explain(result)
-    return result, lowest_first(report(result)["violations"])[0]
+    return result, lowest_first(report(result)["violations"])[0].to_data()
 
 
 def _names(violation: dict[str, Any], decision: Decision) -> bool:
@@ -55,7 +55,7 @@ def _decisions(bug_id: str, result: RunResult, violation: dict[str, Any]) -> lis
 def test_a_bug_stays_explained(bug_id: str) -> None:
     result = run_seeking(bug_reproduction(bug_id).run, ())
     explain(result)
-    violation = lowest_first(report(result)["violations"])[0]
+    violation = lowest_first(report(result)["violations"])[0].to_data()
     assert _names(violation, _decisions(bug_id, result, violation)[0])
 
 
@@ -63,7 +63,7 @@ def test_a_request_without_a_response_shows_who_waits(monkeypatch: pytest.Monkey
     spec = replace(bug_reproduction("KAFKA-7164").run_without_bug, faults=[], workload=[])
     monkeypatch.setattr("fencepost.model.controller.state_machine._answer", lambda *_, **__: None)
     explain(result := run(spec))
-    steps = lowest_first(report(result)["violations"])[0]["steps"]
+    steps = lowest_first(report(result)["violations"])[0].to_data()["steps"]
     traced = " ".join(f"{step['words']} {step['remarks']}" for step in steps if step["is_traced"])
     assert re.search(r"received BrokerRegistration .* from (broker \d).*\1 waited for the response", traced)
     assert "its work went no further" in traced
@@ -135,7 +135,7 @@ def test_experiments_tell_what_is_needed_from_what_is_not() -> None:
     idle = {"kind": "pause", "at_us": 200_000, "duration_us": 1_000, "target": {"role": "node", "id": 1}}
     result = run(replace(spec, faults=[*(spec.faults or ()), idle]))
     explain(result)
-    violation = lowest_first(report(result)["violations"])[0]
+    violation = lowest_first(report(result)["violations"])[0].to_data()
     outcomes = {one["change"]: one["outcome"] for one in violation["experiments"]}
     assert outcomes["without the pause fault of broker 1 at 0.200 s"] == "fails"
     assert outcomes["without the kill fault of broker 2 at 1.500 s"] == "passes"
@@ -167,7 +167,7 @@ def test_without_a_budget_for_experiments_none_is_claimed(monkeypatch: pytest.Mo
     monkeypatch.setattr(explanation, "WORK", 1_000)
     result = run(bug_reproduction("KAFKA-7164").run)
     explain(result)
-    violation = lowest_first(report(result)["violations"])[0]
+    violation = lowest_first(report(result)["violations"])[0].to_data()
     assert (violation["experiments"], violation["parting"]) == ([], None)
     assert violation["untried"] > 0
     assert violation["steps"]

@@ -1,0 +1,162 @@
+"""The explanation of a violation: the steps that led to it, and what variations of the run have shown."""
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any, NamedTuple, Self
+
+
+class Step(NamedTuple):
+    """One step on the way to a violation.
+
+    time_us, node: when and where it happened.
+    words: what happened, with the time.
+    remarks: the circumstances.
+    kind: "fault", "event", or "contrary" if a remark says that the node acted against the state of the cluster.
+    events: the indexes of its events.
+    position: the index of the last event up to the step.
+    message: (sender, sent_us, receiver, read_us) of the message that the node handled or sent.
+    main_remark: the one to show if there is room for only one.
+    has_trigger: the first remark names the message of Raft or Zab that made the node take the step.
+    is_traced: the offending state, or the work that never ended, leads to this step. The others are only likely.
+    message_number: the position of its message among all that the run has sent.
+    """
+
+    time_us: int
+    node: int | None
+    kind: str
+    words: str
+    remarks: list[str]
+    events: list[int]
+    position: int
+    message: tuple[int, int, int, int] | None
+    main_remark: str | None = None
+    has_trigger: bool = False
+    is_traced: bool = False
+    message_number: int | None = None
+
+    @property
+    def line(self) -> str:
+        """The step with its remarks, in one line."""
+        return ". ".join([self.words, *(remark[:1].upper() + remark[1:] for remark in self.remarks)])
+
+    def to_data(self) -> dict[str, Any]:
+        """Return the step as `results.json` stores it."""
+        return {**self._asdict(), "message": self.message and list(self.message)}
+
+    @classmethod
+    def from_data(cls, data: Mapping[str, Any]) -> Self:
+        """Read a stored step. Earlier releases did not store which remark matters most, so it is then the first."""
+        known = {name: data[name] for name in cls._fields if name in data}
+        known.setdefault("main_remark", next(iter(data["remarks"]), None))
+        return cls(**known)
+
+
+class Situation(NamedTuple):
+    """The cluster's state just before the wrong decision. The most important line of each list is its first.
+
+    step: the number of the decision among the steps, from 1.
+    """
+
+    step: int
+    state: list[str]
+    in_progress: list[str]
+
+
+class ExperimentResult(NamedTuple):
+    """The result of running a failure again with one change, such as one fault less.
+
+    outcome: `passes`, `fails` or `fails otherwise`.
+    rules: the rules that the changed run breaks.
+    """
+
+    change: str
+    outcome: str
+    rules: list[str]
+
+
+class Divergence(NamedTuple):
+    """The first difference between the failing run and an experiment that passes.
+
+    run: what the experiment has changed.
+    failing, passing: the first events that only that run has, as sentences.
+    """
+
+    run: str
+    time_us: int
+    failing: list[str]
+    passing: list[str]
+
+
+@dataclass(frozen=True, slots=True)
+class Explanation(Mapping[str, Any]):
+    """How a run came to violate a rule. For users of `RunResult.explained` it is also the mapping of its JSON fields.
+
+    is_about_servers: the wrong decision is a server's, so the state `before` it was looked for.
+    experiments: None if the run was not varied.
+    untried: the number of experiments for which the budget was too small.
+    """
+
+    steps: Sequence[Step] = ()
+    is_about_servers: bool = False
+    before: Situation | None = None
+    experiments: Sequence[ExperimentResult] | None = None
+    untried: int = 0
+    divergence: Divergence | None = None
+
+    def to_data(self) -> dict[str, Any]:
+        """Return the fields that the explanation adds to a violation in `results.json`."""
+        data: dict[str, Any] = {
+            "because": [step.line for step in self.steps],
+            "steps": [step.to_data() for step in self.steps],
+        }
+        if self.is_about_servers:
+            data["before"] = self.before and self.before._asdict()
+        if self.experiments is not None:
+            data["experiments"] = [experiment._asdict() for experiment in self.experiments]
+            data["untried"] = self.untried
+            data["parting"] = self.divergence and self.divergence._asdict()
+        return data
+
+    @classmethod
+    def from_data(cls, data: Mapping[str, Any]) -> Self:
+        """Read the explanation of a stored violation. Raises LookupError or TypeError if it is malformed."""
+        experiments = data.get("experiments")
+        return cls(
+            steps=[Step.from_data(step) for step in data.get("steps") or ()],
+            is_about_servers="before" in data,
+            before=Situation(**data["before"]) if data.get("before") else None,
+            experiments=experiments and [ExperimentResult(**experiment) for experiment in experiments],
+            untried=data.get("untried", 0),
+            divergence=Divergence(**data["parting"]) if data.get("parting") else None,
+        )
+
+    def __getitem__(self, name: str) -> Any:
+        return self.to_data()[name]
+
+    def __iter__(self) -> Iterator[str]:
+        return iter(self.to_data())
+
+    def __len__(self) -> int:
+        return len(self.to_data())
+
+
+class StoryLine(NamedTuple):
+    """One step in the story of a record that an application has lost or repeated.
+
+    kind: what happened, such as `fetch`, `commit` or `fault`.
+    events: the indexes of the step's first and last events.
+    instance: the instance of the application that took the step, if any did.
+    places: the application's source lines, as FILE:LINE.
+    """
+
+    kind: str
+    time_us: int
+    events: list[int]
+    instance: int | None
+    failed: bool
+    places: list[str]
+    words: str
+
+    def as_step(self) -> Step:
+        """Return the line in the form of the cluster's steps."""
+        return Step(self.time_us, None, self.kind, self.words, [], self.events, position=self.events[-1], message=None)

@@ -1,0 +1,40 @@
+"""Orders a run's violations so that the likely cause comes before its consequences."""
+
+from collections.abc import Iterable
+from itertools import takewhile
+
+from fencepost.checkers.suite.layers import is_deadline, layer_of
+from fencepost.harness.results.violations.reported import ReportedViolation
+
+
+def lowest_first(violations: Iterable[ReportedViolation]) -> list[ReportedViolation]:
+    """Order violations by the layer of the system that they are about, consensus first. Equal ones keep their order.
+
+    A missed deadline only says that something is stuck. So it does not lead if a safety rule broke on its subject.
+    """
+    ordered = sorted(violations, key=lambda violation: layer_of(violation.rule, violation.checker))
+    deadlines = list(takewhile(lambda violation: is_deadline(violation.rule), ordered))
+    for position, violation in enumerate(ordered):
+        if not is_deadline(violation.rule) and any(share_subject(deadline, violation) for deadline in deadlines):
+            return [violation, *ordered[:position], *ordered[position + 1 :]]
+    return ordered
+
+
+def rules(violations: Iterable[ReportedViolation]) -> list[str]:
+    """Return the violated rules, each once, in the order of their first violation."""
+    return list(dict.fromkeys(violation.rule for violation in violations))
+
+
+def share_subject(first: ReportedViolation, second: ReportedViolation) -> bool:
+    """Return whether two violations name the same partition, group or id; if one names none, the same node."""
+    if _keys(first) and _keys(second):
+        return not _keys(first).isdisjoint(_keys(second))
+    return not _nodes(first).isdisjoint(_nodes(second))
+
+
+def _keys(violation: ReportedViolation) -> set[str | None]:
+    return {violation.key, *violation.details.keys, *violation.details.row} - {None}
+
+
+def _nodes(violation: ReportedViolation) -> set[int | None]:
+    return {violation.node, *violation.details.nodes} - {None}

@@ -1,0 +1,164 @@
+"""A violation with everything that is shown about it, and its form in `results.json`.
+
+A run's report has these objects under the key `violations`. They become JSON only when the report is written, and a
+stored report's violations become objects as soon as it is read.
+"""
+
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from typing import Any, Self
+
+from fencepost.checkers.core.details import NO_DETAILS, Details
+from fencepost.checkers.core.findings import Result, Violation
+from fencepost.harness.results.violations.explanation import Explanation, Step, StoryLine
+from fencepost.model.bugs.released import FlawData
+
+
+@dataclass(slots=True)
+class ReportedViolation:
+    """One violation in a run's report. The first fields are those of `Violation`. JSON omits later ones that are None.
+
+    checker: the name of the checker that found the violation.
+    because: the explanation as plain lines, if an early release stored the violation without steps.
+    faults: on real servers, the faults that were in force.
+    flaws: in a run as released, the known flaws that cause the violation. Empty if none does, None if not traced.
+    story: in an application's run, what happened to the first affected record.
+    client_bug: the id of the known bug of a client library that explains the violation.
+    keys, logged, output: the affected records' keys, the application's nearest error, and what `verify` printed.
+    requests: for a client library, the requests behind the violation, as JSON data.
+    """
+
+    rule: str
+    checker: str
+    message: str
+    time_us: int
+    node: int | None = None
+    key: str | None = None
+    events: Sequence[int] = ()
+    details: Details = NO_DETAILS
+    explanation: Explanation = field(default_factory=Explanation)
+    because: Sequence[str] | None = None
+    faults: Sequence[str] | None = None
+    flaws: Sequence[FlawData] | None = None
+    story: Sequence[StoryLine] | None = None
+    client_bug: str | None = None
+    keys: Sequence[str] | None = None
+    logged: Sequence[str] | None = None
+    output: Sequence[str] | None = None
+    requests: Sequence[Mapping[str, Any]] | None = None
+    #: The JSON that it was read from, which may have the fields of another release. `replace` drops it.
+    _stored: dict[str, Any] | None = field(default=None, init=False, compare=False, repr=False)
+
+    @property
+    def lacks_details(self) -> bool:
+        """Whether a release stored the violation that did not yet write `details`."""
+        return self._stored is not None and "details" not in self._stored
+
+    @property
+    def step_lines(self) -> Sequence[str]:
+        """The steps of the explanation with their remarks, a line each."""
+        return self.because or [step.line for step in self.explanation.steps]
+
+    @property
+    def shown_steps(self) -> Sequence[Step]:
+        """The story of the affected record if there is one, or else the cluster's steps."""
+        return [line.as_step() for line in self.story] if self.story else self.explanation.steps
+
+    def without_records(self) -> Self:
+        """Return the violation without the application's own text."""
+        return replace(self, keys=None, logged=None, output=None)
+
+    def to_data(self) -> dict[str, Any]:
+        """Return the violation as `results.json` and `--json` have it."""
+        if self._stored is not None:
+            return self._stored
+        data = {
+            "rule": self.rule,
+            "checker": self.checker,
+            "message": self.message,
+            "time_us": self.time_us,
+            "node": self.node,
+            "key": self.key,
+            "events": list(self.events),
+            "details": self.details.to_data(),
+            **self.explanation.to_data(),
+            **_present(faults=self.faults, flaws=self.flaws),
+        }
+        if self.story is not None:
+            story = [line._asdict() for line in self.story]
+            data["client_bug"] = self.client_bug
+            data |= _present(keys=self.keys, story=story, logged=self.logged, output=self.output)
+        return data | _present(requests=self.requests)
+
+    @classmethod
+    def from_data(cls, data: dict[str, Any]) -> Self:
+        """Read a violation that any release has stored. Raises one of `MALFORMED_VIOLATION` for other data."""
+        story = data.get("story")
+        violation = cls(
+            rule=data["rule"],
+            checker=data.get("checker") or "",
+            message=data["message"],
+            time_us=data["time_us"],
+            node=data.get("node"),
+            key=data.get("key"),
+            events=tuple(data.get("events") or ()),
+            details=Details.from_data(data.get("details") or {}),
+            explanation=Explanation.from_data(data),
+            because=None if "steps" in data else data.get("because", ()),
+            faults=data.get("faults"),
+            flaws=data.get("flaws"),
+            story=story and [StoryLine(**line) for line in story],
+            client_bug=data.get("client_bug"),
+            keys=data.get("keys"),
+            logged=data.get("logged"),
+            output=data.get("output"),
+            requests=data.get("requests"),
+        )
+        violation._stored = data
+        return violation
+
+
+MALFORMED_VIOLATION = (LookupError, TypeError, AttributeError)
+
+
+def _present(**fields: Sequence[object] | None) -> dict[str, list[object]]:
+    return {name: list(value) for name, value in fields.items() if value is not None}
+
+
+def earliest_first(results: Iterable[Result]) -> list[tuple[str, Violation]]:
+    """Return each violation with the name of its checker, in the order of a report."""
+    violations = [(result.checker, violation) for result in results for violation in result.violations]
+    return sorted(violations, key=lambda entry: (entry[1].time_us, entry[1].rule))
+
+
+def violations_of(results: Iterable[Result]) -> list[ReportedViolation]:
+    """Return the violations that the checkers have found, the earliest first and not yet explained."""
+    return [
+        ReportedViolation(
+            rule=violation.rule,
+            checker=checker,
+            message=violation.message,
+            time_us=violation.time_us,
+            node=violation.node,
+            key=violation.key,
+            events=violation.events,
+            details=violation.details,
+        )
+        for checker, violation in earliest_first(results)
+    ]
+
+
+def violations_in(report: Mapping[str, Any]) -> list[ReportedViolation]:
+    """Return the violations of a run's report."""
+    violations: list[ReportedViolation] = report.get("violations", [])
+    return violations
+
+
+def report_to_data(report: Mapping[str, Any]) -> dict[str, Any]:
+    """Return a run's report with its violations as JSON data."""
+    return {**report, "violations": [violation.to_data() for violation in violations_in(report)]}
+
+
+def report_from_data(data: Mapping[str, Any]) -> dict[str, Any]:
+    """Return a stored report with its violations as objects. Raises like `ReportedViolation.from_data`."""
+    return {**data, "violations": [ReportedViolation.from_data(stored) for stored in data.get("violations", ())]}
