@@ -19,7 +19,9 @@ from benchmarks.mutants.patching import LoadedCode
 from benchmarks.mutants.processes import limit_cpu, run_forked
 from benchmarks.mutants.search import Outcome, baselines, try_mutants
 from fencepost.harness.results.runs.explanation import explain
-from fencepost.harness.results.runs.run import RunResult, drive, report, run, run_seeking
+from fencepost.harness.results.runs.result import RunResult
+from fencepost.harness.results.runs.run import SpecRun, drive, run
+from fencepost.harness.results.runs.run_report import report
 from fencepost.harness.results.terminal.output import print_run
 from fencepost.harness.results.violations.reported import report_to_data
 from fencepost.harness.search.shrinking.passes import shrink
@@ -80,7 +82,7 @@ def _shrunk(code: LoadedCode, mutant: Mutant, spec: RunSpec, rule: str) -> Itera
     code.apply(mutant)
     limit_cpu(_HANG_S)
     with CandidateRunner() as runner:
-        shrinker = begin(run_seeking(spec, ()).spec, rule, math.inf, count, runner)
+        shrinker = begin(SpecRun(spec, (), is_search=True).result().spec, rule, math.inf, count, runner)
         yield shrinker.spec  # in case that a smaller run hangs
         shrink(shrinker)
     yield shrinker.spec

@@ -18,7 +18,8 @@ from benchmarks.mutants.processes import run_forked
 from benchmarks.mutants.settings import Setting, modelled_settings, varied_settings
 from benchmarks.mutants.timers import TimerSite, TimerTracer, report_timers, timers_in
 from fencepost.checkers.core.series import OF_GENERATED_FAULTS, is_by_chance
-from fencepost.harness.results.runs.run import RunResult, begin_search_run, end_search_run
+from fencepost.harness.results.runs.result import RunResult
+from fencepost.harness.results.runs.run import begin_search_run, end_search_run
 from fencepost.harness.results.violations.reported import violations_of
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
 from fencepost.harness.search.branching.pairs import Pair, missing_pairs
@@ -163,9 +164,10 @@ def measure(code: LoadedCode, first: int, limit_s: float, jobs: int, progress: C
             tracer = TimerTracer()
             entered.clear()
             with infrequent_gc():
-                execution = begin_search_run(RunSpec(seed, mode, draws_cluster=True))
+                spec_run = SpecRun(RunSpec(seed, mode, draws_cluster=True), is_search=True)
+    execution = spec_run.execution
                 execution.cluster.simulation.scheduler.tracer = tracer
-                result = end_search_run(execution, None)
+                result = spec_run.result()
             reached = {reach.guards[index] for index in entered} | tracer.fired
             reached |= varied_settings(result.spec, result.events)
             used_s = time.process_time() - began_s

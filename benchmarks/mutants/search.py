@@ -13,7 +13,8 @@ from benchmarks.mutants.mutations import Mutant
 from benchmarks.mutants.patching import LoadedCode
 from benchmarks.mutants.processes import Finished, limit_cpu, run_forked
 from fencepost.checkers.core.series import OF_GENERATED_FAULTS, is_by_chance
-from fencepost.harness.results.runs.run import RunResult, run_seeking
+from fencepost.harness.results.runs.result import RunResult
+from fencepost.harness.results.runs.run import SpecRun
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.event import Event
 from fencepost.histories.recorder import event_line
@@ -78,7 +79,7 @@ def baselines(
             starting(index)
             reached.clear()
             started_s = time.process_time()
-            result = run_seeking(spec, ())
+            result = SpecRun(spec, (), is_search=True).result()
             problem = None if result.verdict == "valid" else _rule(result) or result.evidence.reasons[0]
             yield Baseline(
                 spec,
@@ -116,7 +117,7 @@ def _runs(code: LoadedCode, mutant: Mutant, runs: Sequence[Baseline]) -> Iterato
     for baseline in runs:
         limit_cpu(_HANG_FACTOR * baseline.cpu_s + 1)
         try:
-            result = run_seeking(baseline.spec, ())
+            result = SpecRun(baseline.spec, (), is_search=True).result()
         except Exception as error:
             yield Outcome.UNKNOWN, f"the run crashed: {type(error).__name__}: {error}"
             return

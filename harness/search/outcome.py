@@ -22,7 +22,7 @@ from fencepost.harness.runtime.text.details import Detail, DetailKind
 from fencepost.harness.search.branching.counts import BranchCounts
 
 if TYPE_CHECKING:
-    from fencepost.harness.results.runs.run import RunResult
+    from fencepost.harness.results.runs.result import RunResult
     from fencepost.harness.simulation.spec import RunSpec
 
 #: The kind of a gap, and that of the claim which it leaves open.

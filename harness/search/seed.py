@@ -15,7 +15,9 @@ import time
 from dataclasses import replace
 
 from fencepost.harness.results.report.writing import report_failure
-from fencepost.harness.results.runs.run import RunResult, begin_search_run, end_search_run, report, store_run
+from fencepost.harness.results.runs.result import RunResult
+from fencepost.harness.results.runs.run import SpecRun
+from fencepost.harness.results.runs.run_report import report, store_run
 from fencepost.harness.results.terminal.notes import checker_notes
 from fencepost.harness.results.violations.reported import violations_in
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
@@ -33,19 +35,19 @@ def simulate_seed(config: CampaignConfig, seed: int, guidance: Guidance) -> Seed
     started_s = _cpu_seconds()
     sought = config.sought if config.search_only else None
     with infrequent_gc():
-        execution = begin_search_run(replace(config.spec, seed=seed))
-        tracer = Tracer(execution) if config.branches else None
-        result = end_search_run(execution, sought)
+        run = SpecRun(replace(config.spec, seed=seed), sought, is_search=True)
+        tracer = Tracer(run.execution) if config.branches else None
+        result = run.result()
         name_flaws(result)
         outcome = _outcome_of(config, result)
-        outcome.refusals = execution.refusals.copy()  # how often each fencing check refused a request
+        outcome.refusals = run.execution.refusals.copy()  # how often each fencing check refused a request
         # A result is true if it is valid. A run is set aside if it tested nothing by chance.
         if tracer is not None and (result or config.sets_aside(outcome)):
             trace = tracer.finish()
             outcome.states = tuple(sorted(worths(trace).keys() - guidance.common))
             if guidance.is_worth_branches(frozenset(worths(trace))):
                 explorer = Explorer(
-                    result.spec, trace, guidance.common, lambda spec: end_search_run(begin_search_run(spec), sought)
+                    result.spec, trace, guidance.common, lambda spec: SpecRun(spec, sought, is_search=True).result()
                 )
                 _add_branches(config, outcome, explorer.explore(config.branches))
     # A remote worker cannot reach the store. Its runs travel in the outcome, and the parent stores them.

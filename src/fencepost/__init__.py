@@ -30,7 +30,9 @@ if TYPE_CHECKING:
     from fencepost.harness.results.debugger.cluster_state import ClusterState, PartitionState
     from fencepost.harness.results.debugger.stored_run import StoredRun, open_run
     from fencepost.harness.results.history_check import HistoryResult, check_history
-    from fencepost.harness.results.runs.run import RunResult, run, store_run
+    from fencepost.harness.results.runs.result import RunResult
+    from fencepost.harness.results.runs.run_report import store_run
+    from fencepost.harness.results.runs.run import run
     from fencepost.harness.simulation.spec import RunSpec
     from fencepost.harness.simulation.spec_reading import spec_from_data
     from fencepost.histories.errors import FencepostError
@@ -74,7 +76,7 @@ _HOMES = {
     "FencepostError": "histories.errors",
     "History": "histories.history",
     "PartitionState": "harness.results.debugger.cluster_state",
-    "RunResult": "harness.results.runs.run",
+    "RunResult": "harness.results.runs.result",
     "RunSpec": "harness.simulation.spec",
     "Shape": "model.configuration.shape",
     "StoredRun": "harness.results.debugger.stored_run",
@@ -82,7 +84,7 @@ _HOMES = {
     "read_history": "histories.history",
     "run": "harness.results.runs.run",
     "spec_from_data": "harness.simulation.spec_reading",
-    "store_run": "harness.results.runs.run",
+    "store_run": "harness.results.runs.run_report",
     "HistoryResult": "harness.results.history_check",
     "check_history": "harness.results.history_check",
 }

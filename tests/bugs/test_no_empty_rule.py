@@ -11,7 +11,7 @@ from model_mistakes import MISTAKES, Mistake
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.kafka.checker import HistorySource
 from fencepost.checkers.suite.registry import CHECKERS
-from fencepost.harness.results.runs.run import run, run_seeking
+from fencepost.harness.results.runs.run import SpecRun, run
 from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.model.bugs.catalogue import all_entries
@@ -81,7 +81,7 @@ def test_the_mistake_breaks_its_rules(mistake, mode, rules):
         for edit in mistake.edits:
             stack.enter_context(edit.applied())
         for spec in runs_for(mistake, mode):
-            result = run_seeking(spec, unbroken) if len(unbroken) == 1 else run(spec)
+            result = SpecRun(spec, unbroken, is_search=True).result() if len(unbroken) == 1 else run(spec)
             unbroken -= {violation.rule for checked in result.results for violation in checked.violations}
             if not unbroken:
                 return

@@ -13,7 +13,8 @@ import pytest
 
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.suite.checker_set import run_checkers
-from fencepost.harness.results.runs.run import RunResult, run
+from fencepost.harness.results.runs.result import RunResult
+from fencepost.harness.results.runs.run import run
 from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories import vocabulary as ev

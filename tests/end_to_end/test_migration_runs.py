@@ -7,7 +7,8 @@ import pytest
 from soak_cases import soak_after
 from steady_workload import with_steady_workload
 
-from fencepost.harness.results.runs.run import RunResult, run
+from fencepost.harness.results.runs.result import RunResult
+from fencepost.harness.results.runs.run import run
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.harness.simulation.spec_reading import spec_from_data
 from fencepost.model.configuration.shape import Shape

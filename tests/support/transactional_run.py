@@ -4,7 +4,8 @@ from functools import cache
 from typing import Any
 
 from fencepost.harness.property.strategies.operations import framed
-from fencepost.harness.results.runs.run import RunResult, run
+from fencepost.harness.results.runs.result import RunResult
+from fencepost.harness.results.runs.run import run
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.model.configuration.shape import Shape
 

@@ -12,7 +12,7 @@ from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.client_library.checker import ClientLibrary
 from fencepost.checkers.kafka.client_library.facts import ClientFacts
 from fencepost.checkers.kafka.client_library.rules import GUARANTEES
-from fencepost.harness.results.runs.run import RunResult
+from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.results.terminal.layout import Rank
 from fencepost.harness.results.terminal.screen import Screen
 from fencepost.histories.text.plurals import count

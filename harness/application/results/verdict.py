@@ -31,7 +31,8 @@ from fencepost.harness.application.results.queues import growing_queue_notes
 from fencepost.harness.application.results.records import disagreement, keys_of, outputs_of
 from fencepost.harness.application.results.story import nearest_error, story_lines
 from fencepost.harness.results.report.writing import CheckedRun, write_report
-from fencepost.harness.results.runs.run import RunResult, finish, report
+from fencepost.harness.results.runs.result import RunResult, finish
+from fencepost.harness.results.runs.run_report import report
 from fencepost.harness.results.terminal import output
 from fencepost.harness.results.terminal.screen import Screen
 from fencepost.harness.results.violations.reported import (

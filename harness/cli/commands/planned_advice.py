@@ -19,7 +19,8 @@ from fencepost.harness.cli.run_spec import build_spec
 from fencepost.harness.cluster_files.described.description import Description
 from fencepost.harness.cluster_files.described.facts import FactName
 from fencepost.harness.cluster_files.reading.combined import read_cluster_files
-from fencepost.harness.results.runs.run import run, store_run
+from fencepost.harness.results.runs.run import run
+from fencepost.harness.results.runs.run_report import store_run
 from fencepost.harness.results.terminal import output
 from fencepost.harness.results.terminal.junit import JunitCase, write_junit
 from fencepost.harness.runtime.text.name_lists import some

@@ -60,6 +60,7 @@ def run_and_print(asked: "RunOptions", options: VerdictOptions) -> int:
     """Run and store the spec, print the verdict, and return the exit code. Raises InputError if it cannot be run."""
     from fencepost.harness.results.report.writing import report_failure
     from fencepost.harness.results.runs import run as runs
+    from fencepost.harness.results.runs import run_report
     from fencepost.harness.results.runs.cluster_under_test import cluster_under_test
     from fencepost.harness.results.runs.explanation import explain
     from fencepost.harness.results.runs.store import check_store
@@ -77,9 +78,13 @@ def run_and_print(asked: "RunOptions", options: VerdictOptions) -> int:
         result = runs.run(spec, watch=watch)
         explain(result, watch=watch)
         name_flaws(result, watch=watch)
-    data = runs.report(result, not_modelled) | {"may_decide": asked.may_decide, "run_directory": None, "unstored": None}
+    data = run_report.report(result, not_modelled) | {
+        "may_decide": asked.may_decide,
+        "run_directory": None,
+        "unstored": None,
+    }
     try:
-        data["run_directory"] = str(runs.store_run(result, options.store, not_modelled))
+        data["run_directory"] = str(run_report.store_run(result, options.store, not_modelled))
         data["replay"] = output.replay_line(data["run_directory"])
         data["unstored"] = report_failure(result, data)
     except StoreError as error:

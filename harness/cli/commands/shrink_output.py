@@ -7,7 +7,7 @@ A *shrinker* repeats a failing run with fewer faults, operations and nodes, for 
 from collections.abc import Callable
 from functools import partial
 
-from fencepost.harness.results.runs.run import report
+from fencepost.harness.results.runs.run_report import report
 from fencepost.harness.results.terminal import output
 from fencepost.harness.results.terminal.failure import FailureSummary
 from fencepost.harness.results.terminal.layout import Rank

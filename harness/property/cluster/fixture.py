@@ -36,7 +36,9 @@ from fencepost.harness.property.examples import defer, desire, note_run, note_te
 from fencepost.harness.property.strategies.clusters import GeneratedFaults
 from fencepost.harness.property.untraced import untraced
 from fencepost.harness.results.analysis.skips import skip_line, skipped_faults
-from fencepost.harness.results.runs.run import RunResult, report, run
+from fencepost.harness.results.runs.result import RunResult
+from fencepost.harness.results.runs.run import run
+from fencepost.harness.results.runs.run_report import report
 from fencepost.harness.results.terminal.notes import checker_notes, expected_losses
 from fencepost.harness.results.violations.order import lowest_first
 from fencepost.harness.results.violations.reported import violations_in

@@ -22,7 +22,7 @@ from fencepost.harness.real.run.spec import RealRunSpec
 from fencepost.harness.real.run.wall_clock import WallClock
 from fencepost.harness.real.system.signals import deferred, interruptible
 from fencepost.harness.results.report.writing import report_failure
-from fencepost.harness.results.runs.run import report, store_run
+from fencepost.harness.results.runs.run_report import report, store_run
 from fencepost.harness.results.terminal.output import warn_unstored
 from fencepost.harness.results.terminal.progress import ProgressDisplay
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS

@@ -13,7 +13,7 @@ from itertools import zip_longest
 from typing import NamedTuple
 
 from fencepost.harness.results.debugger.stored_run import StoredRun
-from fencepost.harness.results.runs.run import check_events
+from fencepost.harness.results.runs.result import check_events
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.simulation.spec import config_of

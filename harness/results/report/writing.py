@@ -32,7 +32,7 @@ from fencepost.histories.text.durations import duration, seconds
 from fencepost.histories.text.plurals import count
 
 if TYPE_CHECKING:
-    from fencepost.harness.results.runs.run import RunResult
+    from fencepost.harness.results.runs.result import RunResult
 
 #: The suffix of a shrunk run's directory.
 SHRUNK = "-shrunk"

@@ -9,7 +9,7 @@ from fencepost.harness.results.analysis.causes import Causes
 from fencepost.harness.results.analysis.causes.contrast import PassingRun
 from fencepost.harness.results.analysis.causes.trace import Trace
 from fencepost.harness.results.runs.experiments import FAILS, PASSES, Budget, Experiment, try_variation, variations
-from fencepost.harness.results.runs.run import RunResult
+from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.results.violations.explanation import Explanation
 from fencepost.harness.results.violations.order import lowest_first
 from fencepost.harness.results.violations.reported import ReportedViolation, violations_of

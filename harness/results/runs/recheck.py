@@ -11,7 +11,8 @@ from typing import Any
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.suite.conclusion import conclude
 from fencepost.harness.results.runs.replay import stored_results
-from fencepost.harness.results.runs.run import check_events, verdict_report
+from fencepost.harness.results.runs.result import check_events
+from fencepost.harness.results.runs.run_report import verdict_report
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.histories.header import Header
 from fencepost.histories.history import History, read_history

@@ -15,7 +15,7 @@ from fencepost.checkers.core.verdict import INVALID, UNKNOWN, VALID, Verdict
 from fencepost.checkers.suite.requested import user_rules_of
 from fencepost.harness.results.analysis.known_state import state_at
 from fencepost.harness.results.runs.fingerprint import written_by
-from fencepost.harness.results.runs.run import RunResult
+from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.results.violations.reported import MALFORMED_VIOLATION, report_from_data, violations_in
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.simulation.execution import Execution

@@ -36,7 +36,7 @@ from fencepost.histories.text.plurals import count
 
 if TYPE_CHECKING:
     from fencepost.harness.results.runs.cluster_under_test import ClusterUnderTest
-    from fencepost.harness.results.runs.run import RunResult
+    from fencepost.harness.results.runs.result import RunResult
 
 
 def warn_unstored(lines: Iterable[str | None]) -> None:

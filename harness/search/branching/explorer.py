@@ -22,7 +22,7 @@ from fractions import Fraction
 
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.series import OF_GENERATED_FAULTS, is_by_chance
-from fencepost.harness.results.runs.run import RunResult
+from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.runtime.forking import ForkError
 from fencepost.harness.search.branching.counts import BranchCounts
 from fencepost.harness.search.branching.handovers import HandoverKind

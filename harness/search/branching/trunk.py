@@ -16,7 +16,7 @@ from typing import Self
 from fencepost.checkers.core.verdict import VALID
 from fencepost.checkers.suite.checker_set import CheckerSet
 from fencepost.checkers.suite.conclusion import conclude
-from fencepost.harness.results.runs.run import begin_search_run, drive
+from fencepost.harness.results.runs.run import SpecRun, drive
 from fencepost.harness.runtime import forking
 from fencepost.harness.search.branching.handovers import HandoverKind
 from fencepost.harness.search.branching.plan import BranchPlan
@@ -64,7 +64,7 @@ class Trunk:
 
     def __init__(self, spec: RunSpec) -> None:
         self.spec = spec
-        self._execution = begin_search_run(spec)
+        self._execution = SpecRun(spec, is_search=True).execution
         self._checkers = CheckerSet(self._execution.header, user_rules=spec.user_rules)
         self._checked = 0
 

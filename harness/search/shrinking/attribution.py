@@ -12,7 +12,8 @@ from dataclasses import replace
 from functools import cached_property
 
 from fencepost.checkers.core.verdict import VALID
-from fencepost.harness.results.runs.run import RunResult, drive, run
+from fencepost.harness.results.runs.result import RunResult
+from fencepost.harness.results.runs.run import drive, run
 from fencepost.harness.results.violations.order import lowest_first, rules
 from fencepost.harness.results.violations.reported import violations_of
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener

@@ -14,8 +14,10 @@ from dataclasses import asdict, dataclass, field, replace
 from typing import Any
 
 from fencepost.harness.results.analysis.causes import Causes
-from fencepost.harness.results.runs.run import RunResult, run_until_broken
+from fencepost.harness.results.runs.result import RunResult
+from fencepost.harness.results.runs.run import SpecRun
 from fencepost.harness.results.violations.reported import violations_of
+from fencepost.harness.runtime.gc_tuning import infrequent_gc
 from fencepost.harness.runtime.workers import Workers
 from fencepost.harness.search.shrinking.harm import harm_of
 from fencepost.harness.simulation.spec import RunSpec
@@ -67,10 +69,11 @@ def attempt(candidate: CandidateSpec) -> FailedRun | None:
     """Run a candidate. Return None if it does not break the rule or cannot be run."""
     try:
         check_spec(candidate.spec, candidate.spec.name)
-        result = run_until_broken(candidate.spec, candidate.rule, candidate.until_us)
+        with infrequent_gc():
+            run = SpecRun(candidate.spec, stops_at=[candidate.rule])
+            return _failure(run.result(), candidate.rule) if run.breaks(candidate.rule, candidate.until_us) else None
     except InputError:
         return None
-    return None if result is None else _failure(result, candidate.rule)
 
 
 def _failure(result: RunResult, rule: str) -> FailedRun:

@@ -10,7 +10,8 @@ from command_line import Command, in_process
 
 from fencepost.harness.cli.commands.flaw_output import flaw_rows
 from fencepost.harness.property.cluster.marker import specs_of
-from fencepost.harness.results.runs.run import report, run
+from fencepost.harness.results.runs.run import run
+from fencepost.harness.results.runs.run_report import report
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign, CampaignConfig
 from fencepost.harness.search.shrinking.attribution import name_flaws

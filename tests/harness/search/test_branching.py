@@ -14,7 +14,8 @@ from command_line import in_process
 from fencepost.checkers.core.gaps import GapKind
 from fencepost.checkers.kafka.refusals.checker import FalseRefusals
 from fencepost.checkers.suite.checker_set import CheckerSet
-from fencepost.harness.results.runs.run import begin_search_run, end_search_run, report, run
+from fencepost.harness.results.runs.run import SpecRun, run
+from fencepost.harness.results.runs.run_report import report
 from fencepost.harness.runtime import forking
 from fencepost.harness.runtime.pool import NotYet, Pool, TaskResult
 from fencepost.harness.search.branching import focus, planner
@@ -120,7 +121,7 @@ def test_the_journal_keeps_what_the_branches_have_shown(branched):
     ("mode", "kinds"), [("kraft", "all,add-controller"), ("kraft", "pause"), ("zk", "all"), ("migration", "all")]
 )
 def test_every_branch_is_a_spec_that_can_be_read(mode, kinds):
-    execution = begin_search_run(replace(SMALL, mode=mode, draw_from=kinds, duration_us=6_000_000))
+    execution = SpecRun(replace(SMALL, mode=mode, draw_from=kinds, duration_us=6000000), is_search=True).execution
     tracer, added = Tracer(execution), set()
     execution.run_until(execution.phases.heal_us)
     trace, spec = tracer.finish(), execution.spec
@@ -135,7 +136,9 @@ def test_every_branch_is_a_spec_that_can_be_read(mode, kinds):
 
 def test_a_quiet_sender_has_its_exchanges_broken_although_busy_ones_send_the_same_message(monkeypatch):
     """One of the 1,001 replies of ZooKeeper is for the KRaft controller of a migration."""
-    spec = begin_search_run(replace(SMALL, mode="migration", draw_from="all", duration_us=6_000_000)).spec
+    spec = SpecRun(
+        replace(SMALL, mode="migration", draw_from="all", duration_us=6000000), is_search=True
+    ).execution.spec
     moments = [(2_000_000 + place, "sent:ClientReply", 201, 101 if place == 500 else 1) for place in range(1001)]
     step = Handover(HandoverKind.MIGRATION_STEP, 4_000_000, (101,))
     trace = RunTrace(0, 6_000_000, Counter(), [step], moments, frozenset(), Counter())
@@ -191,7 +194,7 @@ def test_a_suspicion_is_not_cleared_by_another_history(tmp_path, monkeypatch):
 
 
 def test_a_short_branch_decides_the_rules_that_are_checked_at_the_end(monkeypatch):
-    spec = begin_search_run(SMALL).spec
+    spec = SpecRun(SMALL, is_search=True).execution.spec
     plan = BranchPlan(HandoverKind.CONTROLLER, [Fault("pause", 1_000, at_us=2_000_000, target="any-broker")], 400_000)
     assert not isinstance(Trunk(spec).try_branch(plan), Suspicion)
 
@@ -208,9 +211,9 @@ def test_a_short_branch_decides_the_rules_that_are_checked_at_the_end(monkeypatc
 
 
 def test_a_copy_has_the_history_of_its_spec(monkeypatch):
-    spec = begin_search_run(SMALL).spec
+    spec = SpecRun(SMALL, is_search=True).execution.spec
     fault = Fault("pause", 300_000, at_point=Trigger("sent:RaftFetchRequest", from_us=2_000_000), target="peer")
-    whole = end_search_run(begin_search_run(replace(spec, faults=[*spec.faults, fault.to_data()])), None)
+    whole = SpecRun(replace(spec, faults=[*spec.faults, fault.to_data()]), is_search=True).result()
     monkeypatch.setattr(CheckerSet, "has_crashed", True)
     suspicion = Trunk(spec).try_branch(BranchPlan(HandoverKind.CONTROLLER, [fault], 400_000))
     assert whole.events[suspicion.events].time_us > 2_300_000
@@ -230,7 +233,7 @@ def test_a_fault_at_the_instant_of_an_event_comes_first_in_a_copy_too(monkeypatc
 @pytest.mark.parametrize("turn", [focus.on_metadata, partial(focus.on_partition, partition="orders-1")])
 @pytest.mark.soak
 def test_a_copy_with_other_operations_has_the_history_of_its_spec(turn, monkeypatch):
-    spec = begin_search_run(replace(SMALL, shape=Shape(), draw_from="reset")).spec
+    spec = SpecRun(replace(SMALL, shape=Shape(), draw_from="reset"), is_search=True).execution.spec
     operations = turn(spec, Stream(0, "focus"), range(1_500_000, 2_500_000))
     plan = BranchPlan(
         HandoverKind.CONTROLLER, [Fault("pause", 900_000, 1_500_000, target="broker")], 400_000, operations
@@ -263,7 +266,7 @@ def test_a_branch_does_not_begin_with_a_fault_that_waits_for_another():
 
 @pytest.mark.soak
 def test_a_copy_without_later_faults_and_a_trunk_with_more_have_the_histories_of_their_specs(monkeypatch):
-    spec = begin_search_run(replace(SMALL, draw_from="all", duration_us=6_000_000)).spec
+    spec = SpecRun(replace(SMALL, draw_from="all", duration_us=6000000), is_search=True).execution.spec
     planning = planner.Planner(spec, Trunk(spec).trace(), Stream(0, "plans"))
     plan = planning.plans(4)[0]
     monkeypatch.setattr(CheckerSet, "has_crashed", True)
@@ -278,7 +281,7 @@ def test_a_copy_without_later_faults_and_a_trunk_with_more_have_the_histories_of
 
 
 def test_a_branch_lasts_until_a_brief_crash_has_been_noticed():
-    spec = begin_search_run(replace(SMALL, faults=[])).spec
+    spec = SpecRun(replace(SMALL, faults=[]), is_search=True).execution.spec
     crash, pause = (
         BranchPlan(HandoverKind.CONTROLLER, [Fault(kind, 1000, 1_000_000, target="broker")], 400_000, notice_us=900_000)
         for kind in ("kill", "pause")
@@ -300,7 +303,9 @@ def test_a_branch_lasts_until_a_brief_crash_has_been_noticed():
 def test_a_tactic_reaches_a_fencing_check_that_random_faults_seldom_do(kind, tactic, check, monkeypatch):
     use_only(monkeypatch, kind, tactic)
     mode = "zk" if check.startswith(("zookeeper.", "zk_")) else "kraft"
-    spec = begin_search_run(RunSpec(0, mode, faults=[], duration_us=8_000_000, workload_kind="transactions")).spec
+    spec = SpecRun(
+        RunSpec(0, mode, faults=[], duration_us=8000000, workload_kind="transactions"), is_search=True
+    ).execution.spec
     plans, trunk = planner.Planner(spec, Trunk(spec).trace(), Stream(0, "plans")).plans(12), Trunk(spec)
     assert any(trunk.try_branch(plan).refusals[check] for plan in plans)
 
@@ -308,7 +313,9 @@ def test_a_tactic_reaches_a_fencing_check_that_random_faults_seldom_do(kind, tac
 @pytest.mark.soak
 def test_a_held_commit_arrives_with_an_old_member_epoch(monkeypatch):
     use_only(monkeypatch, HandoverKind.REBALANCE, Tactic.LATE_COMMIT)
-    spec = begin_search_run(RunSpec(6, draws_cluster=True, consumer_properties={"group.protocol": "consumer"})).spec
+    spec = SpecRun(
+        RunSpec(6, draws_cluster=True, consumer_properties={"group.protocol": "consumer"}), is_search=True
+    ).execution.spec
     plans, trunk = planner.Planner(spec, Trunk(spec).trace(), Stream(0, "plans")).plans(16), Trunk(spec)
     assert any(trunk.try_branch(plan).refusals["broker.groups.consumer.groups.is_stale_epoch"] for plan in plans)
 
@@ -330,7 +337,7 @@ def test_branches_cause_handovers_of_the_quorum_that_the_run_lacks(bug, kind, ta
 
 
 def test_a_branch_keeps_the_users_acks_and_operations():
-    spec = begin_search_run(replace(SMALL, shape=Shape(), producer_properties={"acks": "1"})).spec
+    spec = SpecRun(replace(SMALL, shape=Shape(), producer_properties={"acks": "1"}), is_search=True).execution.spec
     writes = focus.on_partition(spec, Stream(0, "focus"), range(3_000_000), "orders-1").values()
     assert {(write.topic, write.partition, write.acks) for write in writes} == {("orders", 1, 1)}
     own = spec.with_operations([operation | Op(asked=True) for operation in spec.operations])
@@ -379,7 +386,7 @@ def test_a_branch_that_leaves_work_outstanding_is_healed_and_finished(hangs, mon
     plan = BranchPlan(HandoverKind.CONTROLLER, [Fault("delete-topic", 0, 1_600_000, topic="t")], 400_000)
     monkeypatch.setattr(planner.Planner, "plans", lambda *_: [plan])
     spec = RunSpec(0, "zk", duration_us=9_000_000, faults=[], workload=topic_creations("t", 500_000, 3, {}))
-    execution = begin_search_run(spec)
+    execution = SpecRun(spec, is_search=True).execution
     explored = Explorer(execution.spec, Tracer(execution).finish(), frozenset(), run).explore(1)
     assert explored.counts.finished == hangs
     if hangs:
@@ -389,7 +396,7 @@ def test_a_branch_that_leaves_work_outstanding_is_healed_and_finished(hangs, mon
 
 @pytest.mark.soak
 def test_a_branch_with_bursts_has_the_history_of_its_spec_also_with_an_early_heal(monkeypatch):
-    execution = begin_search_run(RunSpec(2, draws_cluster=True))
+    execution = SpecRun(RunSpec(2, draws_cluster=True), is_search=True).execution
     tracer, spec = Tracer(execution), execution.spec
     execution.run_until(5_000_000)
     plans = [one for one in planner.Planner(spec, tracer.finish(), Stream(0, "plans")).plans(36) if one.bursts]

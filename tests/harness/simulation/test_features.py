@@ -6,7 +6,7 @@ from itertools import combinations
 import pytest
 from source_edits import Edit
 
-from fencepost.harness.results.runs.run import run_until_broken
+from fencepost.harness.results.runs.run import SpecRun
 from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.simulation.features import Feature, features_of
 from fencepost.harness.simulation.generated_cluster import expires_offsets, with_generated_cluster
@@ -91,5 +91,8 @@ def test_default_seeds_deliver_a_commit_after_its_member_has_lost_and_regained_t
     specs = [spec for spec in specs if "group.protocol" in with_generated_cluster(spec).consumer_properties]
     with Edit("broker.groups.consumer.groups:ConsumerGroups.is_stale_epoch", " or one > epoch", "").applied():
         assert any(
-            run_until_broken(spec, "CommittedOffsetNeverOverwrittenByStaleGeneration") is not None for spec in specs
+            SpecRun(spec, ["CommittedOffsetNeverOverwrittenByStaleGeneration"]).breaks(
+                "CommittedOffsetNeverOverwrittenByStaleGeneration"
+            )
+            for spec in specs
         )

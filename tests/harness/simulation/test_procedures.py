@@ -9,7 +9,8 @@ from command_line import in_process
 
 from fencepost.harness.cli.given import SimulationOptions
 from fencepost.harness.cli.run_spec import build_spec
-from fencepost.harness.results.runs.run import RunResult, run
+from fencepost.harness.results.runs.result import RunResult
+from fencepost.harness.results.runs.run import run
 from fencepost.harness.simulation.procedures.execution import execution_of
 from fencepost.harness.simulation.schedules.schedule_file import given_schedule, procedures
 from fencepost.harness.simulation.spec import RunSpec

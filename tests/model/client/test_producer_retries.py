@@ -5,7 +5,8 @@ from collections import Counter
 import pytest
 from steady_workload import with_steady_workload
 
-from fencepost.harness.results.runs.run import RunResult, run
+from fencepost.harness.results.runs.result import RunResult
+from fencepost.harness.results.runs.run import run
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.model.configuration.shape import Shape
 

@@ -5,7 +5,8 @@ from typing import Any
 import pytest
 from soak_cases import soak_after
 
-from fencepost.harness.results.runs.run import RunResult, run
+from fencepost.harness.results.runs.result import RunResult
+from fencepost.harness.results.runs.run import run
 from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.event import INVOKE, OK, Event

@@ -9,7 +9,8 @@ from typing import Any
 import pytest
 from summaries import because
 
-from fencepost.harness.results.runs.run import RunResult, run
+from fencepost.harness.results.runs.result import RunResult
+from fencepost.harness.results.runs.run import run
 from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.model.configuration.shape import Shape

@@ -8,7 +8,7 @@ from dataclasses import replace
 import pytest
 from steady_workload import with_steady_workload
 
-from fencepost.harness.results.runs.run import run, run_until_broken
+from fencepost.harness.results.runs.run import SpecRun, run
 from fencepost.harness.simulation.execution import fault_timing_of
 from fencepost.harness.simulation.spec import RunSpec, config_of
 from fencepost.harness.simulation.timing import phases
@@ -67,7 +67,7 @@ def dead_leader(rng: RandomSource, timing: FaultTiming, partition: str, at_us: i
 
 def assert_detected(spec: RunSpec, bug: str, rule: str) -> None:
     assert run(spec).verdict == "valid"
-    assert run_until_broken(replace(spec, bugs=(bug,)), rule) is not None
+    assert SpecRun(replace(spec, bugs=(bug,)), [rule]).breaks(rule)
 
 
 @pytest.mark.parametrize(
@@ -84,7 +84,7 @@ def test_a_cluster_without_the_check_is_detected(
     spec = with_steady_workload(repeating(sequence, 1))
     assert run(spec).verdict == "valid"
     monkeypatch.setattr(owner, guard, lambda *_: False)
-    assert run_until_broken(spec, "EpochFencing") is not None
+    assert SpecRun(spec, ["EpochFencing"]).breaks("EpochFencing")
 
 
 def test_a_coordinator_that_accepts_an_old_generation_is_detected(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -120,7 +120,7 @@ def test_a_coordinator_that_accepts_an_old_generation_is_detected(monkeypatch: p
     )
     assert run(spec).verdict == "valid"
     monkeypatch.setattr(GroupMembership, "is_other_generation", lambda *_: False)
-    assert run_until_broken(spec, "EpochFencing") is not None
+    assert SpecRun(spec, ["EpochFencing"]).breaks("EpochFencing")
 
 
 @pytest.mark.parametrize(

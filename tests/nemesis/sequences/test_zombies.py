@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 from steady_workload import with_steady_workload
 
-from fencepost.harness.results.runs.run import run, run_until_broken
+from fencepost.harness.results.runs.run import SpecRun, run
 from fencepost.harness.simulation.execution import Execution, fault_timing_of
 from fencepost.harness.simulation.spec import RunSpec, config_of
 from fencepost.model.kernel.randomness import Stream
@@ -64,7 +64,7 @@ OPENINGS = [
 )
 @pytest.mark.soak
 def test_a_missing_fence_is_found_by_a_few_openings_alone(bug, rule):
-    tried = ((spec, run_until_broken(replace(spec, bugs=(bug,)), rule, TIMING.end_us)) for spec in OPENINGS)
+    tried = ((spec, SpecRun(replace(spec, bugs=(bug,)), [rule]).breaks(rule, TIMING.end_us)) for spec in OPENINGS)
     found = next((spec for spec, failure in tried if failure is not None), None)
     assert found is not None
     assert run(found).verdict == "valid"

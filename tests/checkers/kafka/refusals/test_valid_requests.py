@@ -6,7 +6,8 @@ import pytest
 from checked_history import broken_rules
 
 from fencepost.checkers.kafka.refusals.checker import FalseRefusals
-from fencepost.harness.results.runs.run import RunResult, run
+from fencepost.harness.results.runs.result import RunResult
+from fencepost.harness.results.runs.run import run
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.event import INFO, OK
 from fencepost.model.configuration.shape import Shape

@@ -22,7 +22,8 @@ from fencepost.harness.advice.failures.scenarios import scenarios
 from fencepost.harness.advice.failures.scripted_run import ScriptedRun
 from fencepost.harness.advice.results.outcome import NOTHING_ACKNOWLEDGED, FailureOutcome, worse_of
 from fencepost.harness.advice.results.table import RowResult, verdict_of
-from fencepost.harness.results.runs.run import RunResult, run
+from fencepost.harness.results.runs.result import RunResult
+from fencepost.harness.results.runs.run import run
 
 SUBJECT = AdviceSubject(replace(cluster(), duration_us=3_000_000, draw_from="kill"))
 SPEC = random_spec(SUBJECT, 1)

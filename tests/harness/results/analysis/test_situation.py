@@ -3,7 +3,8 @@
 import pytest
 from command_line import in_process
 
-from fencepost.harness.results.runs.run import report, run
+from fencepost.harness.results.runs.run import run
+from fencepost.harness.results.runs.run_report import report
 from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction
 
 

@@ -9,7 +9,7 @@ import fencepost
 from fencepost.harness.results.analysis.history_index import HistoryIndex
 from fencepost.harness.results.analysis.sentences import event_sentence
 from fencepost.harness.results.debugger.session import Session
-from fencepost.harness.results.runs.run import store_run
+from fencepost.harness.results.runs.run_report import store_run
 from fencepost.harness.results.terminal.progress import ProgressDisplay
 from fencepost.harness.runtime.text.printer import Printer
 from fencepost.histories.errors import InputError

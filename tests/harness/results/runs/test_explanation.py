@@ -20,7 +20,9 @@ from wrong_decisions import Decision, wrong_decisions
 from fencepost.harness.results.analysis.causes import Causes
 from fencepost.harness.results.runs import explanation
 from fencepost.harness.results.runs.explanation import explain
-from fencepost.harness.results.runs.run import RunResult, report, run, run_seeking
+from fencepost.harness.results.runs.result import RunResult
+from fencepost.harness.results.runs.run import SpecRun, run
+from fencepost.harness.results.runs.run_report import report
 from fencepost.harness.results.violations.order import lowest_first
 from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction
 from fencepost.model.bugs.catalogue import all_bugs
@@ -53,7 +55,7 @@ def _decisions(bug_id: str, result: RunResult, violation: dict[str, Any]) -> lis
 @pytest.mark.soak
 @pytest.mark.parametrize("bug_id", Path(__file__).with_name("explained_bugs.txt").read_text().split())
 def test_a_bug_stays_explained(bug_id: str) -> None:
-    result = run_seeking(bug_reproduction(bug_id).run, ())
+    result = SpecRun(bug_reproduction(bug_id).run, (), is_search=True).result()
     explain(result)
     violation = lowest_first(report(result)["violations"])[0].to_data()
     assert _names(violation, _decisions(bug_id, result, violation)[0])

@@ -7,7 +7,7 @@ from command_line import in_process
 from steady_workload import with_steady_workload
 
 from fencepost.checkers.suite.checker_set import CheckerSet
-from fencepost.harness.results.runs.run import run, run_seeking
+from fencepost.harness.results.runs.run import SpecRun, run
 from fencepost.harness.search.campaign import run_seed
 from fencepost.harness.search.results import CampaignConfig
 from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction
@@ -18,7 +18,13 @@ CLEAN = RunSpec(seed=0, mode="zk", duration_us=5_000_000)
 BROKEN = with_steady_workload(replace(bug_reproduction("KAFKA-15489").run, duration_us=10_000_000))
 
 
-@pytest.mark.parametrize("running", [run_seeking, lambda spec, rules: run(spec, until_rules=rules)])
+@pytest.mark.parametrize(
+    "running",
+    [
+        lambda spec, rules: SpecRun(spec, rules, is_search=True).result(),
+        lambda spec, rules: run(spec, until_rules=rules),
+    ],
+)
 def test_the_checkers_get_every_event_from_the_start_of_the_nodes_on(running, monkeypatch):
     fed = []
     monkeypatch.setattr(CheckerSet, "feed_all", lambda _, events: fed.extend(events))
@@ -27,7 +33,7 @@ def test_the_checkers_get_every_event_from_the_start_of_the_nodes_on(running, mo
 
 @pytest.mark.soak
 def test_a_rule_that_is_not_sought_does_not_end_the_run():
-    whole, seeking = run(BROKEN), run_seeking(BROKEN, ("ElectionSafety",))
+    whole, seeking = run(BROKEN), SpecRun(BROKEN, ("ElectionSafety",), is_search=True).result()
     assert (seeking.verdict, seeking.stopped_at, seeking.results) == ("invalid", None, whole.results)
 
 

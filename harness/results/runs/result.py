@@ -1,0 +1,174 @@
+"""The result of a run, and `finish`, which makes it from a history.
+
+A claim is something that the run was to show, and a gap is a reason why it has not. A run without violations is
+`unknown` if it has a gap.
+"""
+
+from dataclasses import dataclass, field, replace
+from functools import partial
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast
+
+from fencepost.checkers.core.claims import Claim
+from fencepost.checkers.core.conclusion import Conclusion
+from fencepost.checkers.core.decision import Evidence
+from fencepost.checkers.core.findings import Result
+from fencepost.checkers.core.gaps import Gap
+from fencepost.checkers.core.verdict import VALID, Verdict, verdict_word
+from fencepost.checkers.suite.checker_set import run_checkers
+from fencepost.checkers.suite.conclusion import conclude
+from fencepost.harness.results.analysis.coverage import Coverage, coverage
+from fencepost.harness.results.analysis.outages.totals import OutageStats
+from fencepost.harness.results.runs.cluster_under_test import cluster_under_test
+from fencepost.harness.results.violations.explanation import Explanation
+from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
+from fencepost.histories.header import Header
+from fencepost.histories.recorder import digest
+from fencepost.histories.text.durations import seconds
+from fencepost.histories.user_rule import UserRule
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable, Iterator, Sequence
+
+    from fencepost.harness.simulation.spec import RunSpec
+    from fencepost.histories.event import Event
+
+T = TypeVar("T")
+R = TypeVar("R", bound="RunResult")
+
+
+@dataclass(frozen=True, slots=True)
+class Crash:
+    """An exception in the model itself, with its location and virtual time. The run's verdict is `unknown`."""
+
+    error: str
+    where: str
+    time_us: int
+    details: str
+
+    def words(self) -> str:
+        """Describe the crash in one line."""
+        return f"the model crashed at {seconds(self.time_us)}: {self.error} in {self.where}"
+
+
+class Deferred(Generic[T]):
+    """A descriptor for a field that may be given as a `partial`. That is called when the field is first read."""
+
+    def __init__(self, default: T | partial[T]) -> None:
+        self._default = default
+
+    def __set_name__(self, _: type, name: str) -> None:
+        self._name = name
+
+    def __get__(self, result: "RunResult | None", _: type | None = None) -> T:
+        if result is None:  # `dataclass` asks for the default
+            return cast("T", self._default)
+        own = vars(result)
+        if isinstance(own[self._name], partial):
+            own[self._name] = own[self._name]()
+        return cast("T", own[self._name])
+
+    def __set__(self, result: "RunResult", value: T | partial[T]) -> None:
+        vars(result)[self._name] = value
+
+
+@dataclass
+class RunResult:
+    """The result of a run.
+
+    verdict: `valid`, `invalid` or `unknown`. Only `valid` is true.
+    spec: the complete spec, with the generated faults and workload.
+    digest: the hash of the history.
+    kernel_events: the number of callbacks that the scheduler ran.
+    stopped_at: the number of events after which `until_failure` stopped the run, or None if it ran to its end.
+    away: the downtime of the services that clients need.
+    evidence: what was checked and what was left out; its `reasons` say why the verdict cannot be `valid`.
+    explained: the fields that explain each violation, by its position in `report`, once they are known.
+    gaps: the reasons of `evidence`, with their kinds.
+    claims: what the run was to show, and whether each held, was violated, was waived or is open.
+    flaws_by_rule: as released, the ids of the flaws behind each rule that was traced; empty if none explains it.
+    """
+
+    spec: "RunSpec"
+    header: Header
+    events: "Sequence[Event]"
+    results: list[Result]
+    verdict: Verdict
+    coverage: Deferred[Coverage] = Deferred(partial(Coverage))
+    kernel_events: int = 0
+    end_us: int = 0
+    crash: Crash | None = None
+    stopped_at: int | None = None
+    notes: list[str] = field(default_factory=list)
+    run_directory: Path | None = None
+    away: Deferred[OutageStats] = Deferred(partial(OutageStats))
+    digest: Deferred[str] = Deferred("")
+    evidence: Evidence = field(default_factory=Evidence)
+    explained: dict[int, Explanation] = field(default_factory=dict)
+    gaps: "Sequence[Gap]" = ()
+    claims: "Sequence[Claim]" = ()
+    flaws_by_rule: dict[str, tuple[str, ...]] = field(default_factory=dict)
+
+    def __post_init__(self) -> None:
+        self.verdict = verdict_word(self.verdict)
+        if not vars(self)["digest"]:
+            self.digest = partial(digest, self.events)
+
+    def __bool__(self) -> bool:
+        """Whether the verdict is `valid`, so that `assert run(spec)` checks the run."""
+        return self.verdict == VALID
+
+    @property
+    def conclusion(self) -> Conclusion:
+        """The verdict with its claims, gaps and evidence."""
+        return Conclusion(self.verdict, self.claims, self.gaps, self.evidence)
+
+    def under_test(self) -> dict[str, Any]:
+        """Return the configuration of the cluster under test, as JSON data."""
+        cluster = cluster_under_test(self.spec)
+        is_real = bool(self.header.release)
+        return (replace(cluster, model=None) if is_real else cluster).to_data()
+
+
+def finish(
+    make: "Callable[..., R]",
+    header: Header,
+    events: "Sequence[Event]",
+    gaps: "Iterable[Gap]" = (),
+    *,
+    results: list[Result] | None = None,
+    watch: ProgressListener = NO_PROGRESS,
+) -> R:
+    """Check a history and return the result. Every run ends here: simulated, real, or that of an application.
+
+    make: a class of results, with the fields that do not follow from the history already bound, such as `spec`.
+    gaps: what the caller knows against VALID.
+    results: those of checkers that have read the events during the run.
+    """
+    results = check_events(header, events, watch) if results is None else results
+    conclusion = conclude(header, events, results, gaps)
+    return make(
+        header=header,
+        events=events,
+        results=results,
+        verdict=conclusion.verdict,
+        evidence=conclusion.evidence,
+        gaps=conclusion.gaps,
+        claims=conclusion.claims,
+        coverage=partial(coverage, events),
+    )
+
+
+def check_events(
+    header: Header, events: "Sequence[Event]", watch: ProgressListener, user_rules: "Sequence[UserRule]" = ()
+) -> list[Result]:
+    """Run all checkers over a complete history."""
+    return run_checkers(
+        header, events if watch is NO_PROGRESS else _with_progress(events, watch), user_rules=user_rules
+    )
+
+
+def _with_progress(events: "Sequence[Event]", watch: ProgressListener) -> "Iterator[Event]":
+    watch.begin("checking", "events", len(events))
+    yield from watch.each(events)
+    watch.begin("checking the clients' operations")

@@ -1,0 +1,168 @@
+"""Turns a run's result into its report, which `results.json` stores and `--json` prints."""
+
+from dataclasses import asdict
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+from fencepost.checkers.core.conclusion import Conclusion
+from fencepost.checkers.core.findings import Result
+from fencepost.checkers.suite.layers import Layer, layer_of
+from fencepost.harness.results.analysis.causes import Causes
+from fencepost.harness.results.analysis.sentences import fenced_requests
+from fencepost.harness.results.analysis.skips import skipped_faults
+from fencepost.harness.results.runs.fingerprint import written_by
+from fencepost.harness.results.runs.known_flaws import add_flaws
+from fencepost.harness.results.runs.result import RunResult
+from fencepost.harness.results.violations.explanation import Explanation
+from fencepost.harness.results.violations.reported import ReportedViolation, violations_in, violations_of
+from fencepost.histories.errors import InputError
+from fencepost.histories.header import Header
+from fencepost.histories.store import RESULTS, RunWriter, read_json, run_file
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from fencepost.histories.event import Event
+
+#: Later violations of a rule mostly repeat the first. So only the first of each key gets steps, for this many keys.
+_EXPLAINED_PER_RULE = 3
+
+
+def store_run(
+    result: RunResult,
+    store: Path,
+    not_modelled: "Sequence[str]" = (),
+    name: str | None = None,
+    test: str | None = None,
+    shrunk_from: str | None = None,
+) -> Path:
+    """Write a run into the store and return its directory. The default name is that of the spec.
+
+    test: the id of the test that made the run. The run then replaces the earlier run of this test, not of this spec.
+    shrunk_from: the digest of the run that this one was shrunk from.
+    Raises StoreError.
+    """
+
+    def is_of_test(directory: Path) -> bool:
+        try:
+            results = read_json(run_file(directory, RESULTS))
+        except InputError:
+            return False
+        return isinstance(results, dict) and results.get("test") == test
+
+    data = report(result, not_modelled)
+    if test is not None:
+        data["test"] = test
+    if shrunk_from is not None:
+        data["shrunk_from"] = shrunk_from
+    with RunWriter(
+        store, name or result.spec.name, result.spec.to_data(), None if test is None else is_of_test
+    ) as writer:
+        writer.history(result.header, result.events)
+        result.run_directory = writer.finish(data, result.spec.replay_command)
+    return result.run_directory
+
+
+def report(result: RunResult, not_modelled: "Sequence[str]" = ()) -> dict[str, Any]:
+    """Return the verdict with its evidence, as written to `results.json` and printed by `--json`."""
+    data = verdict_report(
+        result.conclusion, result.digest, result.header, result.events, result.results, result.explained
+    )
+    data = {
+        "verdict": data.pop("verdict"),
+        "digest": data.pop("digest"),
+        "mode": result.spec.mode,
+        "seed": result.spec.seed,
+        "bugs": list(result.spec.bugs),
+        **data,
+        "coverage": result.coverage.to_data(),
+        "away": result.away.to_data(),
+        "skipped": _skipped(result),
+        "fenced": fenced_requests(result.header, result.events),
+        "not_modelled": list(not_modelled),
+        "virtual_us": result.end_us,
+        "kernel_events": result.kernel_events,
+        "judged": result.under_test(),
+        "written_by": written_by(),
+    }
+    add_flaws(violations_in(data), result.spec, result.flaws_by_rule)
+    if result.stopped_at is not None:
+        data["stopped_at"] = result.stopped_at
+    if result.crash is not None:
+        data["crash"] = asdict(result.crash)
+    return data
+
+
+def _skipped(result: RunResult) -> list[dict[str, Any]]:
+    ended = result.crash is None and result.stopped_at is None
+    return skipped_faults(result.spec.schedule, result.events, result.spec.duration_us, ended)
+
+
+def verdict_report(
+    conclusion: Conclusion,
+    digest_: str,
+    header: Header,
+    events: "Sequence[Event]",
+    results: "Sequence[Result]",
+    explained: dict[int, Explanation] | None = None,
+) -> dict[str, Any]:
+    """Return the part of a report that any history has: verdict, violations, expected losses and checkers' notes.
+
+    explained: as in `RunResult`; the violations that it lacks are added.
+    """
+    violations = _explained_violations(header, events, results, {} if explained is None else explained)
+    excused = [
+        {
+            "rule": loss.rule,
+            "checker": result.checker,
+            "reason": loss.reason,
+            "message": loss.message,
+            "events": list(loss.events),
+        }
+        for result in results
+        for loss in result.excused
+    ]
+    checkers = [
+        {"checker": one.checker, "verdict": one.verdict, "counts": dict(one.counts), "notes": list(one.notes)}
+        for one in results
+    ]
+    return {
+        "verdict": conclusion.verdict,
+        "digest": digest_,
+        "events": len(events),
+        "violations": violations,
+        "excused": excused,
+        "unchecked": [
+            {"rule": rule, "checker": result.checker, "reason": reason, "count": number}
+            for result in results
+            for (rule, reason), number in result.unchecked.items()
+        ],
+        "checkers": checkers,
+        **conclusion.to_json(),
+    }
+
+
+def _explained_violations(
+    header: Header, events: "Sequence[Event]", results: "Sequence[Result]", explained: dict[int, Explanation]
+) -> list[ReportedViolation]:
+    causes, violations = Causes(header, events), violations_of(results)
+    keys_by_rule: dict[str, list[str | None]] = {}
+    for position, violation in enumerate(violations):
+        explained_keys = keys_by_rule.setdefault(violation.rule, [])
+        is_new = violation.key not in explained_keys and len(explained_keys) < _EXPLAINED_PER_RULE
+        if is_new:
+            explained_keys.append(violation.key)
+        if position not in explained:
+            explained[position] = _explanation(causes, violation) if is_new else Explanation()
+        violation.explanation = explained[position]
+        if header.target is not None:
+            violation.faults = causes.faults(violation) if is_new else []
+    return violations
+
+
+def _explanation(causes: Causes, violation: ReportedViolation) -> Explanation:
+    steps = causes.steps(violation)
+    # A mistake of a user's program is no decision of a server.
+    if not steps or layer_of(violation.rule, violation.checker) is Layer.PROGRAM:
+        return Explanation(steps)
+    return Explanation(steps, is_about_servers=True, before=causes.before(violation, steps))
