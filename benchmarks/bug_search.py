@@ -1,4 +1,4 @@
-"""Measures the median of five searches for one known bug. It also works with an earlier version of Fencepost.
+"""Measures the median of five searches for one known bug.
 
     python benchmarks/bug_search.py ID MOST_RUNS MOST_CPU_SECONDS
 
@@ -17,8 +17,10 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from fencepost.harness.search.campaign import run_seed
+from fencepost.harness.search.branching.rarity import Guidance
 from fencepost.harness.search.results import CampaignConfig
+from fencepost.harness.search.seed import simulate_seed
+from fencepost.harness.search.simulated_seeds import SimulatedSeeds
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.model.bugs.catalogue import all_bugs
 from fencepost.model.bugs.registry import KnownBug
@@ -37,7 +39,7 @@ def median_search(bug: KnownBug, most_runs: int, most_cpu_seconds: float) -> dic
         while runs < most_runs and min(searching_seconds.values()) < most_cpu_seconds:
             runs += 1
             for first in list(searching_seconds):
-                outcome = workers[first].submit(run_seed, (order, first + runs - 1, None)).result()
+                outcome = workers[first].submit(simulate_seed, order, first + runs - 1, Guidance()).result()
                 searching_seconds[first] += outcome.cpu_seconds
                 if rules := [violation.rule for violation in outcome.violations if violation.rule in bug.rules]:
                     cpu_seconds = searching_seconds.pop(first)
@@ -48,14 +50,8 @@ def median_search(bug: KnownBug, most_runs: int, most_cpu_seconds: float) -> dic
 
 def _order(bug: KnownBug, store: Path) -> CampaignConfig:
     spec = RunSpec(seed=0, mode="kraft" if bug.mode == "any" else bug.mode, bugs=(bug.bug_id,))
-    spec = _with_known_fields(spec, draws_cluster=True)
-    if faults := getattr(bug, "faults", ()):
-        spec = replace(spec, draw_from=",".join(("all", *faults)))
-    return _with_known_fields(CampaignConfig(spec, 0, 1, 1, store, sought=bug.rules), search_only=True)
-
-
-def _with_known_fields(value: Any, **fields: Any) -> Any:
-    return replace(value, **{name: field for name, field in fields.items() if hasattr(value, name)})
+    spec = replace(spec, draws_cluster=True, draw_from=",".join(("all", *bug.faults)))
+    return CampaignConfig(SimulatedSeeds(spec), 0, 1, 1, store, sought=bug.rules, search_only=True)
 
 
 if __name__ == "__main__":

@@ -2,8 +2,9 @@
 
     python -m benchmarks.bugs [--beside PYTHON] [--jobs N] ID ...
 
-PYTHON is an interpreter that has the other version installed. For each bug, the two versions run one after the other
-(see `bug_search`), so that changes in the machine's speed affect both. Prints a Markdown table, row by row.
+PYTHON is an interpreter that has a checkout of the other version installed. For each bug, the two versions run one
+after the other (see `bug_search`), so that changes in the machine's speed affect both. Prints a Markdown table, row by
+row.
 """
 
 import argparse
@@ -24,7 +25,9 @@ _MOST_CPU_SECONDS_BESIDE = 25
 
 
 def _search(python: str, bug_id: str, most_cpu_seconds: float) -> Any:
-    script = Path(__file__).with_name("bug_search.py")
+    # Each version runs the script of its own checkout, because that uses private names.
+    package = subprocess.check_output([python, "-c", "import fencepost; print(fencepost.__file__)"], text=True)
+    script = Path(package.strip()).parents[2] / "benchmarks" / "bug_search.py"
     return json.loads(subprocess.check_output([python, script, bug_id, str(_MOST_RUNS), str(most_cpu_seconds)]))
 
 

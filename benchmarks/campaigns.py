@@ -10,6 +10,7 @@ from fencepost.harness.search.branching.rarity import Rarity, default_plain_seed
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import UNLIMITED, CampaignConfig
 from fencepost.harness.search.seed import simulate_seed
+from fencepost.harness.search.simulated_seeds import SimulatedSeeds
 from fencepost.harness.simulation.spec import RunSpec
 
 
@@ -23,9 +24,15 @@ def outcomes(spec: RunSpec, branches: int | None = None, sought: tuple[str, ...]
     branches = DEFAULT_BRANCHES if branches is None else branches
     with tempfile.TemporaryDirectory() as store:
         config = CampaignConfig(
-            spec, spec.seed, UNLIMITED, 1, Path(store), sought=sought, branches=branches, search_only=True
+            SimulatedSeeds(spec, branches=branches),
+            spec.seed,
+            UNLIMITED,
+            1,
+            Path(store),
+            sought=sought,
+            search_only=True,
         )
         for seed in count(spec.seed):
-            outcome = simulate_seed(config, seed, rarity.guidance(seed))
+            outcome = simulate_seed(config, seed, rarity.guidance(seed), branches)
             rarity.add(outcome.states)
             yield outcome

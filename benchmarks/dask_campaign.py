@@ -21,11 +21,14 @@ from pathlib import Path
 
 from fencepost.harness.results.runs.fingerprint import code_version
 from fencepost.harness.runtime.dask_cluster import LOCAL, DaskCluster
-from fencepost.harness.runtime.pool import MakePool, Pool
+from fencepost.harness.runtime.pool import MakePool, Pool, available_cpus
 from fencepost.harness.search.branching.rarity import Guidance
-from fencepost.harness.search.campaign import Item, available_cpus, for_parent, run_campaign, run_seed
+from fencepost.harness.search.campaign import run_campaign
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign, CampaignConfig
+from fencepost.harness.search.seed import simulate_seed
+from fencepost.harness.search.simulated_seeds import SimulatedSeeds, for_parent
+from fencepost.harness.search.worker import Task
 from fencepost.harness.simulation.spec import RunSpec
 
 TARGET_RATIO, TARGET_CORES = 0.85, 500
@@ -34,15 +37,20 @@ _SPEC = RunSpec(seed=0, draws_cluster=True)
 
 @cache
 def _real_outcome(branches: int) -> SeedOutcome:
-    return run_seed((CampaignConfig(_SPEC, 0, 1, 1, Path(), branches=branches, is_remote=True), 0, Guidance()))
+    return simulate_seed(
+        CampaignConfig(SimulatedSeeds(_SPEC, branches=branches), 0, 1, 1, Path(), is_remote=True),
+        0,
+        Guidance(),
+        branches,
+    )
 
 
-def trivial_seed(item: Item) -> SeedOutcome:
+def trivial_seed(item: Task) -> SeedOutcome:
     """Return an outcome of the real size at no cost. With branches, it has the states that are not common."""
-    config, seed, guidance = item
-    outcome = _real_outcome(config.branches)
-    states = tuple(state for state in outcome.states if state not in guidance.common)
-    return for_parent(config, replace(outcome, seed=seed, states=states))
+    seed_run = item.case.perform
+    outcome = _real_outcome(seed_run.branches)
+    states = tuple(state for state in outcome.states if state not in seed_run.guidance.common)
+    return for_parent(seed_run.config, replace(outcome, seed=item.number, states=states))
 
 
 def measure(config: CampaignConfig, make_pool: MakePool) -> tuple[Campaign, float]:
@@ -96,7 +104,7 @@ def main(seeds: int = 120, results: int = 10_000) -> bool:
     from benchmarks.dask_campaign import trivial_seed  # workers cannot import `__main__`
 
     with tempfile.TemporaryDirectory() as store:
-        config = CampaignConfig(_SPEC, 0, seeds, available_cpus(), Path(store))
+        config = CampaignConfig(SimulatedSeeds(_SPEC), 0, seeds, available_cpus(), Path(store))
         local, local_rate = measure(config, Pool)
         with DaskCluster.connect(LOCAL, config.jobs, code_version, print) as cluster:
             remote, dask_rate = measure(config, cluster.pool)
@@ -118,7 +126,7 @@ def main(seeds: int = 120, results: int = 10_000) -> bool:
                 for number in (50, results):  # the first makes the real outcome, and Dask's pool measures its tasks
                     started_s = time.process_time()
                     measure(
-                        replace(config, seeds=number, branches=branches),
+                        replace(config, seeds=number, subject=SimulatedSeeds(_SPEC, branches)),
                         lambda jobs, _: cluster.pool(jobs, trivial_seed),
                     )
                 client_rate = results / (time.process_time() - started_s)

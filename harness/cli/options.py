@@ -201,7 +201,7 @@ SCHEDULE = Option(
 
 
 def _or_all_cpus(_context: click.Context, _option: click.Parameter, jobs: int | None) -> int:
-    from fencepost.harness.search.campaign import available_cpus
+    from fencepost.harness.runtime.pool import available_cpus
 
     return jobs or available_cpus()
 

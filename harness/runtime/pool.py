@@ -331,6 +331,11 @@ def ending_cleanly() -> Iterator[None]:
             signal.signal(number, handler)
 
 
+def available_cpus() -> int:
+    """Return the number of CPUs that this process may use."""
+    return len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
+
+
 def report(part: Any) -> None:
     """Send the parent an intermediate result for the current item. Does nothing outside a worker process."""
     for connection in _parent_connections:

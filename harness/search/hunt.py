@@ -17,10 +17,11 @@ from statistics import median
 from typing import Any
 
 from fencepost.harness.runtime.pool import MakePool, Pool
-from fencepost.harness.search.campaign import Progress, run_campaign
+from fencepost.harness.search.campaign import CampaignListener, run_campaign
 from fencepost.harness.search.results import Campaign, CampaignConfig
 from fencepost.harness.search.shrinking import shrink_failures
 from fencepost.harness.search.shrinking.shrinker import Shrinker, Shrunk
+from fencepost.harness.search.simulated_seeds import SimulatedSeeds
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.modes import Mode
 from fencepost.model.bugs.registry import KnownBug
@@ -77,7 +78,7 @@ def hunt(
     jobs: int,
     store: Path,
     budget_seconds: float,
-    searching: Callable[[KnownBug], Progress],
+    searching: Callable[[KnownBug], CampaignListener],
     shrinking: Callable[[Shrinker], None],
     *,
     branches: int = 0,
@@ -109,8 +110,16 @@ def hunt(
             workload_kind=workload_kind or bug.workload,
         ).with_release(kafka_version)
         searches: list[Campaign] = []
-        config = CampaignConfig(spec, 0, most_runs or _MAX_SEEDS, jobs, store, until_failure=True, sought=bug.rules)
-        config = replace(config, branches=branches, search_only=True, time_limit_s=budget_seconds)
+        config = CampaignConfig(
+            SimulatedSeeds(spec, branches),
+            0,
+            most_runs or _MAX_SEEDS,
+            jobs,
+            store,
+            until_failure=True,
+            sought=bug.rules,
+        )
+        config = replace(config, search_only=True, time_limit_s=budget_seconds)
         for first in first_seeds:
             searches.append(run_campaign(replace(config, first=first), searching(bug), make_pool=make_pool))
             if searches[-1].interrupted:

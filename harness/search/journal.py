@@ -13,16 +13,12 @@ import re
 import secrets
 import weakref
 import zlib
-from collections.abc import Iterator, Sequence
-from dataclasses import replace
-from itertools import takewhile
+from collections.abc import Iterator
 from pathlib import Path
 from typing import IO, Any
 
-from fencepost.checkers.core.gaps import GapKind
 from fencepost.harness.results.runs.fingerprint import code_version
 from fencepost.harness.search.outcome import SeedOutcome
-from fencepost.harness.search.subject import StorePolicy
 
 SUFFIX = ".journal"
 #: The key in `SeedOutcome.extra` of the violations that were seen, but not confirmed.
@@ -77,51 +73,6 @@ class Journal:
             ]
             return sorted(found, key=lambda path: -path.stat().st_size)
         return []
-
-
-class Earlier:
-    """The results in the journals of interrupted campaigns that need not be run again.
-
-    named: those of named cases that were not yet taken. Their order may differ from one command to the next.
-    unconfirmed: those that must run again, and cannot simply pass then.
-    """
-
-    def __init__(self, paths: Sequence[Path], store_policy: StorePolicy) -> None:
-        self._paths = paths
-        self.named: dict[str, SeedOutcome] = {}
-        self.unconfirmed: dict[str | None, SeedOutcome] = {}
-        for path in paths:
-            # Seeds come last, and may be millions.
-            for outcome in takewhile(lambda one: one.case, read_journal(path)):
-                if _is_complete(outcome) and (outcome.verdict != "unknown" or store_policy.sets_aside(outcome)):
-                    self.named[outcome.name] = outcome
-                elif UNCONFIRMED in outcome.extra:
-                    self.unconfirmed[outcome.name] = outcome
-        seeds = (one for path in paths[:1] for one in read_journal(path) if one.case is None)
-        self._seeds: Iterator[SeedOutcome] = takewhile(_is_complete, seeds)
-
-    def take(self, name: str | None, number: int) -> SeedOutcome | None:
-        """Return the result of a case, or None. Ask for seeds in their order; none is known after a missing one."""
-        if name is not None:
-            return replace(self.named.pop(name), seed=number) if name in self.named else None
-        outcome = next(self._seeds, None)
-        if outcome is not None and outcome.seed == number:
-            return outcome
-        self._seeds = iter(())
-        return None
-
-    def has_failed_seed(self) -> bool:
-        """Return whether one of the seeds is invalid."""
-        return any(not one.case and one.verdict == "invalid" for path in self._paths[:1] for one in read_journal(path))
-
-    def is_used_up(self) -> bool:
-        """Return whether all results were taken. Call it last."""
-        return not (self.named or self.unconfirmed) and next(self._seeds, None) is None
-
-
-def _is_complete(outcome: SeedOutcome) -> bool:
-    is_missing = outcome.run_directory is not None and not Path(outcome.run_directory).is_dir()
-    return not is_missing and not any(gap.kind == GapKind.WORKER_DIED for gap in outcome.gaps)
 
 
 def delete(*paths: Path) -> None:

@@ -23,9 +23,9 @@ from fencepost.harness.results.analysis.coverage import Coverage
 from fencepost.harness.results.analysis.outages.totals import OutageStats
 from fencepost.harness.runtime.text.words import joined
 from fencepost.harness.search.branching.counts import BranchCounts
+from fencepost.harness.search.cases import AnnouncedFailure, Case, Round, StorePolicy, SystemInfo
 from fencepost.harness.search.journal import Journal
 from fencepost.harness.search.outcome import ReasonKind, SeedOutcome
-from fencepost.harness.search.subject import AnnouncedFailure, Case, Round, StorePolicy, SystemInfo
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.errors import FencepostError
 from fencepost.histories.text.plurals import count
@@ -35,8 +35,6 @@ from fencepost.nemesis.generators.selection import named_kinds
 KEPT = 100
 #: As a number of seeds: as many as the time limit allows.
 UNLIMITED = 10**12
-#: As released, a seed that fails gets this much more time, to name its flaws.
-_ATTRIBUTION_S = 3600
 TIME_IS_UP = "the time limit was reached"
 
 
@@ -62,13 +60,24 @@ class SystemUnderTest(ABC):
 
     def rounds(self, campaign: "Campaign") -> Iterator[Round]:
         """Yield the rounds. Whenever the next is asked for, `campaign` has all results so far. Raises InputError."""
-        config, first = campaign.config, campaign.config.first + campaign.done
+        config, first = campaign.config, campaign.next_number
         if config.seeds:
             yield Round(None, (self.case_of(config, seed) for seed in range(first, first + config.seeds)), config.seeds)
 
     def case_of(self, config: "CampaignConfig", seed: int) -> Case:
-        """Return the case of a seed."""
-        return Case()
+        """Return the case of a seed. A subject that leaves the round of seeds to this class must override it."""
+        raise NotImplementedError
+
+    def options(self) -> dict[str, Any]:
+        """Return how the subject chooses its cases, as fields of the campaign's summary."""
+        return {"guided": False}
+
+    def store_for_worker(self, config: "CampaignConfig", case: Case, outcome: SeedOutcome) -> None:
+        """Store the run behind an outcome if its worker is remote, and so cannot reach the store."""
+        if config.is_remote and config.stores(outcome) and not outcome.run_directory:
+            # Remote workers are used only if runs repeat exactly, so the case can run again here.
+            again = case.perform(config.store_policy._replace(is_remote=False))
+            outcome.run_directory, outcome.unstored = again.run_directory, again.unstored
 
     def finding_of(self, failure: SeedOutcome) -> AnnouncedFailure | None:
         """Return what is said about a failure at once, or None. Only such a failure can be repeated alone."""
@@ -83,34 +92,15 @@ class SystemUnderTest(ABC):
         return "try more seeds, a longer --duration or another cluster (--verbose says why faults were skipped)"
 
 
-@dataclass
-class Simulation(SystemUnderTest):
-    """The model with its own clients. Each seed runs `spec`."""
-
-    spec: RunSpec
-
-    @property
-    def about(self) -> SystemInfo:
-        spec = self.spec
-        draw_from = spec.draw_from if spec.faults is None else None
-        overtime_s = 0 if spec.flaws is None else _ATTRIBUTION_S
-        return SystemInfo(spec.mode, spec.mode, spec.bugs, draw_from, is_exact=True, overtime_s=overtime_s)
-
-    def identity(self) -> object:
-        return {name: value for name, value in self.spec.to_data().items() if name != "seed"}
-
-
 @dataclass(frozen=True, slots=True)
 class CampaignConfig:
     """The parameters of a campaign.
 
-    tested: the subject, or the spec that every seed of the model runs; its own seed is ignored.
+    subject: what is tested. It yields the cases.
     first: the number of the first case. A seed's number is the seed.
     seeds: how many there are, beside the subject's named cases.
     keep: which runs are stored, "failures" or "all".
     sought: `until_failure` waits for a violation of one of these rules; empty means any rule.
-    branches: how many copies of each seed's run are continued with further faults.
-    plain_seeds: so many seeds get no branches, and later ones only if they are unusual. With 0, all get them.
     not_modelled, may_decide: the user's properties that have no effect, and those of them that could matter in Kafka.
     search_only: only find a seed that breaks a sought rule, and stop that run at the violation. Valid runs get no
         digest, failures no HTML report, and the campaign no summary and no journal.
@@ -119,7 +109,7 @@ class CampaignConfig:
     most_failures: the campaign ends at so many failing seeds; None for no limit.
     """
 
-    tested: RunSpec | SystemUnderTest
+    subject: SystemUnderTest
     first: int
     seeds: int
     jobs: int
@@ -128,29 +118,23 @@ class CampaignConfig:
     keep: str = "failures"
     not_modelled: tuple[str, ...] = ()
     sought: tuple[str, ...] = ()
-    branches: int = 0
     may_decide: dict[str, str] = field(default_factory=dict)
     search_only: bool = False
     time_limit_s: float | None = None
     is_remote: bool = False
     most_failures: int | None = None
-    plain_seeds: int = 0
-
-    @property
-    def subject(self) -> SystemUnderTest:
-        """What yields the cases."""
-        return Simulation(self.tested) if isinstance(self.tested, RunSpec) else self.tested
 
     @property
     def is_simulation(self) -> bool:
         """Whether it tests the model with its own clients."""
-        return isinstance(self.tested, RunSpec)
+        return self.subject.about.spec is not None
 
     @property
     def spec(self) -> RunSpec:
         """The spec of a simulation."""
-        assert isinstance(self.tested, RunSpec)
-        return self.tested
+        spec = self.subject.about.spec
+        assert spec is not None
+        return spec
 
     @property
     def name(self) -> str:
@@ -263,6 +247,11 @@ class Campaign:
         self._kinds[kind] += 1
         if self._kinds[kind] <= KEPT:
             self.outcomes[outcome.seed] = outcome
+
+    @property
+    def next_number(self) -> int:
+        """The number of the first case that is not yet counted."""
+        return self.config.first + self.done
 
     def all_outcomes(self, with_claims: bool = True) -> Iterator[SeedOutcome]:
         """Yield the outcome of every seed, in order. Without a journal, yield those that are kept.

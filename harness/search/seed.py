@@ -30,13 +30,13 @@ from fencepost.harness.search.shrinking.attribution import name_flaws
 from fencepost.histories.errors import StoreError
 
 
-def simulate_seed(config: CampaignConfig, seed: int, guidance: Guidance) -> SeedOutcome:
+def simulate_seed(config: CampaignConfig, seed: int, guidance: Guidance, branches: int = 0) -> SeedOutcome:
     """Return the outcome of a seed. If its own run passes, a branch that does not decides the verdict."""
     started_s = _cpu_seconds()
     sought = config.sought if config.search_only else None
     with infrequent_gc():
         run = SpecRun(replace(config.spec, seed=seed), sought, is_search=True)
-        tracer = Tracer(run.execution) if config.branches else None
+        tracer = Tracer(run.execution) if branches else None
         result = run.result()
         name_flaws(result)
         outcome = _outcome_of(config, result)
@@ -49,7 +49,7 @@ def simulate_seed(config: CampaignConfig, seed: int, guidance: Guidance) -> Seed
                 explorer = Explorer(
                     result.spec, trace, guidance.common, lambda spec: SpecRun(spec, sought, is_search=True).result()
                 )
-                _add_branches(config, outcome, explorer.explore(config.branches))
+                _add_branches(config, outcome, explorer.explore(branches))
     # A remote worker cannot reach the store. Its runs travel in the outcome, and the parent stores them.
     if not config.is_remote:
         store_runs(config, outcome)

@@ -20,7 +20,7 @@ from fencepost import __version__
 from fencepost.checkers.core.verdict import VERDICTS
 from fencepost.harness.runtime.pool import MakePool, Pool
 from fencepost.harness.search import journal
-from fencepost.harness.search.campaign import Progress, run_campaign
+from fencepost.harness.search.campaign import CampaignListener, run_campaign
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign, CampaignConfig
 from fencepost.harness.simulation.as_released import exact_release
@@ -174,7 +174,7 @@ def next_seed(ledger: Ledger, mode: Mode) -> int:
 
 
 def soak(
-    path: Path, config: CampaignConfig, progress: Progress, make_pool: MakePool = Pool
+    path: Path, config: CampaignConfig, progress: CampaignListener, make_pool: MakePool = Pool
 ) -> tuple[Campaign, SeedRange | None]:
     """Run the campaign, and append a line to the log for each batch of seeds as soon as it is complete.
 

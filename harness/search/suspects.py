@@ -4,15 +4,15 @@ A worker may report a failure before it confirms that, and one that came beside 
 failure that is never confirmed is UNKNOWN with what was seen: it is neither dropped nor held against the subject.
 """
 
-from collections.abc import Hashable
+from collections.abc import Collection, Hashable
 from dataclasses import replace
 
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.harness.results.violations.reported import ReportedViolation
+from fencepost.harness.search.cases import Case
 from fencepost.harness.search.journal import UNCONFIRMED
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign
-from fencepost.harness.search.subject import Case
 
 
 def unconfirmed(failure: SeedOutcome, why: str) -> SeedOutcome:
@@ -26,10 +26,14 @@ def unconfirmed(failure: SeedOutcome, why: str) -> SeedOutcome:
 class Suspects:
     """Announces each cause of failure in `campaign.announcements`, and holds failures back. Cases go by their numbers.
 
+    confirms_alone: a failure beside other runs counts only once its cause has recurred without them.
     waiting: the cases that are to be repeated alone, each with the outcome that it had beside others.
     """
 
-    def __init__(self, campaign: Campaign) -> None:
+    def __init__(self, campaign: Campaign, confirms_alone: bool) -> None:
+        self._confirms_alone = confirms_alone
+        #: The running cases that have had another beside them.
+        self._crowded: set[int] = set()
         self._campaign = campaign
         self._subject = campaign.config.subject
         self.waiting: list[tuple[Case, SeedOutcome]] = []
@@ -51,9 +55,16 @@ class Suspects:
             self._announced.add(finding.cause)
             self._campaign.announcements.append(finding.words)
 
-    def settled(self, case: Case, outcome: SeedOutcome, was_alone: bool) -> SeedOutcome | None:
-        """Return what counts for a case that has ended, or None if it must wait to be repeated."""
+    def settled(self, case: Case, outcome: SeedOutcome, running: Collection[int]) -> SeedOutcome | None:
+        """Return what counts for a case that has ended, or None if it must wait to be repeated.
+
+        running: the numbers of the cases that were running until now, this one included.
+        """
         number = outcome.seed
+        if self._confirms_alone and len(running) > 1:
+            self._crowded.update(running)
+        was_alone = number not in self._crowded
+        self._crowded.discard(number)
         if outcome.verdict == "invalid":
             self.note(outcome)
         earlier = self._repeated.pop(number, None)

@@ -13,10 +13,13 @@ from fencepost.harness.advice.compare import plot
 from fencepost.harness.property.cluster.fixture import ClusterFailure, ClusterRun
 from fencepost.harness.property.context import context
 from fencepost.harness.results.runs import run as runs
-from fencepost.harness.search import campaign as campaigns
+from fencepost.harness.results.runs.run_report import store_run
+from fencepost.harness.search.branching.rarity import Guidance
 from fencepost.harness.search.hunt import _hunted
 from fencepost.harness.search.results import Campaign, CampaignConfig
+from fencepost.harness.search.seed import simulate_seed
 from fencepost.harness.search.shrinking import shrink_failures
+from fencepost.harness.search.simulated_seeds import SimulatedSeeds
 from fencepost.histories import store
 from fencepost.histories.errors import StoreError
 from fencepost.model.bugs.catalogue import find_bug
@@ -26,7 +29,7 @@ WHY = "the run cannot be stored: No space left on device; give another directory
 
 @pytest.fixture
 def stored_run(tmp_path: Path) -> Path:
-    return runs.store_run(runs.run(SMALL_SPEC), tmp_path / "before")
+    return store_run(runs.run(SMALL_SPEC), tmp_path / "before")
 
 
 @pytest.fixture
@@ -100,8 +103,8 @@ def test_a_failing_test_reports_its_violation(monkeypatch: pytest.MonkeyPatch, t
 @pytest.mark.usefixtures("full_disk")
 @pytest.mark.soak
 def test_a_campaign_goes_on_and_shrinks_what_it_could_not_store(tmp_path: Path) -> None:
-    order = CampaignConfig(SMALL_SPEC, 0, 1, 1, tmp_path, sought=("LeaderCompleteness",))
-    outcome = campaigns.run_seed((order, 0, None))
+    order = CampaignConfig(SimulatedSeeds(SMALL_SPEC), 0, 1, 1, tmp_path, sought=("LeaderCompleteness",))
+    outcome = simulate_seed(order, 0, Guidance())
     assert (outcome.verdict, outcome.run_directory, outcome.unstored) == ("invalid", None, f"{tmp_path}: {WHY}")
     campaign = Campaign(order, [outcome])
     (shrunk,) = shrink_failures(campaign, 1.0, lambda _: None).values()

@@ -14,8 +14,8 @@ from fencepost.harness.results.analysis.coverage import Coverage
 from fencepost.harness.results.analysis.outages.measurement import Outage
 from fencepost.harness.results.analysis.outages.totals import OutageStats
 from fencepost.harness.runtime.pool import set_deadline
-from fencepost.harness.search.campaign import Item
 from fencepost.harness.search.outcome import SeedOutcome
+from fencepost.harness.search.worker import Task
 
 
 def _press_ctrl_c() -> None:
@@ -34,7 +34,7 @@ def claims_of(faults: int = 1, violations: int = 0) -> list[Claim]:
     return [controller, schedule]
 
 
-def fake_seed(item: Item) -> SeedOutcome:
+def fake_seed(item: Task) -> SeedOutcome:
     """A campaign's seed without any cluster: multiples of 7 fail, 5 kills its worker."""
     _, seed, _ = item
     if seed == 5:
@@ -78,21 +78,21 @@ def fake_seed(item: Item) -> SeedOutcome:
     return SeedOutcome(seed, "valid", f"digest {seed}", [], excused, reached, claims=claims_of(seed))
 
 
-def dying_seed(item: Item) -> SeedOutcome:
+def dying_seed(item: Task) -> SeedOutcome:
     """From seed 3 on, kill the worker, as the system does when memory runs out."""
     if item[1] >= 3:
         os.kill(os.getpid(), signal.SIGKILL)
     return fake_seed(item)
 
 
-def interrupted_seed(item: Item) -> SeedOutcome:
+def interrupted_seed(item: Task) -> SeedOutcome:
     """As `fake_seed`, but seed 3 presses Ctrl-C, and repeats that if it has no effect."""
     if item[1] % 1_000 == 3:
         _press_ctrl_c()
     return SeedOutcome(item[1], "valid", f"digest {item[1]}", claims=claims_of())
 
 
-def trivial_seed(item: Item) -> SeedOutcome:
+def trivial_seed(item: Task) -> SeedOutcome:
     """A seed whose result has something of every kind, and that always ends."""
     seed = item[1]
     outage = Outage("leader", "orders-0", 0, 1 + seed * 7919 % 30_000_000, True, "kill", None)

@@ -4,6 +4,7 @@ from pathlib import Path
 from typing import Any
 
 from fencepost.harness.results.runs import run as runs
+from fencepost.harness.results.runs.run_report import store_run
 from fencepost.harness.simulation.schedules.schedule_file import examples, read_schedule
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.store import read_json
@@ -49,4 +50,4 @@ def zombie_run(store: Path) -> Path:
         bugs=("ZOMBIE-CTRL",),
         workload=_WORKLOAD,
     )
-    return runs.store_run(runs.run(spec), store)
+    return store_run(runs.run(spec), store)

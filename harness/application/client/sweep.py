@@ -24,10 +24,10 @@ from fencepost.harness.application.sweep.order import in_turns
 from fencepost.harness.application.sweep.search import require_matches
 from fencepost.harness.results.terminal.layout import Rank
 from fencepost.harness.results.terminal.screen import Screen
-from fencepost.harness.search import subject as subjects
+from fencepost.harness.search import cases as subjects
+from fencepost.harness.search.cases import Round, StorePolicy, SystemInfo
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign
-from fencepost.harness.search.subject import Round, StorePolicy, SystemInfo
 from fencepost.histories.text.plurals import count
 
 #: The sweep gets this part of a time limit, and random runs the rest.

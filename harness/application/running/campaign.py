@@ -29,9 +29,9 @@ from fencepost.harness.application.running.series import (
 )
 from fencepost.harness.runtime.pool import ending_cleanly
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS
+from fencepost.harness.search.cases import Case, StorePolicy, SystemInfo
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import CampaignConfig, SystemUnderTest
-from fencepost.harness.search.subject import Case, StorePolicy, SystemInfo
 from fencepost.histories.errors import InputError
 from fencepost.histories.fault_traits import Trait, kinds_with
 from fencepost.model.kernel.randomness import Stream

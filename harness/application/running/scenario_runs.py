@@ -33,10 +33,10 @@ from fencepost.harness.application.running.series import (
 from fencepost.harness.results.violations.reported import report_from_data, report_to_data
 from fencepost.harness.runtime.pool import ending_cleanly
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
+from fencepost.harness.search.cases import Case, Round, StorePolicy, SystemInfo
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign
 from fencepost.harness.search.shrinking.reduced import Reduced
-from fencepost.harness.search.subject import Case, Round, StorePolicy, SystemInfo
 from fencepost.histories.errors import InputError
 
 _ALL_APIS = {api for scenario in SCENARIOS.values() if scenario.requires for api in scenario.requires.apis}

@@ -26,8 +26,8 @@ from fencepost.harness.application.sweep.steps import ServiceStep, steps_in
 from fencepost.harness.results.violations.reported import violations_in
 from fencepost.harness.runtime.pool import ending_cleanly, report
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS
+from fencepost.harness.search.cases import StorePolicy
 from fencepost.harness.search.outcome import SeedOutcome
-from fencepost.harness.search.subject import StorePolicy
 from fencepost.harness.search.suspects import unconfirmed
 
 

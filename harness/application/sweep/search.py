@@ -17,10 +17,9 @@ from fencepost.harness.application.sweep.cells import Cell, run_case
 from fencepost.harness.application.sweep.grid import Grid, cause_of
 from fencepost.harness.application.sweep.order import in_turns
 from fencepost.harness.application.sweep.planner import SweepPlanner
-from fencepost.harness.search import subject
+from fencepost.harness.search.cases import AnnouncedFailure, Case, Round, SystemInfo
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign
-from fencepost.harness.search.subject import AnnouncedFailure, Round, SystemInfo
 from fencepost.histories.errors import InputError
 from fencepost.histories.text.suggestions import did_you_mean
 
@@ -88,7 +87,7 @@ class Sweep(ApplicationSubject):
         self._cases |= new
         ordered = quick.hinted_first(in_turns(new.values()), self.planner.hints)
         plan = replace(self.plan, cut_off_s=self._cut_off_s)
-        return Round.of(title, [subject.Case(case.name, partial(run_case, plan, case)) for case in ordered])
+        return Round.of(title, [Case(case.name, partial(run_case, plan, case)) for case in ordered])
 
     def _chosen(self, cases: Sequence[SweepCase], causes: Sequence[SweepCase] = ()) -> list[SweepCase]:
         if not (patterns := self.patterns):

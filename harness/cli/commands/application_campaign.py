@@ -34,8 +34,8 @@ from fencepost.harness.results.terminal.junit import JunitCase, remove_junit
 from fencepost.harness.results.terminal.layout import Rank
 from fencepost.harness.results.terminal.progress import ProgressDisplay
 from fencepost.harness.results.terminal.screen import Screen
+from fencepost.harness.runtime.pool import available_cpus
 from fencepost.harness.runtime.text.plain import say
-from fencepost.harness.search.campaign import available_cpus
 from fencepost.harness.search.results import UNLIMITED, Campaign
 from fencepost.harness.search.shrinking.reduced import Reduced
 from fencepost.histories.errors import InputError

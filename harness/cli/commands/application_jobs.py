@@ -8,7 +8,7 @@ from fencepost.harness.application.running.plan import Plan
 from fencepost.harness.application.running.sharing import why_shared
 from fencepost.harness.cli.options import remark
 from fencepost.harness.runtime.concurrency_limit import ConcurrencyLimit, available_bytes, cpu_quota
-from fencepost.harness.search.campaign import available_cpus
+from fencepost.harness.runtime.pool import available_cpus
 
 #: A case may have a second instance, and the machine has other work.
 _MEMORY_SHARE = 0.4

@@ -15,7 +15,7 @@ from fencepost.harness.results.terminal.screen import Screen
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.runtime.text.printer import Printer
 from fencepost.harness.runtime.text.words import joined, workers_words
-from fencepost.harness.search.campaign import Progress
+from fencepost.harness.search.campaign import CampaignListener
 from fencepost.harness.search.hunt import BugSearchResult, medians
 from fencepost.harness.simulation.schedules.bug_reproductions import BugReproduction
 from fencepost.histories.text.plurals import count
@@ -89,11 +89,11 @@ def print_bug(data: dict[str, Any]) -> None:
 
 def progress_callback(
     watch: ProgressListener, bugs: Sequence[KnownBug], budget_s: float
-) -> Callable[[KnownBug], Progress]:
+) -> Callable[[KnownBug], CampaignListener]:
     """Return the function to call when the search for a bug begins. It returns the campaign's progress callback."""
     places = {bug.bug_id: place for place, bug in enumerate(bugs, 1)}
 
-    def searching(bug: KnownBug) -> Progress:
+    def searching(bug: KnownBug) -> CampaignListener:
         watch.begin(f"{places[bug.bug_id]}/{len(bugs)} {bug.bug_id}", "runs", limit_s=budget_s)
         return lambda campaign: watch.at(campaign.done, workers_words(campaign.workers))
 

@@ -34,10 +34,10 @@ from fencepost.harness.results.terminal.violations import add_details
 from fencepost.harness.results.violations.order import lowest_first, rules
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.runtime.text.words import joined, shape_words, workers_words
+from fencepost.harness.search.cases import Round
 from fencepost.harness.search.outcome import ReasonKind, SeedOutcome
 from fencepost.harness.search.results import TIME_IS_UP, UNLIMITED, Campaign, CampaignConfig
 from fencepost.harness.search.shrinking.shrinker import Shrunk
-from fencepost.harness.search.subject import Round
 from fencepost.harness.search.untested import possible_faults, untested
 from fencepost.harness.simulation.generated_cluster import BROKERS_WORDS
 from fencepost.harness.simulation.spec import SHARE, TIERED, TRANSACTIONS
@@ -107,7 +107,9 @@ def print_campaign(
         )
         screen.listed("faults", totals.fault_lines(campaign.coverage.faults), Rank.IMPORTANT)
         screen.listed("runs", [_runs_words(campaign)], Rank.RUN)
-        screen.listed("branches", [campaign.branches.words()] if campaign.config.branches else [], Rank.RUN)
+        screen.listed(
+            "branches", [campaign.branches.words()] if campaign.config.subject.options()["guided"] else [], Rank.RUN
+        )
         output.add_cluster(screen, cluster)
         first, *others = coverage_words(campaign.coverage.to_data(), *_coverable(campaign))
         screen.listed("coverage", [first], Rank.DETAIL)

@@ -34,7 +34,6 @@ from fencepost.histories.modes import Mode
 if TYPE_CHECKING:
     from fencepost.harness.runtime.concurrency_limit import ConcurrencyLimit
     from fencepost.harness.search.results import Campaign, CampaignConfig, SystemUnderTest
-    from fencepost.harness.simulation.spec import RunSpec
 
 _SEEDS = 120
 
@@ -73,6 +72,7 @@ def campaign(options: CampaignOptions) -> int:
     from fencepost.harness.results.terminal.progress import ProgressDisplay
     from fencepost.harness.search.branching.rarity import default_plain_seeds
     from fencepost.harness.search.shrinking import shrink_failures
+    from fencepost.harness.search.simulated_seeds import SimulatedSeeds
     from fencepost.model.bugs.catalogue import all_entries
 
     # The spec of the first seed, with notes and caveats for the user about the settings that were given.
@@ -84,14 +84,13 @@ def campaign(options: CampaignOptions) -> int:
         raise InputError(f"{option}: cannot be used with --schedule, because branches add faults of their own")
     seeds = options.runs or (None if options.time_limit else _SEEDS)
     is_breadth_first = branches and options.branches is None
+    plain_seeds = default_plain_seeds(seeds, (options.time_limit or 0) / 1e6) if is_breadth_first else 0
     config = campaign_config(
-        asked.spec,
+        SimulatedSeeds(asked.spec, branches, plain_seeds),
         seeds,
         options,
         # The rules that must catch the bugs of --bug.
         sought=tuple(dict.fromkeys(rule for bug in asked.spec.bugs for rule in all_entries()[bug].rules)),
-        branches=branches,
-        plain_seeds=default_plain_seeds(seeds, (options.time_limit or 0) / 1e6) if is_breadth_first else 0,
         # The user's settings that are not simulated, and those of them that could change the verdict.
         not_modelled=tuple(asked.not_modelled),
         may_decide=asked.may_decide,
@@ -118,7 +117,7 @@ def campaign(options: CampaignOptions) -> int:
 
 
 def campaign_config(
-    tested: "RunSpec | SystemUnderTest", seeds: int | None, options: SearchOptions, **more: Any
+    tested: "SystemUnderTest", seeds: int | None, options: SearchOptions, **more: Any
 ) -> "CampaignConfig":
     """Return the campaign that the shared options describe.
 
@@ -232,6 +231,7 @@ def soak(options: SoakOptions) -> int:
     from fencepost.harness.results.terminal.progress import ProgressDisplay
     from fencepost.harness.search import soak as soaks
     from fencepost.harness.search.results import CampaignConfig
+    from fencepost.harness.search.simulated_seeds import SimulatedSeeds
     from fencepost.harness.simulation.spec import RunSpec
     from fencepost.harness.simulation.spec_validation import check_duration
 
@@ -245,7 +245,7 @@ def soak(options: SoakOptions) -> int:
         0, options.mode, duration_us=options.duration, draws_cluster=True, workload_kind=options.workload_kind
     )
     config = CampaignConfig(
-        with_chosen_model(spec.with_release(options.kafka_version), options),
+        SimulatedSeeds(with_chosen_model(spec.with_release(options.kafka_version), options)),
         soaks.next_seed(known, options.mode),
         options.runs,
         options.jobs,

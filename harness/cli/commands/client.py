@@ -196,7 +196,7 @@ def _most_failures(options: ClientOptions) -> int | None:
 
 def _with_defaults(options: ClientOptions) -> ClientOptions:
     """Decide when the campaign ends and how many runs go on at once, unless the user has."""
-    from fencepost.harness.search.campaign import available_cpus
+    from fencepost.harness.runtime.pool import available_cpus
 
     if options.runs is None and options.time_limit is None:
         runs = len(options.schedules)

@@ -13,9 +13,9 @@ from fencepost.checkers.core.verdict import INVALID, UNKNOWN, VALID
 from fencepost.harness.real.campaign.one_run import RealJob, perform
 from fencepost.harness.results.runs.program_files import digest_of
 from fencepost.harness.runtime.pool import ending_cleanly
+from fencepost.harness.search.cases import Case, StorePolicy, SystemInfo
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import CampaignConfig, SystemUnderTest
-from fencepost.harness.search.subject import Case, StorePolicy, SystemInfo
 from fencepost.histories.modes import HistoryMode
 
 

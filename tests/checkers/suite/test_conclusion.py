@@ -24,6 +24,7 @@ from fencepost.harness.results.analysis.coverage import Coverage
 from fencepost.harness.results.runs.run import run as simulate
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign, CampaignConfig
+from fencepost.harness.search.simulated_seeds import SimulatedSeeds
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.event import FAULT, OBSERVE, Event
 from fencepost.histories.header import Header
@@ -155,7 +156,7 @@ def test_a_campaign_needs_each_kind_of_fault_that_it_names(kinds: str, seeds: li
         SeedOutcome(2, UNKNOWN, gaps=[Gap(GapKind.CRASH, "the model crashed")]),
         SeedOutcome(3, VALID, claims=pool_tasks.claims_of(faults=0)),
     ]
-    order = CampaignConfig(RunSpec(0, draw_from=kinds), 0, len(seeds), 1, Path("store"))
+    order = CampaignConfig(SimulatedSeeds(RunSpec(0, draw_from=kinds)), 0, len(seeds), 1, Path("store"))
     assert Campaign(order, [outcomes[seed] for seed in seeds]).verdict == verdict
 
 

@@ -46,9 +46,9 @@ from fencepost.harness.application.virtual.launch import close_fork_servers
 from fencepost.harness.application.virtual.virtual_time import in_virtual_time
 from fencepost.harness.cli.commands import application, campaign_output
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS
+from fencepost.harness.search.cases import StorePolicy
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign
-from fencepost.harness.search.subject import StorePolicy
 from fencepost.nemesis.core.faults import Fault, Trigger
 
 pytest.importorskip("aiokafka")

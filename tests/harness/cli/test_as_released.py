@@ -15,6 +15,7 @@ from fencepost.harness.results.runs.run_report import report
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign, CampaignConfig
 from fencepost.harness.search.shrinking.attribution import name_flaws
+from fencepost.harness.search.simulated_seeds import SimulatedSeeds
 from fencepost.harness.simulation.as_released import as_released
 from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction
 from fencepost.model.bugs.catalogue import all_entries
@@ -115,7 +116,7 @@ def test_a_flaw_that_only_the_model_shows_counts_only_on_request(doubts_model: b
 
 def test_no_flaw_is_blamed_for_another_bug_and_that_failure_comes_first(tmp_path: Path) -> None:
     specs = [bug_reproduction("LATE-REGISTRATION").run_without_bug, bug_reproduction("KAFKA-13959").run]
-    campaign = Campaign(CampaignConfig(specs[0], 0, 2, 1, tmp_path))
+    campaign = Campaign(CampaignConfig(SimulatedSeeds(specs[0]), 0, 2, 1, tmp_path))
     for seed, spec in enumerate(specs):
         name_flaws(result := run(as_released(spec)), "EventuallyUnfenced")
         campaign.add(SeedOutcome(seed, result.verdict, violations=report(result)["violations"]))

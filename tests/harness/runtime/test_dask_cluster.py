@@ -22,6 +22,7 @@ from fencepost.harness.runtime.dask_cluster import DaskCluster
 from fencepost.harness.search import campaign as campaigns
 from fencepost.harness.search.campaign import run_campaign
 from fencepost.harness.search.results import Campaign, CampaignConfig
+from fencepost.harness.search.simulated_seeds import SimulatedSeeds
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.errors import FencepostError, InputError
 from fencepost.model.configuration.shape import Shape
@@ -122,9 +123,11 @@ def test_ctrl_c_cancels_the_outstanding_tasks(shared, tmp_path, monkeypatch):
     def interrupt(campaign: Campaign) -> None:
         raise KeyboardInterrupt
 
-    monkeypatch.setattr(campaigns, "run_seed", pool_tasks.trivial_seed)
+    monkeypatch.setattr(campaigns, "run_case", pool_tasks.trivial_seed)
     with connect(shared) as cluster:
-        campaign = run_campaign(CampaignConfig(SMALL, 1, 10**6, 1, tmp_path), interrupt, make_pool=cluster.pool)
+        campaign = run_campaign(
+            CampaignConfig(SimulatedSeeds(SMALL), 1, 10**6, 1, tmp_path), interrupt, make_pool=cluster.pool
+        )
         assert campaign.interrupted
         for _ in range(600):
             if not (left := cluster.client.who_has() or any(cluster.client.processing().values())):
@@ -138,7 +141,7 @@ def test_ctrl_c_cancels_the_outstanding_tasks(shared, tmp_path, monkeypatch):
 def test_a_frozen_worker_is_named_and_the_others_take_over(own, tmp_path, monkeypatch, capsys, is_frozen_first):
     monkeypatch.setattr(dask_cluster, "_SILENCE_S", 5.0)
     own.add_workers(2)
-    config = CampaignConfig(SMALL, 0, 6, 1, tmp_path)
+    config = CampaignConfig(SimulatedSeeds(SMALL), 0, 6, 1, tmp_path)
     if is_frozen_first:
         own.workers[0].send_signal(signal.SIGSTOP)
     with connect(own) as cluster:
@@ -157,7 +160,7 @@ def test_a_worker_that_is_killed_costs_only_time(shared, tmp_path):
         if campaign.done >= 1 and shared.workers[0].poll() is None:
             shared.kill(shared.workers[0])
 
-    config = CampaignConfig(SMALL, 0, 12, 1, tmp_path, branches=1)
+    config = CampaignConfig(SimulatedSeeds(SMALL, branches=1), 0, 12, 1, tmp_path)
     with connect(shared) as cluster:
         remote = run_campaign(config, kill_one, make_pool=cluster.pool)
     assert shared.workers[0].poll() is not None
@@ -181,9 +184,11 @@ def test_a_lost_scheduler_leaves_the_results_so_far(shared, tmp_path, monkeypatc
         if campaign.done >= 5 and shared.scheduler.poll() is None:
             shared.kill(shared.scheduler)
 
-    monkeypatch.setattr(campaigns, "run_seed", pool_tasks.trivial_seed)
+    monkeypatch.setattr(campaigns, "run_case", pool_tasks.trivial_seed)
     with connect(shared) as cluster:
-        campaign = run_campaign(CampaignConfig(SMALL, 1, 10**6, 1, tmp_path), kill_scheduler, make_pool=cluster.pool)
+        campaign = run_campaign(
+            CampaignConfig(SimulatedSeeds(SMALL), 1, 10**6, 1, tmp_path), kill_scheduler, make_pool=cluster.pool
+        )
     assert campaign.done >= 5
     assert (campaign.interrupted, campaign.can_resume) == (True, True)
     assert "the connection to the scheduler was lost" in campaign.stopped
@@ -192,16 +197,16 @@ def test_a_lost_scheduler_leaves_the_results_so_far(shared, tmp_path, monkeypatc
 @pytest.mark.soak
 def test_a_seed_that_always_kills_its_worker_is_unknown(own, tmp_path, monkeypatch):
     own.add_workers(1, "--nanny")
-    monkeypatch.setattr(campaigns, "run_seed", pool_tasks.fake_seed)
+    monkeypatch.setattr(campaigns, "run_case", pool_tasks.fake_seed)
     with connect(own) as cluster:
-        campaign = run_campaign(CampaignConfig(SMALL, 3, 4, 1, tmp_path), quiet, make_pool=cluster.pool)
+        campaign = run_campaign(CampaignConfig(SimulatedSeeds(SMALL), 3, 4, 1, tmp_path), quiet, make_pool=cluster.pool)
     assert [outcome.verdict for outcome in campaign.all_outcomes()] == ["valid", "valid", "unknown", "valid"]
     assert campaign.outcomes[5].reason == "its worker process died (every time that Dask ran it)"
 
 
 @pytest.mark.soak
 def test_a_local_cluster_gives_the_local_digest(tmp_path):
-    config = CampaignConfig(SMALL, 0, 4, 1, tmp_path)
+    config = CampaignConfig(SimulatedSeeds(SMALL), 0, 4, 1, tmp_path)
     with DaskCluster.connect("local", 1, pool_tasks.version_from_environment, print) as cluster:
         assert cluster.client.scheduler.address.startswith("tcp://127.0.0.1:")
         remote = run_campaign(config, quiet, make_pool=cluster.pool)

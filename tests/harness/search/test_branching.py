@@ -39,6 +39,7 @@ from fencepost.harness.search.campaign import run_campaign
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import CampaignConfig
 from fencepost.harness.search.seed import simulate_seed, store_runs
+from fencepost.harness.search.simulated_seeds import SimulatedSeeds
 from fencepost.harness.simulation.early_heal import healed_at
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.harness.simulation.spec_validation import check_spec
@@ -58,7 +59,9 @@ SMALL = RunSpec(0, shape=Shape(clients=1), duration_us=3_000_000, draw_from="kil
 
 
 def outcome_of(store: Path, branches: int, spec: RunSpec = SMALL, **more: bool) -> SeedOutcome:
-    outcome = simulate_seed(CampaignConfig(spec, 0, 1, 1, store, branches=branches, **more), 0, Guidance())
+    outcome = simulate_seed(
+        CampaignConfig(SimulatedSeeds(spec, branches=branches), 0, 1, 1, store, **more), 0, Guidance(), branches
+    )
     return replace(outcome, cpu_seconds=0)
 
 
@@ -121,7 +124,7 @@ def test_the_journal_keeps_what_the_branches_have_shown(branched):
     ("mode", "kinds"), [("kraft", "all,add-controller"), ("kraft", "pause"), ("zk", "all"), ("migration", "all")]
 )
 def test_every_branch_is_a_spec_that_can_be_read(mode, kinds):
-    execution = SpecRun(replace(SMALL, mode=mode, draw_from=kinds, duration_us=6000000), is_search=True).execution
+    execution = SpecRun(replace(SMALL, mode=mode, draw_from=kinds, duration_us=6_000_000), is_search=True).execution
     tracer, added = Tracer(execution), set()
     execution.run_until(execution.phases.heal_us)
     trace, spec = tracer.finish(), execution.spec
@@ -137,7 +140,7 @@ def test_every_branch_is_a_spec_that_can_be_read(mode, kinds):
 def test_a_quiet_sender_has_its_exchanges_broken_although_busy_ones_send_the_same_message(monkeypatch):
     """One of the 1,001 replies of ZooKeeper is for the KRaft controller of a migration."""
     spec = SpecRun(
-        replace(SMALL, mode="migration", draw_from="all", duration_us=6000000), is_search=True
+        replace(SMALL, mode="migration", draw_from="all", duration_us=6_000_000), is_search=True
     ).execution.spec
     moments = [(2_000_000 + place, "sent:ClientReply", 201, 101 if place == 500 else 1) for place in range(1001)]
     step = Handover(HandoverKind.MIGRATION_STEP, 4_000_000, (101,))
@@ -170,7 +173,7 @@ def test_a_failing_branch_is_stored_replays_and_shrinks(tmp_path, monkeypatch, c
     assert (own.verdict, outcome.verdict, outcome.digest) == ("valid", "invalid", own.digest)
     assert outcome.branches.failed == 1
     assert not list(tmp_path.iterdir()), "a remote worker leaves the storing to the parent"
-    store_runs(CampaignConfig(spec, 0, 1, 1, tmp_path), outcome)
+    store_runs(CampaignConfig(SimulatedSeeds(spec), 0, 1, 1, tmp_path), outcome)
     assert Path(outcome.run_directory, "report.html").is_file()
     fencepost = in_process(monkeypatch, capsys)
     assert fencepost("replay", outcome.run_directory)[0] == 0
@@ -266,7 +269,7 @@ def test_a_branch_does_not_begin_with_a_fault_that_waits_for_another():
 
 @pytest.mark.soak
 def test_a_copy_without_later_faults_and_a_trunk_with_more_have_the_histories_of_their_specs(monkeypatch):
-    spec = SpecRun(replace(SMALL, draw_from="all", duration_us=6000000), is_search=True).execution.spec
+    spec = SpecRun(replace(SMALL, draw_from="all", duration_us=6_000_000), is_search=True).execution.spec
     planning = planner.Planner(spec, Trunk(spec).trace(), Stream(0, "plans"))
     plan = planning.plans(4)[0]
     monkeypatch.setattr(CheckerSet, "has_crashed", True)
@@ -304,7 +307,7 @@ def test_a_tactic_reaches_a_fencing_check_that_random_faults_seldom_do(kind, tac
     use_only(monkeypatch, kind, tactic)
     mode = "zk" if check.startswith(("zookeeper.", "zk_")) else "kraft"
     spec = SpecRun(
-        RunSpec(0, mode, faults=[], duration_us=8000000, workload_kind="transactions"), is_search=True
+        RunSpec(0, mode, faults=[], duration_us=8_000_000, workload_kind="transactions"), is_search=True
     ).execution.spec
     plans, trunk = planner.Planner(spec, Trunk(spec).trace(), Stream(0, "plans")).plans(12), Trunk(spec)
     assert any(trunk.try_branch(plan).refusals[check] for plan in plans)
@@ -420,7 +423,8 @@ class Backwards(Pool):
                 begun.append(item)
             if not begun:
                 return
-            _, seed, guidance = item = begun.pop()
+            item = begun.pop()
+            seed, guidance = item.number, item.case.perform.guidance
             yield TaskResult(
                 item,
                 SeedOutcome(seed, "valid", str((sorted(guidance.common), guidance.least_unusual)), states=(seed // 4,)),
@@ -433,7 +437,7 @@ def test_a_seed_knows_the_same_with_any_number_of_workers_and_after_resuming(tmp
         if campaign.done == 50:
             raise KeyboardInterrupt
 
-    config = CampaignConfig(SMALL, 0, 90, 1, tmp_path, branches=8, plain_seeds=plain_seeds)
+    config = CampaignConfig(SimulatedSeeds(SMALL, branches=8, plain_seeds=plain_seeds), 0, 90, 1, tmp_path)
     alone, many = (run_campaign(replace(config, jobs=jobs), lambda _: None, make_pool=Backwards) for jobs in (1, 40))
     run_campaign(config, interrupt, make_pool=Backwards)
     resumed = run_campaign(config, lambda _: None, make_pool=Backwards, resume=True)

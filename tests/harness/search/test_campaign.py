@@ -16,6 +16,7 @@ from fencepost.harness.search.campaign import run_campaign
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign, CampaignConfig
 from fencepost.harness.search.shrinking import shrink_failures
+from fencepost.harness.search.simulated_seeds import SimulatedSeeds
 from fencepost.harness.simulation.features import kinds_of_features
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.errors import StoreError
@@ -27,8 +28,8 @@ from fencepost.nemesis.schedule.reading import kinds_of
 
 @pytest.fixture
 def config(tmp_path, monkeypatch):
-    monkeypatch.setattr(campaigns, "run_seed", pool_tasks.fake_seed)
-    return CampaignConfig(RunSpec(seed=0), first=1, seeds=4, jobs=1, store=tmp_path / "store")
+    monkeypatch.setattr(campaigns, "run_case", pool_tasks.fake_seed)
+    return CampaignConfig(SimulatedSeeds(RunSpec(seed=0)), first=1, seeds=4, jobs=1, store=tmp_path / "store")
 
 
 def quiet(campaign: Campaign) -> None:
@@ -105,7 +106,7 @@ def test_the_seed_that_broke_a_sought_rule_is_printed_in_full(config, capsys):
 
 
 def test_a_hunt_that_catches_nothing_says_so(config, capsys):
-    hunt = replace(config, tested=RunSpec(seed=0, bugs=("KAFKA-1211",)), sought=("WeakIsr",))
+    hunt = replace(config, subject=SimulatedSeeds(RunSpec(seed=0, bugs=("KAFKA-1211",))), sought=("WeakIsr",))
     campaign = run_campaign(replace(hunt, first=6, seeds=3, until_failure=True), quiet)
     assert (campaign.verdict, campaign.found(), campaign.stopped) == ("invalid", [], None)
     campaign_output.print_campaign(campaign)
@@ -121,7 +122,7 @@ def test_a_dead_worker_makes_its_seed_unknown(config):
 
 
 def test_ctrl_c_keeps_the_results_so_far(config, monkeypatch):
-    monkeypatch.setattr(campaigns, "run_seed", pool_tasks.interrupted_seed)
+    monkeypatch.setattr(campaigns, "run_case", pool_tasks.interrupted_seed)
     campaign = run_campaign(replace(config, seeds=100_000, jobs=1), quiet)
     assert campaign.interrupted
     assert {1, 2} <= campaign.outcomes.keys()
@@ -130,7 +131,7 @@ def test_ctrl_c_keeps_the_results_so_far(config, monkeypatch):
 
 
 def test_repeated_worker_deaths_keep_the_results_so_far(config, monkeypatch):
-    monkeypatch.setattr(campaigns, "run_seed", pool_tasks.dying_seed)
+    monkeypatch.setattr(campaigns, "run_case", pool_tasks.dying_seed)
     campaign = run_campaign(replace(config, seeds=100, jobs=1), quiet)
     assert [outcome.verdict for outcome in campaign.all_outcomes()] == ["valid"] * 2 + ["unknown"] * 4
     assert (campaign.verdict, campaign.interrupted) == ("unknown", True)

@@ -16,6 +16,7 @@ from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign
 from fencepost.harness.search.shrinking import shrink_failures
 from fencepost.harness.search.shrinking.shrinker import Shrunk, Size
+from fencepost.harness.search.simulated_seeds import SimulatedSeeds
 from fencepost.model.bugs.catalogue import all_bugs
 
 
@@ -41,7 +42,7 @@ def test_a_bug_is_found_and_its_failure_shrunk(fencepost, monkeypatch, tmp_path)
 
 
 def test_a_bug_is_not_found_when_the_time_runs_out(fencepost, monkeypatch, tmp_path):
-    monkeypatch.setattr("fencepost.harness.search.campaign.run_seed", pool_tasks.fake_seed)  # its first seed is valid
+    monkeypatch.setattr("fencepost.harness.search.campaign.run_case", pool_tasks.fake_seed)  # its first seed is valid
     code, out, _ = fencepost("bugs", "hunt", "KAFKA-10661", "--budget", "0s", "--jobs", 1, "--store", tmp_path)
     assert code == 2
     assert "not found" in out
@@ -194,7 +195,9 @@ def test_several_first_seeds_give_the_median_search(fencepost, tmp_path):
 
 def test_a_search_is_given_up_after_so_many_runs(fencepost, monkeypatch, tmp_path):
     def without_faults(config, *more, **named):
-        return run_campaign(replace(config, tested=replace(config.spec, faults=[], workload=[])), *more, **named)
+        return run_campaign(
+            replace(config, subject=SimulatedSeeds(replace(config.spec, faults=[], workload=[]))), *more, **named
+        )
 
     monkeypatch.setattr(hunts, "run_campaign", without_faults)
     code, out, _ = fencepost("bugs", "hunt", "ZK-STARTED-BROKER", "--runs", "2", "--json", "--store", str(tmp_path))

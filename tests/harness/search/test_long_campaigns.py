@@ -21,6 +21,7 @@ from fencepost.harness.search.branching.counts import BranchCounts
 from fencepost.harness.search.campaign import run_campaign
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import KEPT, UNLIMITED, Campaign, CampaignConfig
+from fencepost.harness.search.simulated_seeds import SimulatedSeeds
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.store import read_json
 
@@ -39,7 +40,7 @@ class InProcess(Pool):
 
 @pytest.fixture
 def config(tmp_path: Path) -> CampaignConfig:
-    return CampaignConfig(RunSpec(seed=0), 1, 1500, 1, tmp_path)
+    return CampaignConfig(SimulatedSeeds(RunSpec(seed=0)), 1, 1500, 1, tmp_path)
 
 
 def run(config: CampaignConfig, progress: Callable[[Campaign], None] = lambda _: None, **options: Any) -> Campaign:
@@ -167,7 +168,7 @@ def test_a_branch_that_was_not_stored_is_repeated_by_its_campaign(config, monkey
 def test_another_campaign_or_version_resumes_nothing(config, monkeypatch):
     config = replace(config, seeds=30)
     run(config, interrupt_at(20))
-    assert run(replace(config, tested=RunSpec(seed=0, excuses=False)), resume=True).resumed == 0
+    assert run(replace(config, subject=SimulatedSeeds(RunSpec(seed=0, excuses=False))), resume=True).resumed == 0
     monkeypatch.setattr("fencepost.harness.search.journal.code_version", lambda: "another")
     assert run(config, resume=True).resumed == 0
 

@@ -9,8 +9,8 @@ import pytest
 
 from fencepost.harness.runtime import pool
 from fencepost.harness.search.campaign import run_campaign
+from fencepost.harness.search.cases import Case, Round, SystemInfo
 from fencepost.harness.search.results import Campaign, CampaignConfig, SystemUnderTest
-from fencepost.harness.search.subject import Case, Round, SystemInfo
 
 
 class Named(SystemUnderTest):

@@ -12,6 +12,7 @@ from steady_workload import with_steady_workload
 from fencepost.harness.cli.commands import shrink_output
 from fencepost.harness.results.runs import run as runs
 from fencepost.harness.results.runs.replay import replay, stored_spec
+from fencepost.harness.results.runs.run_report import store_run
 from fencepost.harness.search import shrinking
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign, CampaignConfig
@@ -27,6 +28,7 @@ from fencepost.harness.search.shrinking.passes import (
     simplify_faults,
 )
 from fencepost.harness.search.shrinking.shrinker import CandidateRunner, CandidateSpec, FailedRun, attempt, begin
+from fencepost.harness.search.simulated_seeds import SimulatedSeeds
 from fencepost.harness.simulation.generated_cluster import GENERATED
 from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction
 from fencepost.harness.simulation.spec import RunSpec
@@ -57,7 +59,7 @@ FAILING = with_steady_workload(
 @pytest.fixture(scope="module")
 def failing(tmp_path_factory):
     """The directory of a run that breaks a rule early on."""
-    return runs.store_run(runs.run(FAILING), tmp_path_factory.mktemp("store"))
+    return store_run(runs.run(FAILING), tmp_path_factory.mktemp("store"))
 
 
 @pytest.fixture(scope="module")
@@ -224,7 +226,7 @@ def test_a_rule_that_was_not_broken_is_refused(failing, tmp_path):
 
 
 def test_a_run_that_broke_nothing_is_refused(tmp_path):
-    directory = runs.store_run(runs.run(replace(FAILING, bugs=())), tmp_path)
+    directory = store_run(runs.run(replace(FAILING, bugs=())), tmp_path)
     with pytest.raises(InputError, match="broke no rule"):
         shrink_run(directory, tmp_path, None, 1, lambda _: None)
 
@@ -259,7 +261,7 @@ def test_an_interrupt_before_the_first_try_goes_on_to_the_next_failure(failing, 
         seed: SeedOutcome(seed, "invalid", violations=[reported({"rule": f"Rule{seed}"})], run_directory=f"run-{seed}")
         for seed in (1, 2)
     }
-    campaign = Campaign(CampaignConfig(RunSpec(seed=0), 1, 2, 1, tmp_path), outcomes.values())
+    campaign = Campaign(CampaignConfig(SimulatedSeeds(RunSpec(seed=0)), 1, 2, 1, tmp_path), outcomes.values())
     assert shrinking.shrink_failures(campaign, 1, lambda _: None) == {"Rule2": "shrunk"}
     assert asked == ["run-1", "run-2"]
 

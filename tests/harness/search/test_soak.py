@@ -14,6 +14,7 @@ from fencepost.harness.cli.commands import campaign_output
 from fencepost.harness.search import campaign as campaigns
 from fencepost.harness.search import soak as soaks
 from fencepost.harness.search.results import CampaignConfig
+from fencepost.harness.search.simulated_seeds import SimulatedSeeds
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.errors import InputError, StoreError
 
@@ -21,14 +22,14 @@ from fencepost.histories.errors import InputError, StoreError
 @pytest.fixture
 def session(tmp_path, monkeypatch):
     """Return a function that soaks a number of fake seeds and returns the batches."""
-    monkeypatch.setattr(campaigns, "run_seed", pool_tasks.fake_seed)
+    monkeypatch.setattr(campaigns, "run_case", pool_tasks.fake_seed)
     monkeypatch.setattr(soaks, "BATCH_SEEDS", 2)
     monkeypatch.setattr(soaks, "FIRST_SEED", 1)
 
     def soak(seeds, mode="kraft", progress=lambda campaign: None, duration_us=30_000_000):
         before = soaks.read_ledger(soak.ledger)
         spec = RunSpec(0, mode, duration_us=duration_us)
-        config = CampaignConfig(spec, soaks.next_seed(before, mode), seeds, 1, tmp_path / "store")
+        config = CampaignConfig(SimulatedSeeds(spec), soaks.next_seed(before, mode), seeds, 1, tmp_path / "store")
         soaks.soak(soak.ledger, config, progress)
         return soaks.read_ledger(soak.ledger).batches[len(before.batches) :]
 

@@ -10,9 +10,9 @@ from reported import reported
 
 from fencepost.harness.runtime.pool import NotYet, TaskResult
 from fencepost.harness.search.campaign import run_campaign
+from fencepost.harness.search.cases import AnnouncedFailure, Case, Round, SystemInfo
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign, CampaignConfig, SystemUnderTest
-from fencepost.harness.search.subject import AnnouncedFailure, Case, Round, SystemInfo
 
 
 @dataclass

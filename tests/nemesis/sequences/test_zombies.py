@@ -65,6 +65,6 @@ OPENINGS = [
 @pytest.mark.soak
 def test_a_missing_fence_is_found_by_a_few_openings_alone(bug, rule):
     tried = ((spec, SpecRun(replace(spec, bugs=(bug,)), [rule]).breaks(rule, TIMING.end_us)) for spec in OPENINGS)
-    found = next((spec for spec, failure in tried if failure is not None), None)
+    found = next((spec for spec, is_broken in tried if is_broken), None)
     assert found is not None
     assert run(found).verdict == "valid"

@@ -25,6 +25,7 @@ from fencepost.harness.results.debugger import terminal
 from fencepost.harness.results.debugger.session import Session
 from fencepost.harness.results.debugger.stored_run import StoredRun
 from fencepost.harness.results.runs import run as runs
+from fencepost.harness.results.runs.run_report import store_run
 from fencepost.harness.results.terminal.progress import ProgressDisplay
 from fencepost.harness.runtime.text.printer import Printer
 from fencepost.histories.errors import InputError
@@ -43,7 +44,7 @@ def zombie(tmp_path_factory: pytest.TempPathFactory) -> StoredRun:
 
 @pytest.fixture(scope="module")
 def quorum(tmp_path_factory: pytest.TempPathFactory) -> StoredRun:
-    return fencepost.open_run(runs.store_run(runs.run(SMALL_SPEC), tmp_path_factory.mktemp("store")))
+    return fencepost.open_run(store_run(runs.run(SMALL_SPEC), tmp_path_factory.mktemp("store")))
 
 
 def session_on(run: StoredRun, width: int | None = None) -> tuple[Session, Ask]:
@@ -221,7 +222,7 @@ def test_a_fault_has_no_cause_in_the_run(zombie: StoredRun) -> None:
 def test_a_run_in_which_the_model_crashed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("fencepost.model.client.consumer.Consumer.make_member", lambda *_: {}["broken"])
     poll = {"at_us": 500_000, "client": 0, "f": "poll", "group": "billing", "topics": ["orders"]}
-    run = fencepost.open_run(runs.store_run(runs.run(replace(SMALL_SPEC, workload=[poll])), tmp_path))
+    run = fencepost.open_run(store_run(runs.run(replace(SMALL_SPEC, workload=[poll])), tmp_path))
     _, ask = session_on(run)
     assert "the model crashed at the end of this run" in run.notes[0]
     assert "process 0 invoked poll" in ask("goto end", "show", "back")

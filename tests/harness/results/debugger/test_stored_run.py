@@ -14,6 +14,7 @@ from fencepost.harness.results.debugger import checkpoints
 from fencepost.harness.results.debugger.stored_run import StoredRun
 from fencepost.harness.results.runs import run as runs
 from fencepost.harness.results.runs.replay import moment
+from fencepost.harness.results.runs.run_report import store_run
 from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.simulation.features import features_of
 from fencepost.harness.simulation.spec import RunSpec
@@ -29,7 +30,7 @@ def zombie(tmp_path_factory: pytest.TempPathFactory) -> StoredRun:
 
 @pytest.fixture(scope="module")
 def small(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    return runs.store_run(runs.run(SMALL_SPEC), tmp_path_factory.mktemp("store"))
+    return store_run(runs.run(SMALL_SPEC), tmp_path_factory.mktemp("store"))
 
 
 def test_a_checkpoint_continues_like_the_original_run(zombie: StoredRun) -> None:
@@ -124,7 +125,7 @@ def _seeds_with_all_features(mode: str) -> list[int]:
 )
 def test_a_generated_run_of_each_feature_opens(mode: str, seed: int, tmp_path: Path) -> None:
     spec = RunSpec(mode=mode, seed=seed, duration_us=5_000_000, draws_cluster=True)
-    run = fencepost.open_run(runs.store_run(runs.run(spec), tmp_path))
+    run = fencepost.open_run(store_run(runs.run(spec), tmp_path))
     execution = run.checkpoints.run_before(run.end_us, list(run.events))
     execution.run_to_end()
     assert digest(execution.recorder.events) == digest(list(run.events))

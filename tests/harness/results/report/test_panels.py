@@ -6,6 +6,7 @@ from typing import Any
 
 import pytest
 from browser import opened
+from reported import reported
 
 from fencepost.harness.results.report.picture import explained_violations
 from fencepost.harness.results.report.writing import CheckedRun, write_report
@@ -31,7 +32,7 @@ class _History(Recorder):
         }
 
     def panel(self, key: str) -> dict[str, Any]:
-        return explained_violations(HEADER, self.events, [self.violation(key)])[0]["panels"][0]
+        return explained_violations(HEADER, self.events, [reported(self.violation(key))])[0]["panels"][0]
 
 
 def _replicated() -> _History:
@@ -146,7 +147,7 @@ def test_nested_fields_are_tables_with_special_values_in_words(tmp_path: Path) -
         end_offset=2,
         records=[["PartitionChangeRecord", change]],
     )
-    results = {"verdict": "invalid", "violations": [history.violation("orders-0")]}
+    results = {"verdict": "invalid", "violations": [reported(history.violation("orders-0"))]}
     page = write_report(CheckedRun(tmp_path, results, HEADER, history.events))
     document, console = opened(page.as_uri(), tmp_path / "profile")
     assert console == []
@@ -185,7 +186,7 @@ def test_a_coordinators_log_is_shown_only_if_the_failover_lost_records(end_offse
     history.add("group-generation", 2, "billing", {"generation": 1}, members=[])
     history.add("offset-expired", 2, "billing", {}, partition=stored)
     history.add("group-assignment", 2, "billing", {"generation": 1}, assignment={"a": ["orders-0"]})
-    (violation,) = explained_violations(HEADER, history.events, [history.violation("billing")])
+    (violation,) = explained_violations(HEADER, history.events, [reported(history.violation("billing"))])
     assert [stored in panel["title"] for panel in violation["panels"]] == [False, True][:panels]
 
 

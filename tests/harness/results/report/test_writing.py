@@ -16,6 +16,7 @@ from locations import FORMAT_1
 from fencepost.harness.results.report import writing
 from fencepost.harness.results.report.picture import explained_violations, picture
 from fencepost.harness.results.report.writing import CheckedRun, report_page, stored_run, write_report
+from fencepost.harness.results.violations.reported import report_from_data
 from fencepost.histories.errors import HistoryError
 from fencepost.histories.event import FAULT, INVOKE, OBSERVE, OK, Event
 from fencepost.histories.header import Header
@@ -84,22 +85,24 @@ def _zombie(key: str = "orders-0") -> list[Event]:
 
 
 def _results(key: str | None = None) -> dict[str, Any]:
-    return {
-        "verdict": "invalid",
-        "mode": "zk",
-        "seed": 1,
-        "violations": [
-            {
-                "rule": "EpochFencing",
-                "checker": "epoch-fencing",
-                "message": f"node 1 obeyed node 2 {key}",
-                "time_us": 95,
-                "node": 1,
-                "key": None,
-                "events": [7, 10],
-            }
-        ],
-    }
+    return report_from_data(
+        {
+            "verdict": "invalid",
+            "mode": "zk",
+            "seed": 1,
+            "violations": [
+                {
+                    "rule": "EpochFencing",
+                    "checker": "epoch-fencing",
+                    "message": f"node 1 obeyed node 2 {key}",
+                    "time_us": 95,
+                    "node": 1,
+                    "key": None,
+                    "events": [7, 10],
+                }
+            ],
+        }
+    )
 
 
 @pytest.fixture

@@ -15,6 +15,7 @@ import pytest
 from command_line import in_process
 from documents import words
 from report_data import violations_on
+from reported import reported
 from wrong_decisions import Decision, wrong_decisions
 
 from fencepost.harness.results.analysis.causes import Causes
@@ -129,7 +130,7 @@ def test_the_steps_do_not_depend_on_the_message(bug_id: str) -> None:
     result, violation = _explained(bug_id)
     causes = Causes(result.header, result.events)
     reworded = violation | {"message": "Broker 3 has been without offset 1 of payments-0 since 0.100 s"}
-    assert causes.steps(violation) == causes.steps(reworded) != []
+    assert causes.steps(reported(violation)) == causes.steps(reported(reworded)) != []
 
 
 def test_experiments_tell_what_is_needed_from_what_is_not() -> None:

@@ -8,8 +8,10 @@ from steady_workload import with_steady_workload
 
 from fencepost.checkers.suite.checker_set import CheckerSet
 from fencepost.harness.results.runs.run import SpecRun, run
-from fencepost.harness.search.campaign import run_seed
+from fencepost.harness.search.branching.rarity import Guidance
 from fencepost.harness.search.results import CampaignConfig
+from fencepost.harness.search.seed import simulate_seed
+from fencepost.harness.search.simulated_seeds import SimulatedSeeds
 from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction
 from fencepost.harness.simulation.spec import RunSpec
 
@@ -38,11 +40,11 @@ def test_a_rule_that_is_not_sought_does_not_end_the_run():
 
 
 def test_a_search_ends_its_run_at_the_same_violation_and_that_run_replays(tmp_path, monkeypatch, capsys):
-    order = CampaignConfig(BROKEN, BROKEN.seed, 1, 1, tmp_path, sought=(RULE,))
-    whole = run_seed((order, BROKEN.seed, None))
-    found = run_seed((replace(order, search_only=True), BROKEN.seed, None))
-    assert found.violations[0]["rule"] == RULE
-    assert found.violations[0]["events"] == whole.violations[0]["events"]
+    order = CampaignConfig(SimulatedSeeds(BROKEN), BROKEN.seed, 1, 1, tmp_path, sought=(RULE,))
+    whole = simulate_seed(order, BROKEN.seed, Guidance())
+    found = simulate_seed(replace(order, search_only=True), BROKEN.seed, Guidance())
+    assert found.violations[0].rule == RULE
+    assert found.violations[0].events == whole.violations[0].events
     assert found.virtual_us < whole.virtual_us / 2
     code, out, _ = in_process(monkeypatch, capsys)("replay", found.run_directory, "--json")
     assert code == 0

@@ -13,6 +13,7 @@ from power_loss import SMALL_SPEC
 import fencepost
 from fencepost.harness.results.runs import run as runs
 from fencepost.harness.results.runs.fingerprint import written_by
+from fencepost.harness.results.runs.run_report import store_run
 from fencepost.histories.store import read_json
 
 #: Returns a stored run with the given model fingerprint (None: without one) and changes to its spec.
@@ -21,7 +22,7 @@ Stored = Callable[..., Path]
 
 @pytest.fixture(scope="module")
 def run_directory(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    return runs.store_run(runs.run(SMALL_SPEC), tmp_path_factory.mktemp("store"))
+    return store_run(runs.run(SMALL_SPEC), tmp_path_factory.mktemp("store"))
 
 
 @pytest.fixture

@@ -15,6 +15,7 @@ from fencepost.harness.results.analysis.outages.measurement import outages
 from fencepost.harness.results.analysis.outages.totals import OutageStats
 from fencepost.harness.results.runs import recheck, replay
 from fencepost.harness.results.runs import run as runs
+from fencepost.harness.results.runs.run_report import store_run
 from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.harness.simulation.spec_reading import spec_from_data
@@ -33,7 +34,7 @@ def result():
 
 @pytest.fixture(scope="module")
 def stored(result, tmp_path_factory):
-    return runs.store_run(result, tmp_path_factory.mktemp("store"))
+    return store_run(result, tmp_path_factory.mktemp("store"))
 
 
 def test_a_clean_run_is_valid(result):
@@ -168,7 +169,7 @@ def test_a_crash_of_the_model_is_unknown_and_stored(monkeypatch, tmp_path):
     assert result.verdict == "unknown"
     assert result.crash is not None
     assert result.crash.words().startswith("the model crashed at 1.000 s: KeyError: 'surprise' in ")
-    directory = runs.store_run(result, tmp_path)
+    directory = store_run(result, tmp_path)
     assert read_json(directory / RESULTS)["crash"]["error"] == "KeyError: 'surprise'"
 
 

@@ -14,6 +14,7 @@ from fencepost.harness.cli.commands.campaign_output import junit_cases
 from fencepost.harness.results.terminal.junit import JunitCase, case_of, write_junit
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import TIME_IS_UP, UNLIMITED, Campaign, CampaignConfig
+from fencepost.harness.search.simulated_seeds import SimulatedSeeds
 from fencepost.harness.simulation.spec import RunSpec
 
 
@@ -42,7 +43,7 @@ def test_any_text_gives_well_formed_xml(tmp_path: Path) -> None:
 
 
 def test_a_campaign_has_a_case_for_each_seed(tmp_path: Path) -> None:
-    config = CampaignConfig(RunSpec(seed=0), 6, 4, 1, tmp_path)
+    config = CampaignConfig(SimulatedSeeds(RunSpec(seed=0)), 6, 4, 1, tmp_path)
     campaign = Campaign(
         config,
         [
@@ -59,7 +60,7 @@ def test_a_campaign_has_a_case_for_each_seed(tmp_path: Path) -> None:
 
 
 def test_an_interrupted_campaign_does_not_pass(tmp_path: Path) -> None:
-    config = CampaignConfig(RunSpec(seed=0), 6, 1, 1, tmp_path)
+    config = CampaignConfig(SimulatedSeeds(RunSpec(seed=0)), 6, 1, 1, tmp_path)
     campaign = Campaign(replace(config, seeds=2), [pool_tasks.fake_seed((config, 6, ()))])
     campaign.interrupted = True
     assert [case.verdict for case in junit_cases(campaign, {})] == ["valid", "unknown"]
@@ -155,7 +156,7 @@ def test_a_case_has_its_duration_and_its_notes(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize(("seeds", "skipped"), [(1000, ["999 seeds not run"]), (UNLIMITED, [])])
 def test_seeds_that_the_time_limit_left_out_are_skipped(tmp_path: Path, seeds: int, skipped: list[str]) -> None:
-    config = CampaignConfig(RunSpec(seed=0), 6, seeds, 1, tmp_path)
+    config = CampaignConfig(SimulatedSeeds(RunSpec(seed=0)), 6, seeds, 1, tmp_path)
     campaign = Campaign(config, [pool_tasks.fake_seed((config, 6, ()))])
     campaign.stopped = TIME_IS_UP
     cases = [case for case in junit_cases(campaign, {}) if case.verdict == "skipped"]

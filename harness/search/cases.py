@@ -15,7 +15,9 @@ from typing import NamedTuple, Self
 
 from fencepost.checkers.core.gaps import GapKind
 from fencepost.checkers.core.series import is_by_chance
+from fencepost.harness.runtime.pool import NotYet
 from fencepost.harness.search.outcome import SeedOutcome
+from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.modes import HistoryMode
 
 
@@ -44,11 +46,11 @@ class Case(NamedTuple):
     """One run of a campaign.
 
     name: unique in its campaign; None for a seed.
-    perform: performs, checks and stores the run in a worker. It must pickle. None simulates the campaign's spec.
+    perform: performs, checks and stores the run in a worker. It must pickle.
     """
 
-    name: str | None = None
-    perform: Callable[[StorePolicy], SeedOutcome] | None = None
+    name: str | None
+    perform: Callable[[StorePolicy], SeedOutcome]
 
 
 class AnnouncedFailure(NamedTuple):
@@ -62,17 +64,19 @@ class Round(NamedTuple):
     """Cases that can run side by side.
 
     title: for the progress line; None if they are seeds, which come last.
-    cases: each is taken when a worker is free for it.
+    cases: each is taken when a worker is free for it. `NotYet` says that the next must wait for an outcome.
     size: the most cases that it has.
     is_limited: they count for the time limit and for `most_failures`.
     share: after this part of the time limit, its other cases are left out. The next round gets at least the rest.
+    on_counted: gets each outcome, in the order of the cases.
     """
 
     title: str | None
-    cases: Iterable[Case]
+    cases: Iterable[Case | NotYet]
     size: int
     is_limited: bool = True
     share: float = 1
+    on_counted: Callable[[SeedOutcome], None] | None = None
 
     @classmethod
     def of(cls, title: str, cases: Sequence[Case], is_limited: bool = True) -> Self:
@@ -91,6 +95,7 @@ class SystemInfo(NamedTuple):
     has_journal: it can be resumed.
     overtime_s: how long the runs may go on after the time limit.
     cuts_runs_off: it ends its runs at the time limit, which are then UNKNOWN.
+    spec: what each seed of a simulation runs; None for any other subject.
     """
 
     name: str
@@ -102,3 +107,4 @@ class SystemInfo(NamedTuple):
     has_journal: bool = True
     overtime_s: float = 0
     cuts_runs_off: bool = False
+    spec: RunSpec | None = None

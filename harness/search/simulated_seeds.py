@@ -1,0 +1,94 @@
+"""The simulated cluster as the subject of a campaign. Each case runs the same spec with another seed.
+
+A seed may try *branches*: copies of its run that go on with further faults, in search of rare protocol states. `Rarity`
+learns which states are common. It uses only much lower seeds for that, and a seed waits until those are counted.
+"""
+
+from collections.abc import Iterator
+from dataclasses import dataclass
+from typing import Any
+
+from fencepost.harness.runtime.pool import NotYet, set_deadline
+from fencepost.harness.search.branching.rarity import Guidance, Rarity
+from fencepost.harness.search.cases import Case, Round, StorePolicy, SystemInfo
+from fencepost.harness.search.outcome import SeedOutcome
+from fencepost.harness.search.results import Campaign, CampaignConfig, SystemUnderTest
+from fencepost.harness.simulation.spec import RunSpec
+
+#: A seed gets this long, and so many times the simulated duration of its run and its branches.
+_SEED_S, _SLOWDOWN = 600, 10
+#: After the time limit, a running seed gets this long for each branch.
+_OVERTIME_PER_BRANCH_S = 10
+#: As released, a seed that fails gets this much more time, to name its flaws.
+_ATTRIBUTION_S = 3600
+
+
+@dataclass(frozen=True)
+class SimulatedSeeds(SystemUnderTest):
+    """The model with its own clients.
+
+    spec: what every seed runs. Its own seed is ignored.
+    branches: how many copies of each seed's run are continued with further faults.
+    plain_seeds: so many seeds get no branches, and later ones only if they are unusual. With 0, all get them.
+    """
+
+    spec: RunSpec
+    branches: int = 0
+    plain_seeds: int = 0
+
+    @property
+    def about(self) -> SystemInfo:
+        spec = self.spec
+        draw_from = spec.draw_from if spec.faults is None else None
+        overtime_s = _OVERTIME_PER_BRANCH_S * self.branches + (0 if spec.flaws is None else _ATTRIBUTION_S)
+        return SystemInfo(spec.mode, spec.mode, spec.bugs, draw_from, is_exact=True, overtime_s=overtime_s, spec=spec)
+
+    def identity(self) -> object:
+        return {name: value for name, value in self.spec.to_data().items() if name != "seed"}
+
+    def options(self) -> dict[str, Any]:
+        counts = {"branches": self.branches, "plain_seeds": self.plain_seeds}
+        return {"guided": bool(self.branches), **{name: number for name, number in counts.items() if number}}
+
+    def rounds(self, campaign: Campaign) -> Iterator[Round]:
+        config = campaign.config
+        rarity = Rarity(config.first, self.plain_seeds)
+
+        def cases() -> Iterator[Case | NotYet]:
+            for seed in range(config.first, config.first + config.seeds):
+                while self.branches and rarity.awaited(seed) >= campaign.next_number:
+                    yield NotYet()
+                yield Case(None, SeedRun(config, seed, rarity.guidance(seed), self.branches))
+
+        yield Round(None, cases(), config.seeds, on_counted=lambda outcome: rarity.add(outcome.states))
+
+    def store_for_worker(self, config: CampaignConfig, case: Case, outcome: SeedOutcome) -> None:
+        if outcome.has_runs:  # a remote worker has sent the whole run
+            from fencepost.harness.search.seed import store_runs
+
+            store_runs(config, outcome)
+
+
+@dataclass(frozen=True, slots=True)
+class SeedRun:
+    """Simulates one seed when a worker calls it."""
+
+    config: CampaignConfig
+    seed: int
+    guidance: Guidance
+    branches: int
+
+    def __call__(self, _: StorePolicy) -> SeedOutcome:
+        # Imported here, so that the parent process can start its workers sooner.
+        from fencepost.harness.search.seed import simulate_seed
+
+        simulated_s = (1 + self.branches) * self.config.spec.duration_us / 1_000_000
+        set_deadline(_SEED_S + _SLOWDOWN * simulated_s + self.config.subject.about.overtime_s)
+        return for_parent(self.config, simulate_seed(self.config, self.seed, self.guidance, self.branches))
+
+
+def for_parent(config: CampaignConfig, outcome: SeedOutcome) -> SeedOutcome:
+    """Return the outcome. A remote worker adds its line of the journal, unless the parent will change it."""
+    if config.is_remote and not config.search_only and not outcome.has_runs:
+        outcome.text = outcome.to_json()
+    return outcome
