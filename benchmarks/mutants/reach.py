@@ -19,7 +19,7 @@ from benchmarks.mutants.settings import Setting, modelled_settings, varied_setti
 from benchmarks.mutants.timers import TimerSite, TimerTracer, report_timers, timers_in
 from fencepost.checkers.core.series import OF_GENERATED_FAULTS, is_by_chance
 from fencepost.harness.results.runs.result import RunResult
-from fencepost.harness.results.runs.run import begin_search_run, end_search_run
+from fencepost.harness.results.runs.run import SpecRun
 from fencepost.harness.results.violations.reported import violations_of
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
 from fencepost.harness.search.branching.pairs import Pair, missing_pairs
@@ -165,7 +165,7 @@ def measure(code: LoadedCode, first: int, limit_s: float, jobs: int, progress: C
             entered.clear()
             with infrequent_gc():
                 spec_run = SpecRun(RunSpec(seed, mode, draws_cluster=True), is_search=True)
-    execution = spec_run.execution
+                execution = spec_run.execution
                 execution.cluster.simulation.scheduler.tracer = tracer
                 result = spec_run.result()
             reached = {reach.guards[index] for index in entered} | tracer.fired

@@ -8,20 +8,16 @@ A command calls these steps in order, with its options:
 4. `shape_of` decides how many nodes of each kind there are.
 
 A `GivenProperties` has all properties of one scope in `items`. The `modelled` ones affect the simulation.
+The readers take long to import, so a command without files loads none of them, and has no `Description`.
 """
 
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field, replace
 from importlib.util import find_spec
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import TYPE_CHECKING, Any, TypeVar
 
 from fencepost.harness.cli.given import ClusterOptions
-from fencepost.harness.cluster_files.described.description import Description, Node
-from fencepost.harness.cluster_files.described.fitted import given_cluster
-from fencepost.harness.cluster_files.reading.clients import read_client
-from fencepost.harness.cluster_files.reading.combined import read_cluster_files
-from fencepost.harness.cluster_files.reading.forms import Form, recognize
 from fencepost.harness.runtime.extras import install_hint
 from fencepost.harness.simulation.schedules.schedule_file import GivenSchedule, mode_for, own_mode
 from fencepost.harness.simulation.spec_checks import check_shape
@@ -53,6 +49,10 @@ from fencepost.model.configuration.properties_file import Property, PropertyErro
 from fencepost.model.configuration.releases import listed_release, named_release, nearest_release
 from fencepost.model.configuration.shape import Shape
 
+if TYPE_CHECKING:
+    from fencepost.harness.cluster_files.described.description import Description, Node
+    from fencepost.harness.cluster_files.reading.forms import Form
+
 Read = TypeVar("Read")
 _EXAMPLES = {
     "--broker-property": "min.insync.replicas=2",
@@ -67,7 +67,8 @@ class Configuration:
     """All Kafka and ZooKeeper properties that the user gave.
 
     source: the name of the nodes' files in errors.
-    description: the cluster as it was read. It may hold secrets.
+    release: that of --kafka-version, or else of the files, if either names one.
+    described: the cluster as it was read, if files or a running cluster were given. It may hold secrets.
     """
 
     cluster: GivenCluster = field(default_factory=GivenCluster)
@@ -77,7 +78,16 @@ class Configuration:
     producers: GivenProperties = field(default_factory=GivenProperties)
     consumers: GivenProperties = field(default_factory=GivenProperties)
     source: str = "options"
-    description: Description = field(default_factory=Description, repr=False, compare=False)
+    release: str | None = None
+    described: "Description | None" = field(default=None, repr=False, compare=False)
+
+    @property
+    def description(self) -> "Description":
+        """The cluster as it was read; empty if nothing was."""
+
+        from fencepost.harness.cluster_files.described.description import Description
+
+        return self.described or Description(release=self.release)
 
     @property
     def without_effect(self) -> list[str]:
@@ -99,11 +109,14 @@ class Configuration:
         ]
 
 
-def describe_cluster(options: ClusterOptions) -> Description:
+def describe_cluster(options: ClusterOptions) -> "Description":
     """Read the cluster from --cluster-file, --server-properties and --env-file, or from --bootstrap-server.
 
     Raises InputError if it cannot be read.
     """
+
+    from fencepost.harness.cluster_files.reading.combined import read_cluster_files
+
     paths = options.files
     if options.bootstrap_server is None:
         if options.command_config is not None:
@@ -117,7 +130,7 @@ def describe_cluster(options: ClusterOptions) -> Description:
     return _running_cluster(options.bootstrap_server, options.command_config)
 
 
-def _running_cluster(bootstrap_server: str, command_config: Path | None) -> Description:
+def _running_cluster(bootstrap_server: str, command_config: Path | None) -> "Description":
     if find_spec("kafka") is None:
         raise InputError(f"--bootstrap-server needs kafka-python, which is not installed; {install_hint('real')}")
     from fencepost.harness.cluster_files.reading.command_config import read_command_config
@@ -130,15 +143,18 @@ def _running_cluster(bootstrap_server: str, command_config: Path | None) -> Desc
         return read_running_cluster(addresses(bootstrap_server), security, progress)
 
 
-def properties_of(path: Path, form: Form) -> list[Property]:
+def properties_of(path: Path, form: "Form") -> list[Property]:
     """Return the properties of a file. Raises PropertyError if the file is not of the given form."""
+
+    from fencepost.harness.cluster_files.reading.forms import recognize
+
     file = recognize(path)
     if file.form is not form:
         raise file.refusal(form.value)
     return file.properties
 
 
-def mode_of_nodes(nodes: Iterable[Node]) -> Mode | None:
+def mode_of_nodes(nodes: "Iterable[Node]") -> Mode | None:
     """Return the mode that the nodes' files imply, or None. Raises PropertyError if they imply different modes."""
     modes = {mode: source for source, properties in nodes if (mode := mode_of_file(properties)) is not None}
     if len(modes) > 1:
@@ -149,9 +165,9 @@ def mode_of_nodes(nodes: Iterable[Node]) -> Mode | None:
     return next(iter(modes), None)
 
 
-def mode_of(options: ClusterOptions, description: Description, schedule: GivenSchedule | None) -> Mode:
+def mode_of(options: ClusterOptions, description: "Description | None", schedule: GivenSchedule | None) -> Mode:
     """Return the mode from --mode, the files or the schedule. Raises InputError if they contradict each other."""
-    asked, nodes = options.mode, description.nodes
+    asked, nodes = options.mode, description.nodes if description else []
     files = mode_of_nodes(nodes)
     if files == "zk" and schedule and is_procedure(schedule.data) and own_mode(schedule.data) == "migration":
         asked = asked or "migration"
@@ -174,7 +190,7 @@ def simulated_release(chosen: str | None, configuration: Configuration, mode: Mo
     """
     if chosen is not None:
         return _with_patch(named_release(chosen, mode).name, chosen), []
-    in_files = configuration.description.release
+    in_files = configuration.release
     if (version := version_of(in_files)) is None:
         return None, []
     release = nearest_release(version, configuration.cluster.given.modelled)
@@ -234,7 +250,7 @@ def shape_of(options: ClusterOptions, mode: Mode, configuration: Configuration, 
     return shape
 
 
-def read_configuration(options: ClusterOptions, description: Description, mode: Mode) -> Configuration:
+def read_configuration(options: ClusterOptions, description: "Description | None", mode: Mode) -> Configuration:
     """Read all files and properties. Raises PropertyError with one line for each problem."""
     wrong: list[str] = []
 
@@ -249,7 +265,9 @@ def read_configuration(options: ClusterOptions, description: Description, mode: 
     for flag, value in (("--client-library", options.client_library), ("--spring-profile", options.spring_profile)):
         if value and not (options.producer_properties or options.consumer_properties):
             raise InputError(f"{flag}: use it with --producer-properties or --consumer-properties")
-    description.release = options.kafka_version or description.release
+    release = options.kafka_version
+    if description is not None:
+        release = description.release = release or description.release
     old_consumers, consumers = consumer_options(options)
     configuration = Configuration(
         cluster=read(GivenCluster, _read_brokers, options, description, mode),
@@ -265,17 +283,22 @@ def read_configuration(options: ClusterOptions, description: Description, mode: 
             mode,
         ),
         consumers=read(GivenProperties, _read_client, options, "consumer", consumers, mode),
-        source=description.nodes[0][0] if description.nodes else "options",
-        description=description,
+        source=description.nodes[0][0] if description and description.nodes else "options",
+        release=release,
+        described=description,
     )
     if wrong:
         raise PropertyError(*dict.fromkeys(wrong))
     return configuration
 
 
-def _read_brokers(options: ClusterOptions, description: Description, mode: Mode) -> GivenCluster:
+def _read_brokers(options: ClusterOptions, description: "Description | None", mode: Mode) -> GivenCluster:
     """Return the cluster of the files, with the settings of --broker-property in place of theirs."""
-    cluster = given_cluster(description, mode, options.brokers is not None) if description.nodes else GivenCluster()
+    cluster = GivenCluster()
+    if description and description.nodes:
+        from fencepost.harness.cluster_files.described.fitted import given_cluster
+
+        cluster = given_cluster(description, mode, options.brokers is not None)
     given, typed = cluster.given, read_server_properties(named("--broker-property", options.broker_property))
     for name in typed.items:
         if name not in typed.modelled and name not in typed.not_modelled:
@@ -286,8 +309,12 @@ def _read_brokers(options: ClusterOptions, description: Description, mode: Mode)
     return cluster
 
 
-def _read_ensemble(path: Path | None, description: Description, mode: Mode) -> GivenZooKeeper:
+def _read_ensemble(path: Path | None, description: "Description | None", mode: Mode) -> GivenZooKeeper:
+    if description is None:
+        return GivenZooKeeper()
     if path is not None:
+        from fencepost.harness.cluster_files.reading.forms import Form
+
         description.zookeeper_properties = properties_of(path, Form.ZOOKEEPER)
         description.zookeeper_files.append(description.zookeeper_properties)
         return read_zookeeper_properties(description.zookeeper_properties, str(path))
@@ -313,6 +340,8 @@ def _read_client(options: ClusterOptions, scope: str, given: list[Property], mod
     release = RELEASE_OF_MODE[mode]
     of_file = GivenProperties()
     if path is not None:
+        from fencepost.harness.cluster_files.reading.clients import read_client
+
         of_file = read_client(path, scope, release, options.client_library, options.spring_profile)
     known = known_names(scope) | {name for name in client_fields() if name.startswith("fencepost.")}
     unknown = [unknown_name(item, scope) for item in given if item.name not in known]

@@ -237,9 +237,9 @@ def pools(dask: str | None, jobs: int) -> Iterator["MakePool"]:
 
     In the block, SIGTERM and SIGHUP act as Ctrl-C, so a CI job that is cancelled still gets its results.
     """
-    from fencepost.harness.real.system.signals import interruptible
     from fencepost.harness.results.runs.fingerprint import code_version
     from fencepost.harness.runtime.pool import Pool
+    from fencepost.harness.runtime.signals import interruptible
 
     with interruptible():
         if dask is None:

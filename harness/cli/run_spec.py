@@ -6,7 +6,7 @@ describes a cluster, the seed generates one.
 """
 
 from dataclasses import replace
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 from fencepost.harness.cli.chosen_model import is_written, with_model
 from fencepost.harness.cli.configuration_files import (
@@ -21,11 +21,6 @@ from fencepost.harness.cli.configuration_files import (
 from fencepost.harness.cli.given import SimulationOptions
 from fencepost.harness.cli.option_effects import bug_notes, check_effects
 from fencepost.harness.cli.options import DEFAULT_CLIENTS, remark
-from fencepost.harness.cli.procedure_spec import with_cluster_of, with_procedure
-from fencepost.harness.cluster_files.described.description import Description, values_of
-from fencepost.harness.cluster_files.described.fitted import real_racks
-from fencepost.harness.cluster_files.described.placement import WeakPartitions, weak_partitions
-from fencepost.harness.cluster_files.described.topics import MIN_ISR, DescribedTopic, weakest, with_topic
 from fencepost.harness.results.runs.cluster_under_test import ClusterUnderTest
 from fencepost.harness.simulation.procedures.faults import kinds_around_steps
 from fencepost.harness.simulation.release_defaults import with_release_timeouts
@@ -64,6 +59,11 @@ from fencepost.model.configuration.shape import Shape
 from fencepost.nemesis.core.fields import FaultError
 from fencepost.nemesis.generators.selection import ALL, selected_kinds
 
+if TYPE_CHECKING:
+    from fencepost.harness.cluster_files.described.description import Description
+    from fencepost.harness.cluster_files.described.placement import WeakPartitions
+    from fencepost.harness.cluster_files.described.topics import DescribedTopic
+
 
 class RunOptions(NamedTuple):
     """The spec that the options describe, and what else the user's files say.
@@ -85,8 +85,8 @@ class RunOptions(NamedTuple):
     not_modelled: list[str]
     may_decide: dict[str, str]
     plugins: list[str]
-    topics: tuple[DescribedTopic, ...] = ()
-    weak_partitions: tuple[WeakPartitions, ...] = ()
+    topics: tuple["DescribedTopic", ...] = ()
+    weak_partitions: tuple["WeakPartitions", ...] = ()
     release: str | None = None
     auto_offset_reset: str | None = None
     notes: tuple[str, ...] = ()
@@ -128,7 +128,7 @@ def build_spec(
     any_release: bool = False,
     is_campaign: bool = False,
     is_single_run: bool = False,
-    description: Description | None = None,
+    description: "Description | None" = None,
 ) -> RunOptions:
     """Build the spec from the options.
 
@@ -146,19 +146,22 @@ def build_spec(
     has_steps = schedule is not None and is_procedure(schedule.data) and not is_spec(schedule.data)
     typed = options
     if schedule is not None and has_steps:
+        from fencepost.harness.cli.procedure_spec import with_cluster_of, with_procedure
+
         options = with_cluster_of(schedule, replace(options, faults=ALL) if is_campaign else options)
-    description = description or describe_cluster(options)
+    if has_steps or _has_own_cluster(options) or options.command_config or options.chart_version:
+        description = description or describe_cluster(options)
     mode = mode_of(options, description, schedule)
     # A migration starts from the files of a cluster on ZooKeeper.
     configuration = read_configuration(options, description, "zk" if mode == "migration" else mode)
     if any_release:
         options = replace(options, kafka_version=None)
     spec = _spec(seed, mode, options, configuration, schedule)
-    if not has_steps:
+    if description is not None and not has_steps:
         _check_static_quorum(spec, description)
     differences: list[str] = []
     if schedule is not None and has_steps:
-        spec, differences = with_procedure(spec, schedule, typed, description)
+        spec, differences = with_procedure(spec, schedule, typed, configuration.description)
         if is_campaign:
             kinds_around_steps(typed.faults)  # only to raise InputError
             spec = replace(spec, draws_step_fault=True, draw_from=typed.faults)
@@ -170,8 +173,8 @@ def build_spec(
     if not any_release:
         release, remarks = simulated_release(options.kafka_version, configuration, spec.mode)
         spec, differences = spec.with_release(release), [*differences, *remarks]
-        spec = with_release_timeouts(spec, version_of(description.release))
-        is_named = options.kafka_version is not None or listed_release(configuration.description.release) is not None
+        spec = with_release_timeouts(spec, version_of(configuration.release))
+        is_named = options.kafka_version is not None or listed_release(configuration.release) is not None
         is_implied = is_single_run and is_named and release is not None and is_written(schedule) and not spec.bugs
         spec, changes = with_model(spec, options, schedule, is_implied)
         differences += changes
@@ -222,8 +225,11 @@ def _spec(
     )
 
 
-def _check_static_quorum(spec: RunSpec, description: Description) -> None:
+def _check_static_quorum(spec: RunSpec, description: "Description") -> None:
     """Raise InputError for a fault that changes the voters, if the user's files fix them."""
+
+    from fencepost.harness.cluster_files.described.description import values_of
+
     kinds = [fault.kind for fault in spec.schedule] or [kind.strip() for kind in spec.draw_from.split(",")]
     changing = [kind for kind in kinds if has_trait(kind, Trait.CHANGES_VOTERS)]
     static = [
@@ -246,7 +252,7 @@ def _with_transaction_version(spec: RunSpec, chosen: str | None) -> RunSpec:
 
 def _run_options(spec: RunSpec, configuration: Configuration, options: SimulationOptions) -> RunOptions:
     """Combine the spec with the rest of the information from the files or the running cluster."""
-    brokers, consumers, description = configuration.cluster.given, configuration.consumers, configuration.description
+    brokers, consumers = configuration.cluster.given, configuration.consumers
     given = {"broker": brokers, "producer": configuration.producers, "consumer": consumers}
     deciding = {
         name: does
@@ -255,20 +261,31 @@ def _run_options(spec: RunSpec, configuration: Configuration, options: Simulatio
         if name in properties.without_effect
     }
     reset = consumers.items["auto.offset.reset"].value.lower() if "auto.offset.reset" in consumers.items else "latest"
-    return RunOptions(
+    answer = RunOptions(
         spec=spec,
         not_modelled=configuration.without_effect,
         may_decide=deciding,
         plugins=brokers.plugins,
-        topics=tuple(topic for topic in description.topics if topic.name not in INTERNAL_TOPICS),
-        weak_partitions=weak_partitions(
-            description.topics, real_racks(description), int(spec.properties.get(MIN_ISR, "1"))
-        ),
-        release=description.release,
+        release=configuration.release,
         auto_offset_reset=None if options.consumer_properties is None else reset,
-        notes=tuple(dict.fromkeys([*description.notes, *configuration.remarks])),
-        is_ephemeral=description.is_ephemeral,
+        notes=tuple(dict.fromkeys(configuration.remarks)),
         configuration=configuration,
+    )
+    return answer if configuration.described is None else _with_description(answer, configuration.described)
+
+
+def _with_description(answer: RunOptions, description: "Description") -> RunOptions:
+
+    from fencepost.harness.cluster_files.described.fitted import real_racks
+    from fencepost.harness.cluster_files.described.placement import weak_partitions
+    from fencepost.harness.cluster_files.described.topics import MIN_ISR
+
+    min_isr = int(answer.spec.properties.get(MIN_ISR, "1"))
+    return answer._replace(
+        topics=tuple(topic for topic in description.topics if topic.name not in INTERNAL_TOPICS),
+        weak_partitions=weak_partitions(description.topics, real_racks(description), min_isr),
+        notes=tuple(dict.fromkeys([*description.notes, *answer.notes])),
+        is_ephemeral=description.is_ephemeral,
     )
 
 
@@ -285,6 +302,9 @@ def _with_weakest_topic(asked: RunOptions) -> RunOptions:
     """Apply the settings of the weakest topic, because all topics of a run share their settings."""
     if not asked.topics:
         return asked
+
+    from fencepost.harness.cluster_files.described.topics import weakest, with_topic
+
     topic = weakest(asked.spec, asked.topics)
     which = (
         f"the weakest of {len(asked.topics)} topics; `fencepost advise` assesses each"
@@ -409,8 +429,9 @@ def check_selection(selection: str, mode: Mode, has_schedule: bool) -> None:
 
 def _with_racks(shape: Shape, configuration: Configuration) -> Shape:
     """Add the nodes' racks. If the zones were assumed, the ZooKeeper servers are spread over them too."""
-    files, description = configuration.cluster, configuration.description
-    zones = sorted({rack for rack in files.racks if rack}) if description.has_assumed_racks and files.zookeepers else []
+    files, description = configuration.cluster, configuration.described
+    are_assumed = description is not None and description.has_assumed_racks
+    zones = sorted({rack for rack in files.racks if rack}) if are_assumed and files.zookeepers else []
     return replace(
         shape,
         racks=files.racks,

@@ -63,7 +63,7 @@ def run_campaign(
             if outcomes.is_complete:
                 break
         else:
-            dispatcher.require_all_ended(has_workers=bool(pool.workers))
+            dispatcher.require_all_ended(pool)
     except KeyboardInterrupt:
         campaign.interrupted, campaign.stopped = True, "interrupted"
     except FencepostError as error:

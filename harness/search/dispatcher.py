@@ -4,7 +4,7 @@ import itertools
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 
-from fencepost.harness.runtime.pool import NotYet, TaskResult
+from fencepost.harness.runtime.pool import NotYet, TaskPool, TaskResult
 from fencepost.harness.search.cases import Case, Round
 from fencepost.harness.search.ordering import OrderedOutcomes
 from fencepost.harness.search.results import Campaign
@@ -113,10 +113,10 @@ class Dispatcher:
             self._time_limit.stop_if_reached()
         self._outcomes.add(case, outcome)
 
-    def require_all_ended(self, has_workers: bool) -> None:
+    def require_all_ended(self, pool: TaskPool) -> None:
         """Raise FencepostError if a case is still running, because the pool has given up at its deadline."""
         if self._running:
             number = min(self._running)
             name = self._running[number].name or f"seed {number}"
-            why = "" if has_workers else ", because the cluster has no worker"
+            why = "" if pool.workers else ", because the cluster has no worker"
             raise FencepostError(f"{name} had not ended {self._time_limit.grace_s:g} s after the time limit{why}")

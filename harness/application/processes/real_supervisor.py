@@ -41,7 +41,7 @@ from fencepost.harness.application.processes.signalled import Miss, Signalled
 from fencepost.harness.application.processes.socket_holders import peers_of, ports_of
 from fencepost.harness.application.processes.stack_dumps import dump_stacks, is_go, with_probe
 from fencepost.harness.application.processes.survivors import SurvivorWatch, instance_holding
-from fencepost.harness.real.system.signals import deferred
+from fencepost.harness.runtime.signals import deferred
 from fencepost.harness.wire.server import WireServer
 from fencepost.histories.event import Event
 

@@ -16,7 +16,7 @@ from fencepost.harness.real.kafka.managed.kraft_cluster import BROKER_PORT, Kafk
 from fencepost.harness.real.kafka.managed.target import KafkaTarget
 from fencepost.harness.real.run.redaction import RedactedError
 from fencepost.harness.real.run.wall_clock import WallClock
-from fencepost.harness.real.system.signals import interruptible
+from fencepost.harness.runtime.signals import interruptible
 from fencepost.histories.errors import FencepostError
 from fencepost.histories.vocabulary import NodeStopped
 from fencepost.nemesis.kinds import KINDS

@@ -362,7 +362,7 @@ def run_plan(plan: "Plan", options: ApplicationOptions, extras: "Extras | None" 
     from fencepost.harness.application.running.series import NO_FAULTS
     from fencepost.harness.cli.commands import application_campaign, application_scenarios
     from fencepost.harness.cli.commands.application_clock import on_its_clock, suggesting_skips
-    from fencepost.harness.real.system.signals import interruptible
+    from fencepost.harness.runtime.signals import interruptible
 
     schedules = options.schedules
     if options.real_kafka:
@@ -427,9 +427,9 @@ def cluster(options: ApplicationOptions) -> int:
     from fencepost.harness.application.running.plan import Run
     from fencepost.harness.application.running.scenario_runs import ScheduleOutcome, reported
     from fencepost.harness.cli.commands import application_output
-    from fencepost.harness.real.system.signals import interruptible
     from fencepost.harness.results.terminal.junit import remove_junit
     from fencepost.harness.results.terminal.progress import ProgressDisplay
+    from fencepost.harness.runtime.signals import interruptible
     from fencepost.harness.runtime.text.printer import Printer
 
     schedules, deployment = read_deployment(options)

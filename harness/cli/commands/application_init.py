@@ -36,11 +36,11 @@ from fencepost.harness.cli.commands.application_options import ExecOptions
 from fencepost.harness.cli.configuration_files import describe_cluster, mode_of, read_configuration, simulated_release
 from fencepost.harness.cli.options import refuse, typed_parameters
 from fencepost.harness.cli.values import TIME
-from fencepost.harness.real.system.signals import interruptible
 from fencepost.harness.results.terminal import output
 from fencepost.harness.results.terminal.layout import Rank
 from fencepost.harness.results.terminal.progress import ProgressDisplay
 from fencepost.harness.results.terminal.screen import Screen
+from fencepost.harness.runtime.signals import interruptible
 from fencepost.harness.runtime.text.plain import say
 from fencepost.histories.errors import EXIT_UNKNOWN, EXIT_VALID, InputError
 from fencepost.histories.text.durations import duration

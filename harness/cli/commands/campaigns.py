@@ -65,11 +65,11 @@ def campaign(options: CampaignOptions) -> int:
     """
     from fencepost.harness.cli.commands import campaign_output, shrink_output
     from fencepost.harness.cli.run_spec import build_spec
-    from fencepost.harness.real.system.signals import interruptible
     from fencepost.harness.results.runs.cluster_under_test import cluster_under_test
     from fencepost.harness.results.terminal import output
     from fencepost.harness.results.terminal.junit import write_junit
     from fencepost.harness.results.terminal.progress import ProgressDisplay
+    from fencepost.harness.runtime.signals import interruptible
     from fencepost.harness.search.branching.rarity import default_plain_seeds
     from fencepost.harness.search.shrinking import shrink_failures
     from fencepost.harness.search.simulated_seeds import SimulatedSeeds

@@ -106,7 +106,7 @@ def client(options: ClientOptions) -> int:
     """
     from fencepost.harness.application.client import driver, perform, sweep
     from fencepost.harness.cli.commands.application_campaign import Extras
-    from fencepost.harness.real.system.signals import interruptible
+    from fencepost.harness.runtime.signals import interruptible
 
     words, properties = _command(options.words, options.python), _properties(options.client_property)
     if options.timeout == 0:

@@ -20,10 +20,10 @@ from fencepost.harness.real.campaign.one_run import RealJob
 from fencepost.harness.real.campaign.shrinking import Shrinking
 from fencepost.harness.real.campaign.subject import RealSubject
 from fencepost.harness.real.run.course import RealTarget, RunRequest
-from fencepost.harness.real.system.signals import interruptible
 from fencepost.harness.results.terminal.layout import Rank
 from fencepost.harness.results.terminal.progress import ProgressDisplay
 from fencepost.harness.results.terminal.screen import Screen
+from fencepost.harness.runtime.signals import interruptible
 from fencepost.harness.search.results import Campaign
 from fencepost.histories.errors import FencepostError
 from fencepost.histories.text.durations import clock

@@ -20,12 +20,12 @@ from fencepost.harness.real.run.redaction import RedactedError
 from fencepost.harness.real.run.schedule import kinds_for
 from fencepost.harness.real.run.spec import RealRunSpec
 from fencepost.harness.real.run.wall_clock import WallClock
-from fencepost.harness.real.system.signals import deferred, interruptible
 from fencepost.harness.results.report.writing import report_failure
 from fencepost.harness.results.runs.run_report import report, store_run
 from fencepost.harness.results.terminal.output import warn_unstored
 from fencepost.harness.results.terminal.progress import ProgressDisplay
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS
+from fencepost.harness.runtime.signals import deferred, interruptible
 from fencepost.harness.simulation.schedules.schedule_file import GivenSchedule, is_spec, own_duration_us
 from fencepost.harness.simulation.spec import DEFAULT_DURATION_US
 from fencepost.harness.simulation.spec_validation import check_duration

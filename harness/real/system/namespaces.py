@@ -19,7 +19,7 @@ from pathlib import Path
 from typing import Any, NoReturn
 
 from fencepost.harness.real.system import linux
-from fencepost.harness.real.system.signals import ending_signals
+from fencepost.harness.runtime.signals import ending_signals
 
 _PREFIX = "fencepost-real-"
 

@@ -1,4 +1,4 @@
-"""`fencepost check` imports only what its model and its format need, because imports take longer than most checks."""
+"""A command imports only what it needs, because imports take longer than most checks."""
 
 import json
 import subprocess
@@ -61,6 +61,15 @@ def test_a_check_imports_only_what_it_needs(tmp_path: Path, model: str, calls: l
     places = [name.rpartition(".") for name in modules]
     assert {name for package, _, name in places if package in ALLOWED and name not in ALLOWED[package]} == own
     assert modules & {"hypothesis", "networkx", "pytest", "yaml", "asyncio", "xml", *OTHER_READERS} == set()
+
+
+def test_a_campaign_without_files_imports_no_reader_no_advice_and_no_real_server(tmp_path: Path) -> None:
+    program = PROGRAM.replace("main()", "import fencepost.harness.search.seed  # as its workers do\nmain()")
+    command = [sys.executable, "-c", program, "campaign", "--runs=1", "--jobs=1", "--duration=3s", "--store", tmp_path]
+    modules = set(subprocess.run(command, capture_output=True, text=True, check=True).stderr.split())
+    packages = {name.split(".")[2] for name in modules if name.startswith("fencepost.harness.")}
+    assert packages == {"cli", "results", "runtime", "search", "simulation"}
+    assert "yaml" not in modules
 
 
 def test_the_registries_name_every_model() -> None:

@@ -476,7 +476,7 @@ def test_options_that_contradict_each_other_are_refused(options, tmp_path, monke
 )
 def test_branches_must_be_asked_for(arguments, branches, tmp_path, monkeypatch, capsys):
     def refuse(_, items, deadline):
-        raise FencepostError(f"asked for {next(items)[0].branches} branches")
+        raise FencepostError(f"asked for {next(items).case.perform.branches} branches")
 
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(Pool, "run", refuse)

@@ -163,7 +163,7 @@ def test_the_id_of_the_bug_is_not_used(monkeypatch: pytest.MonkeyPatch) -> None:
     anonymous = run(bug_reproduction("KAFKA-7164").run_without_bug)
     explain(anonymous)
     assert (anonymous.spec.bugs, anonymous.digest) == ((), result.digest)
-    assert lowest_first(report(anonymous)["violations"])[0] == violation
+    assert lowest_first(report(anonymous)["violations"])[0].to_data() == violation
 
 
 def test_without_a_budget_for_experiments_none_is_claimed(monkeypatch: pytest.MonkeyPatch) -> None:
