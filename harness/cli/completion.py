@@ -6,7 +6,6 @@ from pathlib import Path
 
 import click
 
-from fencepost.harness.results.violations.reported import violations_in
 from fencepost.histories.errors import InputError
 
 
@@ -88,6 +87,7 @@ def broken_rules(context: click.Context) -> Iterable[str]:
     """Return the rules that the chosen run violated."""
     from fencepost.harness.results.runs.replay import stored_results
     from fencepost.harness.results.runs.store import latest_run
+    from fencepost.harness.results.violations.reported import violations_in
 
     with contextlib.suppress(InputError):
         results = stored_results(context.params.get("run_dir") or latest_run(_store(context)))
