@@ -1,6 +1,6 @@
 """How events reach the methods that check them.
 
-A checker derives from `EventRouter` (a consumer of history events, not of Kafka), and marks its methods:
+A checker derives from `EventRouter`, and marks its methods:
 
     @handles(OK)
     def _on_produce(self, event: Produce) -> None: ...  # gets each produce that succeeded
@@ -23,9 +23,9 @@ _Method = TypeVar("_Method", bound=Callable[[Any, Any], object])
 
 
 def handles(*types: str) -> Callable[[_Method], _Method]:
-    """Make a method of a `EventRouter` get the events that its parameter's annotation names.
+    """Make a method of an `EventRouter` get the events that its parameter's annotation names.
 
-    That is a class of `histories.vocabulary`, or a union. `Event` stands for all that the consumer gets anyway.
+    That is a class of `histories.vocabulary`, or a union. `Event` stands for all that the router gets anyway.
     types: of operations, such as OK; by default all.
     """
 
@@ -52,13 +52,13 @@ class EventRouter:
     def __init_subclass__(cls) -> None:
         """Collect the marked methods, and add the names of their events to `consumes`."""
         super().__init_subclass__()
-        own = {name: method.handled for name, method in vars(cls).items() if hasattr(method, "handled")}
-        cls._handled = {**cls._handled, **own}
-        named = tuple(one for classes, _ in cls._handled.values() for one in classes if one is not Event)
+        marked = {name: method.handled for name, method in vars(cls).items() if hasattr(method, "handled")}
+        cls._handled = {**cls._handled, **marked}
+        named = tuple(kind for classes, _ in cls._handled.values() for kind in classes if kind is not Event)
         if named:
             # (name, class) of each event. `MARKS` are the events of the nemesis that are not faults, such as `heal`.
             declared = (*CLASSES.items(), *((f, FAULT_CLASSES[f]) for f in MARKS))
-            cls.consumes = (cls.consumes or frozenset()).union(f for f, one in declared if issubclass(one, named))
+            cls.consumes = (cls.consumes or frozenset()).union(f for f, kind in declared if issubclass(kind, named))
             cls.consumes_faults |= Injected in named
 
     def feed(self, event: Event) -> None:
@@ -83,9 +83,9 @@ class EventRouter:
 
 
 @cache
-def _methods(consumer: Any, kind: Any, type_: str) -> tuple[str, ...]:
-    """Return the names of the methods of a consumer's class for a class and a type of events."""
-    marked = consumer._handled.items()
+def _methods(router: Any, kind: Any, type_: str) -> tuple[str, ...]:
+    """Return the names of the methods of a router's class for a class and a type of events."""
+    marked = router._handled.items()
     return tuple(name for name, (kinds, types) in marked if issubclass(kind, kinds) and (not types or type_ in types))
 
 

@@ -47,7 +47,7 @@ _FENCING_ERRORS = ("UNKNOWN_MEMBER_ID", "ILLEGAL_GENERATION", "FENCED_INSTANCE_I
 
 @dataclass(slots=True)
 class _Group:
-    """One generation at one coordinator.
+    """One generation of a classic group, as one coordinator has it.
 
     began: the generation or the load.
     home: its partition of __consumer_offsets.
@@ -87,7 +87,7 @@ class _Group:
 
 
 class ClassicRequests(ExchangeChecker):
-    """Takes constant time for each heartbeat, and one pass over the members for each generation."""
+    """Checks that each generation and each response of a classic coordinator follows from the members' requests."""
 
     name = "classic-requests"
     claim = ClaimKind.CONSUMER_GROUPS
@@ -117,7 +117,7 @@ class ClassicRequests(ExchangeChecker):
 
     @handles()
     def _on_end_of_group(self, event: ev.ConsumerGroupChanged | ev.OffsetDeleted) -> None:
-        """Forget a group that is converted to the consumer protocol, or deleted (a tombstone `of` no partition)."""
+        """Forget a group that is deleted, or converted to the consumer protocol."""
         if isinstance(event, ev.ConsumerGroupChanged) or (event.of is None and event.error is None):
             self._groups.pop((event.node, event.key), None)
 
@@ -222,7 +222,10 @@ class ClassicRequests(ExchangeChecker):
 
     @handles()
     def _check_commit(self, event: ev.OffsetsAccepted) -> None:
-        """A commit without a generation is for a group without members, unless it is in a transaction (KAFKA-9365)."""
+        """Check an accepted offset commit that names no generation.
+
+        Only a group without members may accept one, unless the commit is in a transaction (KAFKA-9365).
+        """
         group = self._groups.get((event.node, event.key))
         if group is None or (event.generation < 0 and (not group.members or isinstance(event, ev.TxnOffsetsAccepted))):
             return
@@ -278,7 +281,7 @@ def _generation_problem(before: _Group, event: ev.GroupGeneration) -> str | None
 
 
 def _has_waited_for_write(group: _Group, request: ev.GroupRequest, response: ev.GroupResponse) -> bool:
-    """Whether a successor's JoinGroup has waited, and then got the generation in which it was sent."""
+    """Whether the JoinGroup of a replacing static member has waited, and then got an unchanged generation."""
     return (
         (request.api, response.error, response.generation) == ("join", None, group.generation)
         and request.instance in group.storing

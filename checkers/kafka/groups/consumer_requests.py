@@ -33,7 +33,7 @@ _Group = ev.ConsumerGroupChanged
 
 
 class ConsumerRequests(ExchangeChecker):
-    """Each change costs one pass over the group."""
+    """Checks that each change and each response of a KIP-848 coordinator follows from the members' requests."""
 
     name = "consumer-requests"
     claim = ClaimKind.CONSUMER_GROUPS
@@ -86,7 +86,11 @@ class ConsumerRequests(ExchangeChecker):
             self.report_coordinator(FOLLOWS, problem, group, before, *filter(None, [request]))
 
     def _change_problem(self, before: _Group, group: _Group, request: ev.GroupRequest | None) -> str | None:
-        """Only a member's own request changes what it holds. A static member that leaves gives up what it revokes."""
+        """Return what is wrong with a change of the group's members, or None.
+
+        Only a member's own request changes its partitions. A static member that leaves gives up those that it was
+        revoking.
+        """
         for name, member in group.members.items():
             old = before.members.get(name)
             if old is None or member == old:
@@ -184,7 +188,10 @@ class ConsumerRequests(ExchangeChecker):
     def _subscription_problem(
         self, old: ev.GroupMember, member: ev.GroupMember, name: str, request: ev.GroupRequest
     ) -> str | None:
-        """A snapshot adds the matches of a regular expression to the member's topics."""
+        """Return how a member's stored subscription differs from its request, or None.
+
+        The stored topics also include the matches of a regular expression.
+        """
         place = request.key, member["instance"] or name
         if request.regex:  # A join may lack the member id.
             self._with_regex.setdefault(place, request.index)
@@ -203,7 +210,10 @@ class ConsumerRequests(ExchangeChecker):
 def _assignment_problem(
     old: ev.GroupMember, member: ev.GroupMember, request: ev.GroupRequest, response: ev.GroupResponse
 ) -> str | None:
-    """A member sends all fields after a timeout, and so must get an assignment that it may have missed."""
+    """Return what is wrong with the assignment in a heartbeat's response, or None.
+
+    After a timeout a member sends all fields again, and must then get the assignment that it may have missed.
+    """
     if response.assignment is not None:
         is_right = sorted(response.assignment) == sorted(member["assigned"])
         return None if is_right else f"and gave it {response.assignment}. Its assignment is {member['assigned']}"

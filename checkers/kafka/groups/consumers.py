@@ -2,12 +2,13 @@
 
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.state.roles import ConsumerInstance
+from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.header import Header
 
 
 class ConsumerChecker(BaseChecker):
-    """Runs only if consumers report their partitions. The timeline has what they own."""
+    """A checker that needs consumers to report their partitions. It does not run without such reports."""
 
     needs = frozenset({ev.ConsumerRebalanced.F})
 
@@ -17,4 +18,9 @@ class ConsumerChecker(BaseChecker):
 
     def consumers_of(self, group: str) -> list[ConsumerInstance]:
         """Return the consumers of a group that exist after the current event."""
-        return [consumer for consumer in self.state.timeline.consumers.now.values() if consumer.group == group]
+        return consumers_of(self.state, group)
+
+
+def consumers_of(state: SharedState, group: str) -> list[ConsumerInstance]:
+    """Return the consumers of a group that exist after the current event."""
+    return [consumer for consumer in state.timeline.consumers.now.values() if consumer.group == group]

@@ -68,7 +68,7 @@ class _Owner(NamedTuple):
 
 
 class ConsumerGroupStates(BaseChecker):
-    """Each change costs one pass over the group."""
+    """Checks the epochs, targets and assignments of a KIP-848 group after each change by its coordinator."""
 
     name = "consumer-groups"
     claim = ClaimKind.CONSUMER_GROUPS
@@ -159,7 +159,7 @@ class ConsumerGroupStates(BaseChecker):
                 )
 
     def _check_target(self, group: ev.ConsumerGroupChanged) -> None:
-        """A target that is out of date need not fit the subscriptions."""
+        """Check the group's target assignment. One that is out of date need not fit the subscriptions."""
         self.compared(LEGAL_TARGET)
         expected = _subscribers(group) if group.assignment_epoch == group.group_epoch or group.is_dropped else None
         given = _members_by_partition(group, "target")
@@ -276,7 +276,7 @@ class ConsumerGroupStates(BaseChecker):
             )
 
     def _has_room(self, group: ev.ConsumerGroupChanged, name: str, instance: str | None) -> bool:
-        """A member, and the successor of a static one, need no further place."""
+        """Whether the group's size limit admits this member. Members and static replacements always fit."""
         limit = self.header.properties.get("group.consumer.max.size")
         is_known = name in group.members or any(
             instance and one["instance"] == instance for one in group.members.values()
@@ -402,7 +402,7 @@ def _subscribers(group: ev.ConsumerGroupChanged) -> dict[str, list[str]]:
 def _members_by_partition(
     group: ev.ConsumerGroupChanged, *fields: Literal["target", "assigned", "revoking"]
 ) -> dict[str, list[str]]:
-    """Return the members that have each partition in one of these lists."""
+    """Return, for each partition, the members that have it in one of the named fields, such as `target`."""
     found: dict[str, list[str]] = {}
     for name, member in group.members.items():
         for partition in (partition for field in fields for partition in member[field]):

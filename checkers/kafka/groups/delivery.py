@@ -55,7 +55,7 @@ from fencepost.histories.vocabulary import ACKS_ALL
 
 
 class _HandOver(NamedTuple):
-    """A revocation with a commit.
+    """A consumer's revocation of a partition, with the offset that it committed for the next owner.
 
     read: offset -> record, for what the owner had returned.
     since: the index of the owner's gain.
@@ -83,7 +83,7 @@ class _Repetition(NamedTuple):
 
 @dataclass(slots=True)
 class _Partition:
-    """One partition in one group.
+    """What the consumers of one group have polled and committed of one partition.
 
     returned: offset -> the first poll that returned it.
     commits: (offset, the event that showed it committed).
@@ -110,7 +110,7 @@ class _Partition:
 
 
 class Delivery(ConsumerChecker):
-    """Takes constant time for each record, and one pass over each partition at the end."""
+    """Checks that consumers poll only their own partitions, and neither skip nor needlessly repeat records."""
 
     name = "delivery"
     claim = ClaimKind.CONSUMER_GROUPS
@@ -157,7 +157,7 @@ class Delivery(ConsumerChecker):
 
     @handles()
     def _on_transaction(self, event: ev.Txn) -> None:
-        """A transaction does not record when it polled, so its records count as returned from its start."""
+        """Note the records that a transaction has read. It has no time for its poll, so they count from its start."""
         invocation = self._moved.note_write(event)
         if event.type not in (INVOKE, OK):
             self._uncommitted.update(record for _, record, _ in event.sends)
@@ -167,7 +167,7 @@ class Delivery(ConsumerChecker):
 
     @handles()
     def _on_reset(self, event: ev.DeleteOffsets | ev.DeleteGroup) -> None:
-        """After a deletion, the next owner may repeat what was read before it."""
+        """Note the reset of a consumer's position. After a deletion, the next owner may repeat earlier records."""
         if event.type == INVOKE:
             self._deleting[event.process] = event
             return
@@ -192,7 +192,7 @@ class Delivery(ConsumerChecker):
 
     @handles(OK)
     def _on_final_read(self, event: ev.FinalRead) -> None:
-        """A record must be delivered even if its producer did not wait for all replicas, or got no response."""
+        """Note the records in the final log. Each must be delivered, even if it was never acknowledged."""
         if not self._is_real:
             return
         self._log_starts[event.key] = event.log_start_offset or 0
@@ -351,7 +351,7 @@ class Delivery(ConsumerChecker):
                     self.report(HAND_OVER, message, poll, (revocation.index,), key=key, cause=cause)
 
     def _may_skip(self, rule: Rule, group: str, key: str, offset: int, event: Event) -> bool:
-        """Whether the group may have passed the offset. That is counted once for each commit or poll."""
+        """Whether the group had a reason to pass the offset unread. If so, count the check as skipped."""
         reason = self._moved.why_skipped(group, key, offset, event.index)
         if offset < self._log_starts.get(key, 0):
             reason = NOT_OBSERVED

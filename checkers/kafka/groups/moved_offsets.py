@@ -22,7 +22,7 @@ _Write = ev.CommitOffsets | ev.Txn
 
 
 class _Move(NamedTuple):
-    """A write that took effect between two events.
+    """A change of a group's committed offset from outside the group, which took effect between two events.
 
     skips_to: the group need not have read the records below it.
     """
@@ -34,7 +34,10 @@ class _Move(NamedTuple):
 
 
 class MovedOffsets:
-    """Ask it after the last event, because a transaction reports its offsets only when it ends."""
+    """Says why a group's offset may have moved without a member's commit.
+
+    Ask after the last event, because a transaction reports its offsets only when it ends.
+    """
 
     def __init__(self, state: SharedState) -> None:
         self._state = state
@@ -58,7 +61,7 @@ class MovedOffsets:
         return invocation
 
     def note_tombstone(self, event: ev.Tombstone) -> None:
-        """The offsets of a deleted topic can be removed late, when a new topic has its name."""
+        """Note the removal of an offset. That of a deleted topic can come late, when a new topic has the name."""
         self._moves[event.key, event.of or ""].append(_Move(event.index, event.index, reason=DELETED_TOPIC))
 
     def finish(self) -> None:

@@ -44,7 +44,10 @@ _SESSION = "consumer.session.timeout.ms"
 
 
 class Sessions(ExchangeChecker, DeadlineChecker):
-    """A clock runs for each member at each coordinator. Every response to that member starts it again."""
+    """Checks that a coordinator removes a member when its session expires or it asks to leave, and not before.
+
+    A session timer runs for each member at each coordinator. Every response to the member starts it again.
+    """
 
     name = "sessions"
     claim = ClaimKind.CONSUMER_GROUPS
@@ -82,7 +85,7 @@ class Sessions(ExchangeChecker, DeadlineChecker):
 
     @handles()
     def _on_settings(self, event: ev.SettingsReceived) -> None:
-        """A load gives a silent member a session with the group's new timeout."""
+        """Note a group's new session timeout. A silent member gets it when a coordinator next loads the group."""
         for (group, member), request in self._noted.items():
             if event.key == f"group:{group}":
                 self._note_timeouts(member, request)
@@ -145,8 +148,9 @@ class Sessions(ExchangeChecker, DeadlineChecker):
                 self._set_members(event, group, ())
 
     def _needs(self, member: str, clock: Clock) -> Iterator[Needs]:
-        """A member that waits for a response is not silent, and a removal needs a log that can be written.
+        """Return what must be healthy for a silent member's removal to be due.
 
+        A member that waits for a response is not silent, and a removal needs a log that can be written.
         Yield nothing if the deadline does not apply now. Otherwise the coordinator must be healthy, and its time counts
         only from a while after its last change of role or ISR, and from the repair of its log directory.
         """
@@ -179,7 +183,7 @@ class Sessions(ExchangeChecker, DeadlineChecker):
             self.report_coordinator(FOLLOWS, did, event)
 
     def _check_upgrade(self, event: ev.ConsumerGroupChanged) -> None:
-        """The member that causes an upgrade may replace a static one. All others stay."""
+        """Check that an upgrade to the consumer protocol keeps all members, except a replaced static one."""
         self.compared(FOLLOWS)
         before = self._members.get((event.node, event.key), set())
         if len(event.members) < len(before):

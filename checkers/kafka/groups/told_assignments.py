@@ -14,7 +14,9 @@ from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.kafka.checker import BaseChecker
-from fencepost.checkers.kafka.groups.convergence import Convergence, polled_group
+from fencepost.checkers.kafka.groups.converged_group import GroupDeadlines
+from fencepost.checkers.kafka.groups.convergence import Convergence
+from fencepost.checkers.kafka.groups.group_activity import polled_group
 from fencepost.checkers.kafka.groups.rules import CONVERGES
 from fencepost.checkers.policy.causes import NOT_OBSERVED, NOT_YET_DUE
 from fencepost.checkers.state.shared import SharedState
@@ -45,14 +47,14 @@ class _Group:
     is_decided: bool = False
 
     def problem(self) -> str | None:
-        """Return how it differs from a converged group, or None."""
+        """Return how the group differs from a converged one, or None."""
         owners = Counter(partition for member in self.members for partition in self.shares.get(member, ()))
-        wrong = next((one for one in (*self.assigned, *owners) if owners[one] != 1), None)
+        wrong = next((partition for partition in (*self.assigned, *owners) if owners[partition] != 1), None)
         return wrong and f"{owners[wrong] or 'none'} of its members were told to own {wrong}"
 
 
 class ToldAssignments(BaseChecker):
-    """Takes the place of `Convergence`. It looks at a group at each successful heartbeat after the heal."""
+    """Checks convergence from SyncGroup responses, at each successful heartbeat after the heal."""
 
     name = "unobserved-groups"
     claim = ClaimKind.CONSUMER_GROUPS
@@ -65,7 +67,7 @@ class ToldAssignments(BaseChecker):
 
     def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
-        self._bound_us: int = sum(header.recovery_us.get(part, 0) for part in ("groups", "clients"))
+        self._reaction_us = GroupDeadlines.of(header).reaction_us
         self._groups: dict[str, _Group] = defaultdict(_Group)
         #: Those of simulated consumers. A real client does not say when it sends heartbeats.
         self._simulated: dict[str, _Group] = {}
@@ -91,7 +93,7 @@ class ToldAssignments(BaseChecker):
 
     @handles()
     def _on_loaded(self, event: ev.CoordinatorLoaded) -> None:
-        """A new coordinator gives every member a whole session, also one whose consumer is gone."""
+        """Note the load of a group. The new coordinator gives every member a whole session, even a dead one."""
         for name, group in self._groups.items():
             if self.state.metadata.home(OFFSETS_TOPIC, name) == event.key:
                 group.changed_us = event.time_us
@@ -109,7 +111,9 @@ class ToldAssignments(BaseChecker):
             self._check(group, response, heal)
         if request.api == "sync" and response.error is None:
             group.shares[request.member] = response.assignment or ()
-            group.assigned = [one for share in request.assignment.values() for one in share] or group.assigned
+            group.assigned = [
+                partition for share in request.assignment.values() for partition in share
+            ] or group.assigned
 
     def _check(self, group: _Group, response: ev.GroupResponse, heal: Event) -> None:
         changed_us = max(group.changed_us, heal.time_us)
@@ -118,7 +122,7 @@ class ToldAssignments(BaseChecker):
             return
         if (problem := group.problem()) is None:
             group.is_decided = True
-        elif confirmed_us > changed_us + self._bound_us and self.is_new(response.key):
+        elif confirmed_us > changed_us + self._reaction_us and self.is_new(response.key):
             group.is_decided = True
             message = (
                 f"Group {response.key} has not converged at {seconds(response.time_us)}: {problem}. All their "

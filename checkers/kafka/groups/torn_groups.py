@@ -34,7 +34,10 @@ class _Tear:
 
 
 class TornGroups:
-    """A group is torn from such a load until that coordinator has it stable or empty without breaking a rule."""
+    """Tracks the groups that a coordinator has loaded from a log with missing records, and so has wrong.
+
+    Such a group is torn until that coordinator has it stable or empty without breaking a rule.
+    """
 
     def __init__(self, state: SharedState) -> None:
         self._state = state
@@ -42,7 +45,7 @@ class TornGroups:
         self._tears: dict[tuple[str, LogEntry], list[_Tear]] = {}
 
     def note_load(self, event: ev.CoordinatorLoaded) -> None:
-        """Look for new tears. That costs one pass over the log, if it is compacted and has lost records."""
+        """When a coordinator has loaded a compacted log that lost records, find the groups that this tears."""
         partition = self._state.ledger.named.get(event.key)
         log = None if partition is None else partition.replicas.get(event.node)
         if partition is None or log is None or not log.absent or not partition.losses():
@@ -61,7 +64,7 @@ class TornGroups:
         return next((tear.cause for tear, _ in self._unrepaired(group) if tear.cause != NO_CAUSE), NO_CAUSE)
 
     def note_repair(self, group: ev.ConsumerGroupChanged) -> bool:
-        """End the tears of a group that is in order. Return whether it had any."""
+        """Forget the missing records of a group that is consistent again. Return whether it had any."""
         found = self._unrepaired(group)
         for tear, log in found:
             tear.repairs[group.node] = log.entries[-1]
