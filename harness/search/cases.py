@@ -1,4 +1,4 @@
-"""What a campaign gets from its *subject*, which is the thing under test: the *cases* to run.
+"""The cases that a campaign gets from its *subject*, the system under test.
 
 A case is one run, and has a name. A seed is a case that goes by its number. Cases come in *rounds*. A round begins when
 the one before it is done, so the subject can plan it from the results so far:
@@ -54,7 +54,7 @@ class Case(NamedTuple):
 
 
 class AnnouncedFailure(NamedTuple):
-    """A failure as it is announced. Of those with one cause, only the first is."""
+    """The line that is printed for a failure while the campaign runs. Only the first of each cause is printed."""
 
     cause: Hashable
     words: str
@@ -85,7 +85,7 @@ class Round(NamedTuple):
 
 
 class SystemInfo(NamedTuple):
-    """What a campaign must know of its subject.
+    """What a campaign must know of the system under test.
 
     name: that of its files, and of its JUnit cases.
     mode, bugs: those of the cluster.

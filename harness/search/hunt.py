@@ -127,14 +127,14 @@ def hunt(
         ranked = sorted(searches, key=lambda search: _runs_to_find(search) or math.inf)
         campaign = searches[-1] if searches[-1].interrupted else ranked[(len(ranked) - 1) // 2]
         left_seconds = max(1.0, budget_seconds - (campaign.ended - campaign.started))
-        hunted = _hunted(bug, campaign, left_seconds, shrinking if shrinks else None)
+        results = _result_of(bug, campaign, left_seconds, shrinking if shrinks else None)
         # `stopped` is "interrupted" after Ctrl-C. Any other text is that of an error, which the user must see.
         errors = [search.stopped for search in searches if search.interrupted and search.stopped != "interrupted"]
         unstored = dict.fromkeys(
-            (*hunted.unstored, *filter(None, errors), *(line for search in searches for line in search.unstored))
+            (*results.unstored, *filter(None, errors), *(line for search in searches for line in search.unstored))
         )
-        yield replace(hunted, unstored=tuple(unstored), searches=tuple(map(_runs_to_find, searches)))
-        if hunted.interrupted:
+        yield replace(results, unstored=tuple(unstored), searches=tuple(map(_runs_to_find, searches)))
+        if results.interrupted:
             return
 
 
@@ -143,7 +143,7 @@ def _runs_to_find(campaign: Campaign) -> int | None:
     return found[0].seed - campaign.config.first + 1 if found else None
 
 
-def _hunted(
+def _result_of(
     bug: KnownBug, campaign: Campaign, left_seconds: float, shrinking: Callable[[Shrinker], None] | None
 ) -> BugSearchResult:
     """Return the result of one search. Its failure is shrunk first, unless the callback `shrinking` is None."""
@@ -182,9 +182,9 @@ def _hunted(
     )
 
 
-def medians(hunted: Sequence[BugSearchResult]) -> dict[str, float | None] | None:
+def medians(results: Sequence[BugSearchResult]) -> dict[str, float | None] | None:
     """Return the medians of runs, CPU time and shrunk size over the bugs that were found; None if none was found."""
-    found = [one for one in hunted if one.rule is not None]
+    found = [one for one in results if one.rule is not None]
     sizes = [one.shrunk.after for one in found if one.shrunk is not None]
     figures: dict[str, list[float]] = {
         "runs": [one.runs for one in found],

@@ -38,7 +38,7 @@ class Journal:
         self._unwritten: list[bytes] = []
 
     def append(self, outcome: SeedOutcome) -> None:
-        """Add a result. It survives the death of the process."""
+        """Append a case's outcome to the file at once, so that it survives the death of the process."""
         text = outcome.to_json()
         line = b"%08x %s\n" % (zlib.crc32(text), text)
         if self.error is None:

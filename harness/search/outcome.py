@@ -88,22 +88,25 @@ class SeedOutcome:
 
     @property
     def name(self) -> str:
-        """That of its case, or "seed 7"."""
+        """The case's name, or "seed 7"."""
         return self.case or f"seed {self.seed}"
 
     @property
     def has_runs(self) -> bool:
-        """Whether it holds a run that is still to be stored."""
+        """Whether the outcome carries a whole run that is still to be stored."""
         return self.result is not None or self.branch is not None
 
     @property
     def first_rule(self) -> str | None:
-        """The rule that it broke first at the lowest layer, if any."""
+        """The rule that the run broke first at the lowest layer, if any."""
         return lowest_first(self.violations)[0].rule if self.violations else None
 
     @property
     def causes(self) -> dict[tuple[str, ...], ReportedViolation]:
-        """As released: the ids of the flaws behind a violation, perhaps none -> the first such violation."""
+        """For a run `--as-released`: each set of flaws that causes a violation, with the first such violation.
+
+        The empty set stands for a violation that no known flaw explains.
+        """
         causes: dict[tuple[str, ...], ReportedViolation] = {}
         for violation in lowest_first(self.violations):
             if violation.flaws is not None:
@@ -112,12 +115,12 @@ class SeedOutcome:
 
     @property
     def reason(self) -> str | None:
-        """The first of its gaps as a sentence, if it has any."""
+        """The first reason why the run is not VALID, as a sentence, if it has any."""
         return self.gaps[0].message if self.gaps else None
 
     @property
     def reason_kind(self) -> ReasonKind | None:
-        """What `reason` shares with similar ones, so that they are shown once."""
+        """The kind of `reason`, by which similar reasons of many seeds are shown once."""
         if not self.gaps:
             return None
         first = self.gaps[0]

@@ -44,18 +44,18 @@ class SystemUnderTest(ABC):
     @property
     @abstractmethod
     def about(self) -> SystemInfo:
-        """Its name, its cluster and its faults."""
+        """The name, the cluster and the faults of the system under test."""
 
     @abstractmethod
     def identity(self) -> object:
-        """Return JSON data that differs if the results may differ. It is stored."""
+        """Return JSON data that identifies what is tested, so that `--resume` takes only its own results."""
 
     def why_unknown(self) -> str | None:
         """Return why `identity` may stay the same although what is tested has changed, or None."""
         return None
 
     def has_changed(self) -> bool:
-        """Return whether it is no longer what `identity` has described."""
+        """Return whether the tested program was edited since `identity` described it."""
         return False
 
     def rounds(self, campaign: "Campaign") -> Iterator[Round]:
@@ -80,7 +80,10 @@ class SystemUnderTest(ABC):
             outcome.run_directory, outcome.unstored = again.run_directory, again.unstored
 
     def finding_of(self, failure: SeedOutcome) -> AnnouncedFailure | None:
-        """Return what is said about a failure at once, or None. Only such a failure can be repeated alone."""
+        """Return the line and the cause with which a failure is announced at once, or None for no announcement.
+
+        Only an announced failure can be repeated alone.
+        """
         return None
 
     def untested(self, runs: int) -> str | None:
@@ -126,7 +129,7 @@ class CampaignConfig:
 
     @property
     def is_simulation(self) -> bool:
-        """Whether it tests the model with its own clients."""
+        """Whether the campaign tests the model with its own clients."""
         return self.subject.about.spec is not None
 
     @property
@@ -138,7 +141,7 @@ class CampaignConfig:
 
     @property
     def name(self) -> str:
-        """The subject's name, which is the mode of a simulation."""
+        """The name of the system under test; for a simulation, its mode."""
         return self.subject.about.name
 
     @property
@@ -291,7 +294,7 @@ class Campaign:
         return self.series.conclude([whole, *self._claims_about_faults()])
 
     def _claims_about_faults(self) -> list[Claim]:
-        """Some run must inject a fault, and some run each kind that `--faults` names."""
+        """Return the claims that some run has injected a fault, and each kind that `--faults` names."""
         config, injected, draw_from = self.config, self.coverage.faults, self.config.subject.about.draw_from
         # This is only about generated faults, and only matters if the campaign could otherwise be reported as valid.
         if draw_from is None or not self.done or config.search_only or self.count("invalid"):

@@ -31,7 +31,7 @@ from fencepost.histories.errors import StoreError
 
 
 def simulate_seed(config: CampaignConfig, seed: int, guidance: Guidance, branches: int = 0) -> SeedOutcome:
-    """Return the outcome of a seed. If its own run passes, a branch that does not decides the verdict."""
+    """Simulate and check one seed. If its own run passes but one of its branches fails, the seed fails."""
     started_s = _cpu_seconds()
     sought = config.sought if config.search_only else None
     with infrequent_gc():
@@ -80,7 +80,7 @@ def _outcome_of(config: CampaignConfig, result: RunResult) -> SeedOutcome:
 
 
 def _add_branches(config: CampaignConfig, outcome: SeedOutcome, explored: Explored) -> None:
-    """Branches that have passed add nothing to the seed's claims, and no branch changes its digest."""
+    """Add the result of a seed's branches to its outcome. Only a failed branch changes its verdict and claims."""
     outcome.branches, outcome.states = explored.counts, tuple(sorted(explored.states))
     outcome.refusals.update(explored.refusals)
     if (failure := explored.failure) is not None:

@@ -25,7 +25,7 @@ _ATTRIBUTION_S = 3600
 
 @dataclass(frozen=True)
 class SimulatedSeeds(SystemUnderTest):
-    """The model with its own clients.
+    """The system under test of `fencepost campaign`: the simulated cluster with simulated clients.
 
     spec: what every seed runs. Its own seed is ignored.
     branches: how many copies of each seed's run are continued with further faults.
@@ -88,7 +88,7 @@ class SeedRun:
 
 
 def for_parent(config: CampaignConfig, outcome: SeedOutcome) -> SeedOutcome:
-    """Return the outcome. A remote worker adds its line of the journal, unless the parent will change it."""
+    """Prepare an outcome for the parent process. A remote worker encodes its line of the journal in advance."""
     if config.is_remote and not config.search_only and not outcome.has_runs:
         outcome.text = outcome.to_json()
     return outcome

@@ -42,7 +42,7 @@ FIRST_SEED = 100_000
 
 @dataclass(frozen=True, slots=True)
 class SeedRange:
-    """One line of the log.
+    """A batch of consecutive seeds with their verdicts: one line of a soak's log.
 
     excused: None in old lines that lack the field.
     """
@@ -64,7 +64,7 @@ class SeedRange:
 
 @dataclass(frozen=True, slots=True)
 class Ledger:
-    """The contents of the log.
+    """The contents of a soak's log: which seeds have run on which commit.
 
     torn: the file and line number of an incomplete last line, or None.
     """

@@ -24,7 +24,7 @@ def unconfirmed(failure: SeedOutcome, why: str) -> SeedOutcome:
 
 
 class Suspects:
-    """Announces each cause of failure in `campaign.announcements`, and holds failures back. Cases go by their numbers.
+    """Holds failures back until they are confirmed, and announces each new cause in `campaign.announcements`.
 
     confirms_alone: a failure beside other runs counts only once its cause has recurred without them.
     waiting: the cases that are to be repeated alone, each with the outcome that it had beside others.
@@ -56,7 +56,7 @@ class Suspects:
             self._campaign.announcements.append(finding.words)
 
     def settled(self, case: Case, outcome: SeedOutcome, running: Collection[int]) -> SeedOutcome | None:
-        """Return what counts for a case that has ended, or None if it must wait to be repeated.
+        """Return the outcome to count for a case that has ended, or None if it must first be repeated alone.
 
         running: the numbers of the cases that were running until now, this one included.
         """
@@ -95,7 +95,7 @@ class Suspects:
         return is_due
 
     def resume(self, number: int, earlier: SeedOutcome) -> None:
-        """Take the unconfirmed failure that an earlier command has left of a case which begins."""
+        """Remember that a case which starts now had an unconfirmed failure before the campaign was interrupted."""
         violations = list(map(ReportedViolation.from_data, earlier.extra[UNCONFIRMED]))
         self._repeated[number] = replace(earlier, seed=number, violations=violations)
 

@@ -17,13 +17,12 @@ owner's membership.
 *LeaveTakesEffect.* Example: a coordinator acknowledges LeaveGroup and keeps the member until its session expires.
 """
 
-from fencepost.checkers.kafka.groups.assignments import GivenAssignments
 from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.kafka.groups.assignments import MemberKey
+from fencepost.checkers.kafka.groups.assignments import GivenAssignments, MemberKey
 from fencepost.checkers.kafka.groups.consumers import ConsumerChecker
 from fencepost.checkers.kafka.groups.rules import DOUBLE_OWNER, LEAVES, SPURIOUS
 from fencepost.checkers.policy.causes import DELETED_TOPIC, NOT_OBSERVED

@@ -213,7 +213,10 @@ def _check_in_columns(
     watch: ProgressListener,
     outcome: CheckOutcome,
 ) -> bool:
-    """Try the fast way for weak isolation levels. It needs a file, which can be read again if it returns False."""
+    """Check a weak isolation level with the fast columnar reader. Return False if that cannot decide.
+
+    The history must be a file, because the general reader then reads it again.
+    """
     given = {name for name, value in options.items() if value} - {"exact", "implied_keys"}
     is_interpreted = request.per_key or request.only or isinstance(request.initial, dict)
     is_file = isinstance(request.source, str | Path) and str(request.source) != "-" and os.path.isfile(request.source)
@@ -265,7 +268,7 @@ def _check(
         outcome.evidence.gap(refusal)
 
     def is_violated(**changes: Any) -> bool:
-        """Check again with another reading. Raises Exhausted if that is not decided."""
+        """Check the history again with another meaning of its results. Raises Exhausted if undecided."""
         other, again = (
             replace(reading, notes=[], left_out=Counter(), kinds_and_gaps=[], doubts=[], **changes),
             CheckOutcome({}),
@@ -359,7 +362,7 @@ def _calls(
 def _watched(
     ops: Iterator[HistoryOp], reading: ReadContext, watch: ProgressListener, nemesis: dict[int, HistoryOp]
 ) -> EventTable:
-    """Read all events with a check of the limits. `nemesis` receives its lines by their positions."""
+    """Read all events within the limits of time and memory, and collect the faults' lines in `nemesis`."""
     lines, count = EventTable(), 0
     while piece := [*islice(ops, _LINES_PER_CHECK)]:
         lines.extend(piece)

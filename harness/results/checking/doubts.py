@@ -26,7 +26,7 @@ _WITH_PLAIN_READS = (*SESSION_MODELS, "set-full", "total-queue", "pn-counter")
 def disagreement(
     doubts: Sequence[Doubt], was_violated: bool, is_violated: Callable[[dict[str, ResultMeaning]], bool]
 ) -> str | None:
-    """Return the gap that names the deciding options, or None if all meanings give the same verdict.
+    """Return a gap if the verdict depends on what an ambiguous result means; it names the option that settles it.
 
     was_violated: the verdict with the meanings that were assumed.
     is_violated: checks the history with these meanings for the results of some functions.

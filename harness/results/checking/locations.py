@@ -21,7 +21,7 @@ _MOMENT = re.compile(r"\b((?:call|return)(?:ed)? at )(-?\d+)")
 
 
 class Locator:
-    """Finds the calls of one history, which are sorted by their invocations."""
+    """Finds the call in the history that an operation of a counterexample stands for."""
 
     def __init__(self, calls: Sequence[Call], model: Model, reading: ReadContext) -> None:
         self._calls, self._model = calls, model
@@ -53,7 +53,7 @@ class Locator:
         )
 
     def _order(self, operations: tuple[Operation, ...]) -> tuple[Operation, ...]:
-        """An order may have a million operations, so only those that are printed get their indexes."""
+        """Locate the operations of a linearization that are printed. The whole order may have a million."""
         earlier, time = operations[:-MAX_PRINTED], self._clock.time
         if self._clock != PLAIN_CLOCK:
             earlier = tuple(

@@ -26,7 +26,10 @@ from fencepost.histories.tables import CallTable
 def check_object(
     request: CheckRequest, calls: Sequence[Call], reading: ReadContext, budget: Budget, outcome: CheckOutcome
 ) -> None:
-    """Put the result into `outcome`. Raises InputError, Exhausted, and whatever a model of the user raises."""
+    """Check the calls for linearizability, and put the result into `outcome`.
+
+    Raises InputError, Exhausted, and whatever a model of the user raises.
+    """
     whole = request.per_key is False
     model = make_model(request.model, reading.initial, whole) if request.own is None else request.own
     if whole and request.own is not None and any(call.key is not None for call in calls):

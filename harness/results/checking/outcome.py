@@ -37,7 +37,7 @@ class SearchedHistory:
 
 @dataclass(slots=True)
 class CheckOutcome:
-    """The results so far. They are kept even if the check ends early.
+    """The results of a history's check so far. They are kept even if the check ends early.
 
     data: in the end, the report as `--json` prints it.
     nemesis: its lines, by their positions among all events.

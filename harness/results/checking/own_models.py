@@ -57,7 +57,7 @@ def _load(path: Path, name: str) -> object:
 
 
 def reader_for(model: Model) -> Reader | VerbatimReader:
-    """Return the reader of the built-in model that this is an instance of, or else one that interprets nothing."""
+    """Return the reader of operations for a user's model: that of its built-in base class, or a literal one."""
     if model.name in MODELS and isinstance(model, type(MODELS[model.name].make())):
         return MODELS[model.name].read
     fields = getattr(model, "extra_fields", ())

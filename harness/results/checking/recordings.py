@@ -1,4 +1,4 @@
-"""What a recording must show beyond other histories: a system that answers and changes, and a fault that happened."""
+"""Finds why a recorded test of a user's system proves nothing: no answer, no update, or no fault."""
 
 from collections.abc import Sequence
 
@@ -10,7 +10,7 @@ from fencepost.histories.pairing import FAIL, INFO, OK, Call
 
 
 def gap_of_faults(faults: Sequence[HistoryOp]) -> str | None:
-    """Return the gap of a recording whose faults were all refused."""
+    """Return a reason for UNKNOWN if the system under test refused all faults."""
     if not faults or any(fault.type != FAIL for fault in faults):
         return None
     functions = ", ".join(sorted({str(fault.f) for fault in faults}))
@@ -18,7 +18,7 @@ def gap_of_faults(faults: Sequence[HistoryOp]) -> str | None:
 
 
 def gap_of_answers(calls: Sequence[Call], faults: Sequence[HistoryOp]) -> str | None:
-    """Return the gap of a system that refused every call, or that never answered although nothing disturbed it."""
+    """Return a reason for UNKNOWN if the system refused every call, or never answered even without faults."""
     if not calls or any(call.type == OK for call in calls):
         return None
     if not (indeterminate := [call for call in calls if call.type == INFO]):
@@ -30,7 +30,7 @@ def gap_of_answers(calls: Sequence[Call], faults: Sequence[HistoryOp]) -> str | 
 
 
 def gap_of_updates(calls: Sequence[Call], operations: Sequence[Operation], model: Model) -> str | None:
-    """Return the gap of a recording with updates of which none is known to have taken effect."""
+    """Return a reason for UNKNOWN if none of the recorded updates is known to have taken effect."""
     returned = [operation for operation in operations if not operation.crashed]
     others = [Operation(0, None, call.f, frozen(call.argument)) for call in calls if call.type != OK]
     functions = sorted({operation.f for operation in others if not model.readonly(operation)})

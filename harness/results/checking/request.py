@@ -60,14 +60,14 @@ class CheckRequest:
 
     @property
     def reader(self) -> Reader | VerbatimReader | None:
-        """What converts the calls for a check of linearizability; None for an anomaly model."""
+        """The reader that converts the calls for a check of linearizability; None for an anomaly model."""
         if self.own is not None:
             return reader_for(self.own)
         return MODELS[self.model].read if self.model in MODELS else None
 
     @property
     def name(self) -> str:
-        """The source's name in messages."""
+        """The history's name in messages."""
         if isinstance(self.source, RecordedHistory):
             return f"the recording of {self.source.system or 'a system'}"
         return "standard input" if str(self.source) == "-" else str(self.source)

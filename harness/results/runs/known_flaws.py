@@ -24,7 +24,7 @@ _CONFIRMED = "The run passes with a new producer epoch for each transaction, whi
 
 
 def confirm_flaws(spec: RunSpec, results: Sequence[Result], passes: Callable[[RunSpec], bool]) -> None:
-    """Change each violation that names the flaw: add the confirmation, or remove the name.
+    """Test whether the flaw that a violation names is its cause. Confirm that in the message, or remove the name.
 
     spec: the complete spec of the run.
     passes: runs a spec, and returns whether it is VALID.
@@ -44,7 +44,7 @@ def _settled(violation: Violation, is_confirmed: bool) -> Violation:
 
 
 def doubt_about(spec: RunSpec, fails: Callable[[RunSpec], bool]) -> Gap | None:
-    """Return why the failure of a spec says nothing about real servers: it needs one of its `doubted_flaws`."""
+    """Return a reason for UNKNOWN if the spec fails only with a flaw that real servers have not shown."""
     trusted = tuple(flaw for flaw in spec.flaws or () if flaw not in spec.doubted_flaws)
     if not spec.doubted_flaws or fails(replace(spec, flaws=trusted, doubted_flaws=())):
         return None
@@ -58,7 +58,7 @@ def doubt_about(spec: RunSpec, fails: Callable[[RunSpec], bool]) -> Gap | None:
 def add_flaws(
     violations: Sequence[ReportedViolation], spec: RunSpec, flaws_by_rule: Mapping[str, Sequence[str]]
 ) -> None:
-    """Give the first violation of each traced rule its field `flaws`."""
+    """Attach to the first violation of each rule the known flaws that were found to cause it."""
     for rule, flaws in flaws_by_rule.items():
         first = next(violation for violation in violations if violation.rule == rule)
         first.flaws = [Flaw(all_entries()[flaw], exact_release(spec), spec.mode).to_data() for flaw in flaws]

@@ -55,7 +55,7 @@ class ProgramFiles:
         self._read_bytes = self._seen = 0
 
     def add_named(self, text: str, directory: Path) -> None:
-        """Add what a command line, an argument or a search path names."""
+        """Add the files and folders that a command line, an argument or a search path names."""
         words = _WORD.findall(text)
         self.words.update(words)
         for path in _existing([text, *words], directory):

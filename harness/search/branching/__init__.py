@@ -1,1 +1,1 @@
-"""The branching search: copy a run at a handover, and try short continuations with further faults."""
+"""The branching search: copy a run at a failover or a rebalance, and continue each copy with further faults."""

@@ -1,4 +1,4 @@
-"""Turns a tactic into faults, by choosing the time or the message of a run at which it begins.
+"""Turns a tactic, such as "delay a request until it is stale", into faults at a time or a message of one run.
 
 The trace lists the run's moments: the messages and observations for which a fault can wait. A copy of the run reaches
 them again, up to its first further fault.
@@ -71,7 +71,7 @@ _Messages = dict[tuple[str, tuple[str, str]], list[Moment]]
 
 
 class Aim:
-    """Aims tactics at one run.
+    """Chooses the moments of one run at which the faults of a branch begin.
 
     spec: the complete spec of the run.
     from_us, to_us: the part of its trace in which faults begin.
@@ -106,7 +106,7 @@ class Aim:
         return UNAIMED[tactic](self._near(context, handover))
 
     def holding_open(self, context: Context, work: Work, miss: NearMiss) -> list[Fault]:
-        """Return faults that keep the work from ending until after the arrival. They stop nothing that comes in.
+        """Return faults that keep a server's task unfinished until a message or timer that it just missed arrives.
 
         They hold the messages with which it began or, if there are none, all that goes to the nodes that it waits for.
         """
@@ -124,14 +124,14 @@ class Aim:
         return faults or [Fault("hold", duration_us, miss.began_us, target=node, others=others, direction="out")]
 
     def _near(self, context: Context, handover: Handover | None) -> Context:
-        """Return the context for faults that begin at the handover or a little earlier, or else at any time."""
+        """Return the generators' input for faults at or shortly before a failover; at any time if there is none."""
         if handover is None:
             return replace(context, at_us=self._rng.between(self._from_us, self._to_us))
         lead_us = self._rng.choice((0, self._rng.below(context.timeout_us)))
         return replace(context, at_us=max(self._from_us, handover.time_us - lead_us))
 
     def _messages_for(self, handover: Handover | None) -> _Messages:
-        """Return the messages of the handover itself, or those of the whole run."""
+        """Return the messages that were sent around a failover, or all of the run if there is none."""
         if handover is None or self._rng.chance(1, 2):
             return self._messages
         radius_us = log_uniform(self._rng, _LEAST_US // 8, _LEAST_US)
@@ -139,7 +139,7 @@ class Aim:
         return _by_type_and_roles(self._spec, moments)
 
     def _inside(self, context: Context, handover: Handover) -> list[Fault]:
-        """Return faults that begin in the time around a handover."""
+        """Return faults that begin while a role, such as a partition's leadership, passes to another node."""
         # The predecessor sent its last messages about one timeout earlier.
         lead_us = context.timeout_us * 3 // 2 if self._rng.chance(1, 4) else _LEAST_US
         from_us = max(self._from_us, handover.time_us - lead_us)
@@ -150,7 +150,10 @@ class Aim:
         return continuation(replace(context, at_us=from_us), around)
 
     def _outdating(self, context: Context, messages: _Messages) -> list[Fault]:
-        """Return faults that outdate a message. Requests with more epochs are preferred: they meet more checks."""
+        """Return faults that delay a message until its epoch is stale.
+
+        Requests with more epochs are preferred, because they meet more fencing checks.
+        """
         group, weighted = context.group, []
         for (message, roles), moments in messages.items():
             if message in group.messages or roles == (group.peers, group.upstream):
@@ -159,7 +162,7 @@ class Aim:
         return outdating(context, self._rng.weighted(weighted)) if weighted else []
 
     def _repeating(self, context: Context) -> list[Fault]:
-        """Return faults at one of the leader's commands to another node."""
+        """Return faults that are triggered by a leader's command to another node, to have it repeated."""
         commands = [
             to_others
             for (message, _), moments in self._messages.items()
@@ -168,7 +171,10 @@ class Aim:
         return repetition(context, self._rng.choice(commands)) if commands else []
 
     def _delaying_commit(self, context: Context) -> list[Fault]:
-        """Return faults at the commit of a consumer that stays: one that is replaced rejoins as another member."""
+        """Return faults that delay an offset commit of a consumer that stays in its group.
+
+        A replaced consumer would rejoin as another member.
+        """
         clients, stay_us = self._spec.shape.client_ids(), context.timing.client_session_us + context.timeout_us
         restarts = [
             (clients[operation.client], operation.at_us)
@@ -183,7 +189,7 @@ class Aim:
         return late_commit(context, commits) if commits else []
 
     def _overtaking(self, context: Context, handover: Handover) -> list[Fault]:
-        """Return faults at one of the successor's requests to ZooKeeper. Those next to the handover are preferred."""
+        """Return faults at a new controller's request to ZooKeeper, preferably right after its election."""
         zookeepers, radius_us = self._spec.shape.zookeeper_ids(), context.timeout_us // 8
         # Requests that are sent together are one step.
         steps = {
@@ -200,7 +206,7 @@ class Aim:
         return overtaking(context, requests) if requests else []
 
     def _interrupting(self, context: Context, messages: _Messages) -> list[Fault]:
-        """Return faults that break an exchange, preferably one between the group and the nodes that it depends on."""
+        """Return faults that break off a request, preferably between the attacked nodes and those that they need."""
         group, weighted = context.group, []
         for (message, roles), moments in messages.items():
             if message in group.messages:

@@ -13,7 +13,7 @@ from fencepost.histories.text.plurals import count
 
 @dataclass(slots=True)
 class BranchCounts:
-    """The branches of a seed or a campaign.
+    """How many branches, or copies of a run with further faults, a seed or a campaign has tried.
 
     handovers: their number by the kind of handover at which they began.
     finished: those that ran to the end with all checks. The others say nothing about recovery or the final reads.
@@ -31,14 +31,14 @@ class BranchCounts:
         return self.handovers.total()
 
     def add(self, other: "BranchCounts") -> None:
-        """Add those of another seed."""
+        """Add the counts of another seed."""
         self.handovers.update(other.handovers)
         self.finished += other.finished
         self.nested += other.nested
         self.failed += other.failed
 
     def words(self) -> str:
-        """Return a line for the terminal."""
+        """Return the counts as a line for the terminal."""
         return f"{count(self.tried, 'extra run')} aimed at failovers ({self.finished:,} to the end)"
 
     def to_data(self) -> dict[str, Any]:

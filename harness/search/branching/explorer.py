@@ -73,7 +73,7 @@ class _Branch:
 
 
 class Explorer:
-    """The search around one run. It depends only on its arguments.
+    """Tries the branches of one run. The same arguments always give the same branches.
 
     spec: the complete spec of the run.
     trace: that of the whole run.
@@ -107,7 +107,7 @@ class Explorer:
         return self._explored.failure is not None or self._explored.gap is not None
 
     def _branch_calm_run(self) -> None:
-        """Branch the run without its faults instead. They often hold a migration up until after the heal."""
+        """Try branches of the run without its own faults, which often hold a migration up until after the heal."""
         calm = replace(self._spec, faults=[])
         trace = Trunk(calm).trace()
         if isinstance(trace, Suspicion):
@@ -137,7 +137,7 @@ class Explorer:
                 self._confirm(trunk.spec, suspicion)
 
     def _finish(self, trunk: Trunk, settled_us: int) -> Suspicion | None:
-        """Run a trunk to its end. The time up to the heal must be simulated anyway, so it gets more faults."""
+        """Run a chosen branch to its end, with more faults, because the time up to the heal is simulated anyway."""
         while plan := self._planner.next_plan(trunk.spec, max(settled_us, trunk.now_us)):
             followed = trunk.follow(plan)
             if isinstance(followed, Suspicion):
@@ -146,7 +146,7 @@ class Explorer:
         return trunk.finish()
 
     def _try_all(self, trunk: Trunk, plans: Sequence[BranchPlan]) -> list[_Branch]:
-        """Return the branches that have passed."""
+        """Try each planned branch, and return those that have passed."""
         explored, passed = self._explored, []
         for plan in plans:
             if self._is_over:
@@ -168,7 +168,10 @@ class Explorer:
         return passed
 
     def _confirm(self, spec: RunSpec, suspicion: Suspicion | None = None) -> None:
-        """Run a branch's spec. Later events may clear a suspicion, but only in the same history."""
+        """Run the whole spec of a branch that looked wrong, to see whether it fails.
+
+        Later events may clear the suspicion, but only if the run repeats the branch's history.
+        """
         result = self._run(spec)
         # A run that tested nothing by chance, for example because no fault was injected, is not a failure.
         is_set_aside = result.verdict == "unknown" and is_by_chance(result.gaps, _BY_CHANCE)
@@ -179,11 +182,14 @@ class Explorer:
             self._explored.gap = Gap(GapKind.NOT_CHECKED, "a branch did not pass, and its replay took another course")
 
     def _rarity(self, branch: _Branch) -> Fraction:
-        """Return the worth of the branch's rare states. Each is shared among the seed's branches that reached it."""
+        """Score a branch by the rare protocol states that it reached. Branches that share a state share its score."""
         reached = self._explored.states
         return sum((Fraction(worth, reached[state]) for state, worth in branch.rare.items()), Fraction())
 
 
 def worths(trace: RunTrace) -> dict[int, int]:
-    """Return the worth of each state of a trace, by its id. A fencing check that has refused counts as a state."""
+    """Return a score for each protocol state that a run has reached, by the state's id.
+
+    A fencing check that has refused a request counts as a state.
+    """
     return dict.fromkeys(trace.states, 1) | dict.fromkeys(state_ids(trace.refusals), _REFUSAL_WORTH)

@@ -1,4 +1,4 @@
-"""Turns the clients of a branch to what its faults attack.
+"""Gives the clients of a branch operations on the partition or the metadata that its faults attack.
 
 A run spreads its load thinly: a partition gets about one write a second, and the metadata fewer. Most handovers would
 find no unfinished work. So while a branch's faults last, most clients write there instead of their routine operations.
@@ -40,7 +40,7 @@ def on_partition(spec: RunSpec, rng: Stream, during_us: range, partition: str) -
 
 
 def on_metadata(spec: RunSpec, rng: Stream, during_us: range) -> Replacements:
-    """Return changes that affect no other operation. Each client makes one and takes it back, again and again."""
+    """Return metadata changes that affect no other operation. Each client makes one and undoes it, repeatedly."""
 
     def changes(client: int) -> Operations:
         if client < len(TOPICS):
@@ -53,7 +53,7 @@ def on_metadata(spec: RunSpec, rng: Stream, during_us: range) -> Replacements:
 
 
 def _replacements(spec: RunSpec, rng: Stream, during_us: range, work: Callable[[int], Operations]) -> Replacements:
-    """`work` returns what a client repeats. A third of the clients go on reading and committing."""
+    """Replace the clients' routine operations with those of `work`. A third of the clients go on consuming."""
     turned = {client: cycle(work(client)) for client in range(spec.shape.clients) if rng.chance(2, 3)}
     return {
         place: next(turned[operation.client]) | Op(at_us=operation.at_us, client=operation.client)
@@ -63,12 +63,12 @@ def _replacements(spec: RunSpec, rng: Stream, during_us: range, work: Callable[[
 
 
 def _is_routine(operation: Op) -> bool:
-    """The user's operations and those of the recovery period are kept."""
+    """Whether a branch may replace an operation. The user's own and those of the recovery period must stay."""
     return operation.f in _ROUTINE and operation.asked is None and operation.quiet is None
 
 
 def after_next_operation(spec: RunSpec, from_us: int, added: Operations) -> Operations:
-    """Return the added operations that follow another of their client from this time on, whose timer may be set."""
+    """Return the added operations that come after their client's next one, whose timer may already be set."""
     next_us = {
         operation.client: operation.at_us for operation in reversed(spec.operations) if operation.at_us >= from_us
     }

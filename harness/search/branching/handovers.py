@@ -17,7 +17,7 @@ from fencepost.nemesis.generators.registry import STRESSED_GROUPS
 
 
 class HandoverKind(StrEnum):
-    """What changes hands."""
+    """The role or membership that passes to another node, such as the controller or a partition's leader."""
 
     QUORUM_LEADER = "quorum-leader"
     CONTROLLER = "controller"
@@ -38,7 +38,7 @@ class HandoverKind(StrEnum):
 
 
 class Handover(NamedTuple):
-    """One handover.
+    """One moment at which a role or a membership passes to another node.
 
     nodes: the node that has reported it, and the one that reported the last one of this role.
     key: its partition or group, if it has one.
@@ -51,7 +51,7 @@ class Handover(NamedTuple):
 
 
 class Protocol(NamedTuple):
-    """How to branch at a kind of handover.
+    """The tactics and the nodes with which a branch attacks one kind of handover, such as a leader change.
 
     groups: each returns nodes, messages and timeouts of the protocol, at which the faults aim.
     tactics: what those faults do.
@@ -108,7 +108,7 @@ _KINDS = {
 
 
 def weight_of(kind: HandoverKind, timing: FaultTiming) -> int:
-    """Return how often a kind is chosen in a run. It counts more if the run's workload or features test it."""
+    """Return how often branches attack a kind of handover. One that the run's workload tests weighs more."""
     is_tested = kind == HandoverKind.REBALANCE and timing.group_protocol
     is_stressed = any(STRESSED_GROUPS[one] in PROTOCOLS[kind].groups for one in timing.stressed)
     return PROTOCOLS[kind].weight * (3 if is_tested else 2 if is_stressed else 1)

@@ -1,4 +1,4 @@
-"""Measures which pairs of a server's `Work` and an arrival a run reaches, and which it only just misses.
+"""Measures which messages and timers reach a server during which unfinished task, and which only just miss one.
 
 An *arrival* is a type of message, or the callback of a timer. Example: a leader changes its ISR for 5 ms, and 300 ms
 later it gets a StopReplica request. That is a *near miss*: a branch that holds the change open reaches the pair.
@@ -18,7 +18,7 @@ _NEAR_US = 1_500_000
 
 
 class Pair(NamedTuple):
-    """A message or a timer that meets some work."""
+    """An unfinished task of a server, and a message or timer that arrives during it."""
 
     work: Work
     arrival: str
@@ -28,7 +28,7 @@ class Pair(NamedTuple):
 
 
 class NearMiss(NamedTuple):
-    """Work that had ended when something arrived. began_us: the step of the node in which it began."""
+    """A server's task that ended shortly before a message or timer arrived. `began_us` is the task's start."""
 
     node: int
     began_us: int
@@ -41,7 +41,7 @@ class _Step(NamedTuple):
 
 
 class PairTracer:
-    """A tracer for the scheduler. It does not change the run.
+    """Records which messages and timers arrive during which tasks of a server. It does not change the run.
 
     misses: the nearest miss of each pair, whether or not it was reached at another time.
     aimed_us: when the work of a miss must begin.
@@ -58,11 +58,11 @@ class PairTracer:
 
     @property
     def pairs(self) -> frozenset[Pair]:
-        """The pairs that were reached."""
+        """The combinations of a task and an arriving message or timer that the run has reached."""
         return frozenset(Pair(work, arrival) for state, arrival in self._met for work in state)
 
     def sent(self, connection: Any, direction: int, item: Item) -> None:
-        """Only the arrival of a message counts."""
+        """Ignore the sending of a message; only its arrival counts."""
 
     def arrived(self, connection: Connection, direction: int, item: Item) -> None:
         if connection.stuck[direction] is None:

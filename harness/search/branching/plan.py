@@ -13,7 +13,7 @@ from fencepost.nemesis.schedule.reading import references
 
 @dataclass(frozen=True, slots=True)
 class BranchPlan:
-    """A branch that is to be tried.
+    """The faults and operations with which a copy of a run is to continue.
 
     kind: the handover that its faults meet or cause.
     faults: those that it adds to the run.
@@ -35,7 +35,7 @@ class BranchPlan:
 
     @property
     def begin_us(self) -> int:
-        """The time from which it can differ from the run."""
+        """The time from which the branch can differ from the run that it copies."""
         return earliest_us(self.faults) - self.lead_us
 
     def applied_to(self, spec: RunSpec) -> RunSpec:
@@ -49,7 +49,7 @@ class BranchPlan:
 
 
 def earliest_us(faults: Sequence[Fault]) -> int:
-    """Return when the first of these faults can fire. One that waits for another is not the first."""
+    """Return the earliest time at which one of these faults can fire, ignoring those that wait for another."""
     return min(fault.begin_us for fault in faults if fault.at_point is None or fault.at_point.after is None)
 
 

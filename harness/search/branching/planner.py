@@ -123,7 +123,7 @@ class Planner:
         return by_kind
 
     def _plan_for_pair(self) -> BranchPlan | None:
-        """In some branches, hold work open until what it has missed arrives. The run itself causes that."""
+        """Sometimes plan a branch that prolongs a server's task until a message that it just missed arrives."""
         rng = self._rng
         if not self._missing or not rng.chance(1, _PAIR_ONE_IN):
             return None
@@ -186,7 +186,7 @@ class Planner:
         return replace(plan, left_out=later_faults(self._schedule, self._trace.fired_us, aim_us))
 
     def _with_bursts(self, plan: BranchPlan, context: Context, handover: Handover | None) -> BranchPlan:
-        """In half of the branches, several clients act on one object of the attacked group as the faults hit it."""
+        """In half of the branches, let several clients act on one topic or group at the moment of the faults."""
         rng, spec, group = self._rng, self._spec, context.group
         if not has_generated_cluster(spec) or rng.chance(1, 2):
             return plan
@@ -199,7 +199,7 @@ class Planner:
         return replace(plan, bursts=suited_to_settings(bursts, spec, self._config), lead_us=lead_us)
 
     def _focus(self, spec: RunSpec, context: Context, faults: Sequence[Fault]) -> focus.Replacements:
-        """Return operations that give the attacked group work. Some branches have none, because a write can repair."""
+        """Return operations that keep the attacked nodes busy. Some branches get none, as a write can hide damage."""
         rng, group = self._rng, context.group
         if rng.chance(1, 3):
             return {}

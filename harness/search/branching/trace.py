@@ -26,7 +26,7 @@ _PlainMoment = tuple[int, str, int, int | None]
 
 @dataclass(frozen=True, slots=True)
 class RunTrace:
-    """A part of a run.
+    """What was observed in a part of a run: its failovers, its messages and its protocol states.
 
     from_us, to_us: its first and last instant.
     epoch_fields: how many epochs each type of its messages carries.
@@ -50,7 +50,7 @@ class RunTrace:
     misses: dict[Pair, NearMiss] = field(default_factory=dict)
 
     def between(self, from_us: int, to_us: int) -> list[Moment]:
-        """Return the moments of this time, including both ends."""
+        """Return the traced moments between two times, including both."""
         return [Moment(*moment) for moment in self.moments if from_us <= moment[0] <= to_us]
 
 

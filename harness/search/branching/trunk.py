@@ -40,7 +40,7 @@ _STOPS_PROCESS = Trait.KILLS_PROCESS | Trait.SHUTS_DOWN_PROCESS
 
 @dataclass(frozen=True, slots=True)
 class Suspicion:
-    """The history of a branch that has not passed.
+    """Identifies the history of a branch in which a checker found something, so that a whole run can confirm it.
 
     events: its length.
     digest: that of its events, except for the faults. Their numbers differ in a spec that leaves some out.
@@ -51,7 +51,7 @@ class Suspicion:
 
     @classmethod
     def of(cls, events: Sequence[Event]) -> Self:
-        """Return the suspicion against this history."""
+        """Return the suspicion that identifies these events."""
         return cls(len(events), digest(event for event in events if event.type != FAULT))
 
     def is_repeated_by(self, events: Sequence[Event]) -> bool:
@@ -60,7 +60,7 @@ class Suspicion:
 
 
 class Trunk:
-    """A run of a complete spec with its checkers. It only moves forward."""
+    """The run from which branches are copied, with its checkers. It only moves forward in time."""
 
     def __init__(self, spec: RunSpec) -> None:
         self.spec = spec
@@ -70,7 +70,7 @@ class Trunk:
 
     @property
     def now_us(self) -> int:
-        """The virtual time that it has reached."""
+        """The virtual time that the run has reached."""
         return self._execution.cluster.now_us
 
     def try_branch(self, plan: BranchPlan) -> RunTrace | Suspicion:
@@ -81,14 +81,14 @@ class Trunk:
         return tried
 
     def follow(self, plan: BranchPlan) -> RunTrace | Suspicion:
-        """Continue the trunk itself with a plan that leaves out no fault. Its `spec` has that plan afterwards."""
+        """Add a plan's faults to this run itself, not to a copy. The plan must not leave out any fault."""
         assert not plan.left_out
         followed = self._advanced_to(plan)._continue(plan)
         self.spec = plan.applied_to(self.spec)
         return followed
 
     def trace(self) -> RunTrace | Suspicion:
-        """Run to the heal without checks, and return what has happened. Only a crash raises a suspicion."""
+        """Run to the heal without checks, and return the trace; a `Suspicion` only if the model crashes."""
         tracer = Tracer(self._execution)
         return tracer.finish() if drive(self._execution, self._execution.phases.heal_us) is None else self._suspicion()
 
@@ -111,7 +111,7 @@ class Trunk:
         return self._branch(plan)
 
     def _branch(self, plan: BranchPlan) -> RunTrace | Suspicion:
-        """Follow the plan. Then wait a little for the work that is under way, and note what is still left of it."""
+        """Run the plan's faults, give the servers a moment to finish their tasks, and note those still unfinished."""
         tried = self._continue(plan)
         if isinstance(tried, Suspicion):
             return tried
@@ -124,7 +124,10 @@ class Trunk:
         return replace(tried, outstanding=work) if self._checkers.passes_as_prefix() else self._suspicion()
 
     def _outstanding_work(self, plan: BranchPlan) -> frozenset[str]:
-        """The workload keeps some group rebalancing, so groups count only if the plan attacks them."""
+        """Return the servers' unfinished tasks.
+
+        Rebalances count only if the plan attacks groups: there is always one.
+        """
         of_groups = plan.kind in (HandoverKind.GROUP_COORDINATOR, HandoverKind.REBALANCE)
         return frozenset(
             outstanding_work(self._execution.cluster.describe(), self._execution.injector.outside(), of_groups)

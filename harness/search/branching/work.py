@@ -20,7 +20,7 @@ from fencepost.model.zookeeper.server import ZooKeeperServer
 
 
 class Awaited(Enum):
-    """What must answer for some work to end. The names of nodes are those of a fault's `others`."""
+    """What a server's task waits for, such as a disk or other nodes. Nodes are named as in a fault's `others`."""
 
     NOTHING = auto()
     DISK = auto()

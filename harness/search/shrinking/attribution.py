@@ -1,4 +1,4 @@
-"""Names the flaws that explain the failure of a run as released.
+"""Finds which known flaws of Kafka cause the failure of a run with `--as-released`.
 
 Of the flaws whose code has acted, the fewest are sought with which the same rule still breaks. A flaw that changes only
 the timing of a large run seems necessary, so the run is shrunk first. That is spared if a flaw that is known to break
@@ -49,7 +49,7 @@ def name_flaws(result: RunResult, rule: str | None = None, watch: ProgressListen
     unexplained = sorted(broken, key=lambda other: other != rule)
     recognised = {violation.rule for checker in result.results for violation in checker.violations if violation.flaw}
     named: dict[str, None] = {}
-    whole = _Trials(result.spec, result.end_us)
+    whole = _Reruns(result.spec, result.end_us)
     while unexplained and len(result.flaws_by_rule) < _MOST_RULES:
         traced = unexplained.pop(0)
         watch.begin(f"finding the flaw behind {traced}")
@@ -72,12 +72,12 @@ def _is_known_for(flaw: str, rule: str) -> bool:
     return rule in bug.rules + bug.also
 
 
-def _flaws_behind(trials: "_Trials", rule: str) -> tuple[str, ...]:
-    """Return the flaws with which alone the shrunk run breaks the rule; none if it needs none, or too many."""
-    if trials.breaks(rule, []):
+def _flaws_behind(reruns: "_Trials", rule: str) -> tuple[str, ...]:
+    """Return the fewest flaws that make the shrunk run break the rule; none if it needs none, or too many."""
+    if reruns.breaks(rule, []):
         return ()
     # Each flaw less makes the later trials fewer, and the failure less sensitive to timing.
-    spec = replace(trials.spec, flaws=trials.fewest(rule))
+    spec = replace(reruns.spec, flaws=reruns.fewest(rule))
     with CandidateRunner() as runner:
         try:
             shrinker = begin(spec, rule, math.inf, lambda _: None, runner)
@@ -86,17 +86,17 @@ def _flaws_behind(trials: "_Trials", rule: str) -> tuple[str, ...]:
         for most_runs in _SHRINKING_RUNS:
             shrinker.most_runs = most_runs
             shrink(shrinker)
-            if shrinker.spec != trials.spec:
-                trials = _Trials(shrinker.spec, shrinker.best.end_us)
-            if flaws := trials.known_cause(rule, _SEEDS):
+            if shrinker.spec != reruns.spec:
+                reruns = _Reruns(shrinker.spec, shrinker.best.end_us)
+            if flaws := reruns.known_cause(rule, _SEEDS):
                 return flaws
-    if trials.breaks(rule, [], _SEEDS):
+    if reruns.breaks(rule, [], _SEEDS):
         return ()
-    flaws = trials.fewest(rule, _SEEDS)
+    flaws = reruns.fewest(rule, _SEEDS)
     return flaws if len(flaws) <= _MOST_FLAWS else ()
 
 
-class _Trials:
+class _Reruns:
     """Repeats a failing run with some of the flaws that act in it until `end_us`."""
 
     def __init__(self, spec: RunSpec, end_us: int) -> None:
@@ -139,7 +139,7 @@ class _Trials:
 
 
 class _CountingActs(Execution):
-    """A run that counts in `acts` how often each patch acts."""
+    """A run that counts in `acts` how often the code of each flaw makes a difference."""
 
     def _new_cluster(self, spec: RunSpec, config: EffectiveConfig, refusals: Counter[str] | None) -> SimulatedCluster:
         self.acts = Counter[type]()

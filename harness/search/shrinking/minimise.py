@@ -56,7 +56,7 @@ def _without_singles(kept: list[T], first_that_holds: FirstThatHolds[T]) -> list
 
 
 class _Guesses:
-    """Chooses the groups to remove.
+    """Chooses which items to remove together next, from the estimated chance that each is needed.
 
     made: for each attempt, the positions and the probabilities before it.
     """

@@ -66,7 +66,7 @@ def drop_all_faults(shrinker: Shrinker) -> None:
 
 
 def keep_the_subject(shrinker: Shrinker) -> None:
-    """Try only the operations on the failure's subject; then also those that fill the topics which these use."""
+    """Try only the operations on the violation's topics and groups; then also those that write their input."""
     operations = shrinker.spec.operations
     subject = shrinker.best.subject
     own = [operation for operation in operations if subject & _objects_of(operation)]
@@ -95,7 +95,10 @@ def _objects_of(operation: Op) -> set[str]:
 
 
 def name_messages(shrinker: Shrinker) -> None:
-    """Let each fault at `sent:new` wait for the type that it met. Its count would change with every other message."""
+    """Make each fault at `sent:new` name the type of message that triggered it.
+
+    Otherwise removing any other message would move the fault.
+    """
     for place, fault in enumerate(shrinker.spec.schedule):
         best = shrinker.best
         if fault.at_point is not None and fault.at_point.point == SENT_NEW and place in best.messages:
@@ -379,7 +382,7 @@ def simplify_members(shrinker: Shrinker) -> None:
 
 
 def _to_one_digit(number: int) -> int:
-    """1234 -> 1000, -25 -> -20."""
+    """Round towards zero to one significant digit: 1234 -> 1000, -25 -> -20."""
     step = int("1".ljust(len(str(abs(number))), "0"))
     return abs(number) // step * step * (1 if number > 0 else -1)
 

@@ -12,7 +12,7 @@ from fencepost.nemesis.core.faults import Fault
 
 @dataclass(slots=True)
 class Reduced:
-    """What became of a failure.
+    """How often a failure recurred when it was repeated, and the fewest faults with which it still occurs.
 
     rule, seed: the violated rule, and the seed of the original run.
     before: the number of faults in the original run.

@@ -96,7 +96,7 @@ def _failure(result: RunResult, rule: str) -> FailedRun:
 
 
 class CandidateRunner(Workers[CandidateSpec, FailedRun | None]):
-    """Runs candidates in order, so the number of processes does not matter. A candidate whose worker died passes."""
+    """Runs smaller specs in parallel, and returns their results in order. One whose worker died counts as passing."""
 
     def __init__(self, jobs: int = 1) -> None:
         super().__init__(attempt, jobs)
@@ -123,7 +123,7 @@ def size_of(spec: RunSpec) -> Size:
 
 @dataclass(slots=True)
 class Shrinker:
-    """The state of the search.
+    """Holds the smallest failing run so far, and tries changes of it within a budget.
 
     best: the smallest failure so far.
     began, budget_seconds: the start and the limit in wall-clock time.
