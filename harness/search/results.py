@@ -348,7 +348,7 @@ class Campaign:
         return groups
 
     def failures_to_tell(self) -> dict[str, SeedOutcome]:
-        """As released, return by rule the first failure that no flaw explains; if there is none, the first of all."""
+        """Return by rule the first failure that no known flaw of the release explains, or else the first of all."""
         unexplained: dict[str, SeedOutcome] = {}
         for outcome in self.outcomes.values():
             if violation := outcome.causes.get(()):

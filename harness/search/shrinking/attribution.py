@@ -72,7 +72,7 @@ def _is_known_for(flaw: str, rule: str) -> bool:
     return rule in bug.rules + bug.also
 
 
-def _flaws_behind(reruns: "_Trials", rule: str) -> tuple[str, ...]:
+def _flaws_behind(reruns: "_Reruns", rule: str) -> tuple[str, ...]:
     """Return the fewest flaws that make the shrunk run break the rule; none if it needs none, or too many."""
     if reruns.breaks(rule, []):
         return ()
