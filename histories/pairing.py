@@ -82,8 +82,8 @@ def pair(ops: Iterable[HistoryOp], name: str = "history", notes: list[str] | Non
     whole = IntervalOp in map(type, lines)
     moments, clock = moments_of(lines, whole, notes_out)
     calls = [
-        _call(lines, moments or positions, place, completions.get(place), clock)
-        for place, line in enumerate(lines)
+        _call(lines, moments or positions, position, completions.get(position), clock)
+        for position, line in enumerate(lines)
         if line.type == INVOKE
     ]
     calls.sort(key=attrgetter("call"))
@@ -106,8 +106,8 @@ def _calls_of_sessions(lines: Sequence[HistoryOp], completions: dict[int, int]) 
         for end in completions.values():
             moments[end] += len(lines)
     return [
-        _call(lines, moments, place, completions.get(place), PLAIN_CLOCK)
-        for place, line in enumerate(lines)
+        _call(lines, moments, position, completions.get(position), PLAIN_CLOCK)
+        for position, line in enumerate(lines)
         if line.type == INVOKE
     ]
 
@@ -167,9 +167,9 @@ def _named(lines: list[HistoryOp], completions: dict[int, int]) -> list[HistoryO
     """Return the lines with a new process for each operation that has none."""
     named = list(lines)
     number = 0
-    for place, line in enumerate(lines):
+    for position, line in enumerate(lines):
         if line.type == INVOKE:
-            for end in (place, completions.get(place, place)) if line.process is None else ():
+            for end in (position, completions.get(position, position)) if line.process is None else ():
                 named[end] = lines[end]._replace(process=f"operation {number}")
             number += 1
     return named
@@ -227,7 +227,7 @@ def _without_overlaps(name: str, calls: list[Call], whole: bool, notes: list[str
                 notes.append(
                     f"client {call.process} has overlapping operations: each operation is treated as a separate client"
                 )
-                return [one._replace(process=f"operation {number}") for number, one in enumerate(calls)]
+                return [call._replace(process=f"operation {number}") for number, call in enumerate(calls)]
             time = call.clock.time
             raise HistoryError(
                 f"{name} line {call.line}: process {call.process} invokes {call.f} at time {time(call.call)} while its "

@@ -99,7 +99,7 @@ class Result:
     @property
     def unchecked(self) -> dict[tuple[str, str], int]:
         """By a rule and the name of a reason, the number of checks that were left out."""
-        return {(rule, why): number for rule, one in self.checks.items() for why, number in one.skipped.items()}
+        return {(rule, why): number for rule, check in self.checks.items() for why, number in check.skipped.items()}
 
     @property
     def compared(self) -> dict[str, int]:

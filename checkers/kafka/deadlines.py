@@ -122,7 +122,7 @@ class DeadlineChecker(BaseChecker):
 
     def run_only(self, deadline: Deadline, event: Event, subjects: Iterable[tuple[int, str]]) -> None:
         """Run the clocks of these (node, key) pairs, and stop all others."""
-        self.clocks = {(deadline, *each): self.clocks.get((deadline, *each), event) for each in subjects}
+        self.clocks = {(deadline, *subject): self.clocks.get((deadline, *subject), event) for subject in subjects}
         for clock, start in self.clocks.items():
             self._outcomes.setdefault((*clock, start.time_us), _Outcome.NOT_LATE)
         self.reconsider()
@@ -147,7 +147,7 @@ class DeadlineChecker(BaseChecker):
         if event.time_us > self._next_us:
             self._check_clocks(event)
         elif self._changed_keys:
-            self._examine([one for one in self.clocks if one[2] in self._changed_keys], event)
+            self._examine([clock for clock in self.clocks if clock[2] in self._changed_keys], event)
         # This event may end what has postponed a deadline, so the clocks must be looked at again.
         if event.f not in self.frequent:
             self._next_us = self._earliest_us

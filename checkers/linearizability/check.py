@@ -72,11 +72,11 @@ def linearizable(
     probes_all = chosen is compiled.ENGINE and len(given) > _LONG_HISTORY and getattr(model, "has_small_states", False)
     try:
         parts = chosen.parts(given, model, per_key, budget.spend)
-        for place, part in enumerate(paced(parts, budget.spend)):
+        for position, part in enumerate(paced(parts, budget.spend)):
             probe = chosen.probe(part, _PROBE_WORK * part.size) if part.size < _SMALL_PART else SearchStatus.RUNNING
             if probe is SearchStatus.REJECTED:
                 # The verdict is known. The other parts and the counterexample are computed only if the caller asks.
-                left += parts[place:]
+                left += parts[position:]
                 return Analysis(
                     INVALID, len(given), partial(_check_parts, parts, left, chosen, model, budget, specialised)
                 )

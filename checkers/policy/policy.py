@@ -96,8 +96,14 @@ def _forced_fault(policy: Policy, finding: Finding, decision: Decision) -> Decis
 
 def _catastrophic_fault(policy: Policy, finding: Finding, decision: Decision) -> Decision | None:
     """A finding is expected if a catastrophic fault has destroyed what it rests on, until all servers recover."""
-    assumes = [each for each in finding.assumes if each != Assumption.METADATA or not finding.is_on_one_branch]
-    is_void = any(policy.catastrophes.has_destroyed(each, finding.events, finding.basis) for each in assumes)
+    assumes = [
+        assumption
+        for assumption in finding.assumes
+        if assumption != Assumption.METADATA or not finding.is_on_one_branch
+    ]
+    is_void = any(
+        policy.catastrophes.has_destroyed(assumption, finding.events, finding.basis) for assumption in assumes
+    )
     return decision._replace(reason=CATASTROPHE) if is_void and decision.reason is None else None
 
 

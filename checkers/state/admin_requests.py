@@ -115,7 +115,7 @@ class AdminRequests(EventRouter):
 
         Only the resend of a deletion names its subject, so each later resend of the operation counts.
         """
-        resends = sum(one.operation == operation and one.index > invoked for one in self._resends)
+        resends = sum(resend.operation == operation and resend.index > invoked for resend in self._resends)
         return Unanswered(invoked, attempts + resends if self._has_all_attempts else None)
 
     def unclean_election(self, key: str, election: Election) -> tuple[AdminRequest | None, list[AdminRequest]]:
@@ -138,7 +138,9 @@ class AdminRequests(EventRouter):
         so deleted both topics.
         """
         # Try the definite requests first, so that the limited attempts of the others are left for later removals.
-        for request in sorted(self._deletions.get(topic, ()), key=lambda one: (one.is_leftover, one.outcome == INFO)):
+        for request in sorted(
+            self._deletions.get(topic, ()), key=lambda deletion: (deletion.is_leftover, deletion.outcome == INFO)
+        ):
             if request.outcome == FAIL or request.invoked > removal.event or self._is_used_up(request, topic_id):
                 continue
             was_open = request.completed is None or removal.event < request.completed

@@ -88,9 +88,9 @@ class FaultEnds(Generic[K]):
     def end_early(self, mark: ev.EndedEarly) -> None:
         """Shorten the effects of the fault that has ended."""
         for key, effects in self._effects.items():
-            for place, (until_us, kind, index, after_us) in enumerate(effects):
+            for position, (until_us, kind, index, after_us) in enumerate(effects):
                 if index == mark.ended:
-                    effects[place] = (min(until_us, mark.time_us + after_us), kind, index, after_us)
+                    effects[position] = (min(until_us, mark.time_us + after_us), kind, index, after_us)
                     self.until_us[key], self.kinds[key] = max(effect[:2] for effect in effects)
 
     def replace(self, key: K, until_us: int, kind: str) -> None:

@@ -63,4 +63,6 @@ def loss_at(state: SharedState, key: str, offset: int) -> Cause:
     """Return a loss in a partition that took this offset, so that clients may have seen two records there."""
     partition = state.ledger.named.get(key)
     losses = partition.losses() if partition is not None else ()
-    return next((loss.consequence() for loss in losses if any(one.offset == offset for one in loss.entries)), NO_CAUSE)
+    return next(
+        (loss.consequence() for loss in losses if any(entry.offset == offset for entry in loss.entries)), NO_CAUSE
+    )

@@ -82,8 +82,8 @@ class LossCauses:
 
         The winner may die before it starts to lead. The next leader then comes from the winner's ISR.
         """
-        for each in range(epoch, after, -1):
-            election = self._view.elections.get((partition.name, each))
+        for number in range(epoch, after, -1):
+            election = self._view.elections.get((partition.name, number))
             if election is not None and _is_unclean(election):
                 return election
         return None
@@ -115,7 +115,7 @@ class LossCauses:
 
     def _is_forgotten(self, partition: PartitionLedger, entry: LogEntry) -> bool:
         """Whether the quorum has forgotten a change of this topic, and may have given out the entry's epoch again."""
-        epochs = (one.epoch for one in partition.starts if one.event.index < (self._view.contradicted or 0))
+        epochs = (start.epoch for start in partition.starts if start.event.index < (self._view.contradicted or 0))
         return partition.topic_id in self._view.forgotten and entry.epoch <= max(epochs, default=entry.epoch)
 
     def _unclean(self, partition: PartitionLedger, start: LeaderStart, entry: LogEntry, election: Election) -> Cause:

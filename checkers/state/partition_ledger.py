@@ -305,7 +305,7 @@ class PartitionLedger:
         That hides nothing, because `LeaderCompleteness` reports it as soon as its cause is known.
         """
         pending = [KnownLoss(start, None, True, "", entries=self.missing_at_start(start)) for start in self.pending]
-        forks = [KnownLoss(one.start, None, True, "", entries=self._written_at(one.offsets)) for one in self.forks]
+        forks = [KnownLoss(fork.start, None, True, "", entries=self._written_at(fork.offsets)) for fork in self.forks]
         return [*self.known_losses, *pending, *forks]
 
     def _written_at(self, offsets: range) -> list[LogEntry]:

@@ -206,6 +206,6 @@ def consumers_after(
 ) -> Consumers:
     """Return, by name, the consumers that exist after an event. One ends when it is closed, or with its process."""
     if isinstance(event, ev.NodeStopped):
-        return {name: one for name, one in consumers.items() if one.node != event.node}
+        return {name: consumer for name, consumer in consumers.items() if consumer.node != event.node}
     consumer = consumers.get(event.consumer, ConsumerInstance(event.consumer, event.key, event.node)).after(event)
     return {name: one for name, one in {**consumers, consumer.name: consumer}.items() if one.status != "closed"}

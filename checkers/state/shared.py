@@ -143,7 +143,9 @@ class SharedState:
 
     def expiry_of(self, key: str, offset: int, before: int = NOW) -> ev.LogStart | None:
         """Return a deletion of this offset of a partition (`orders-0`) before the event with this index, if any."""
-        deletions = (one.expiry_of(offset) for one in self.ledger.partitions.values() if one.key == key)
+        deletions = (
+            partition.expiry_of(offset) for partition in self.ledger.partitions.values() if partition.key == key
+        )
         return next((deletion for deletion in deletions if deletion is not None and deletion.index < before), None)
 
     def started_over(self, event: ev.ReplicaEvent, offset: int) -> Cause | None:
@@ -153,7 +155,7 @@ class SharedState:
         knows nothing of the producers of the skipped batches.
         """
         resets = self.timeline.earlier(event.index, ev.LogReset, node=event.node, key=event.key)
-        reset = next((one for one in resets if one.topic_id == event.topic_id), None)
+        reset = next((reset for reset in resets if reset.topic_id == event.topic_id), None)
         if reset is None or reset.log_start_offset <= offset:
             return None
         if reset.segment is not None and offset not in self.ledger.of(reset).copies[reset.segment].absent:

@@ -72,8 +72,10 @@ class Survivors:
     def not_deleted(self, name: str) -> Cause:
         """Explain why a partition's topic is not deleted yet. In ZooKeeper mode, all its replicas go first."""
         topic = topic_of(name)
-        partitions = [one for other, one in self._state.metadata.partitions.items() if topic_of(other) == topic]
-        failed = sorted(self.failed.intersection(replica for one in partitions for replica in one.replicas))
+        partitions = [
+            partition for other, partition in self._state.metadata.partitions.items() if topic_of(other) == topic
+        ]
+        failed = sorted(self.failed.intersection(replica for partition in partitions for replica in partition.replicas))
         if self._header.mode != ZK or not failed or not self._is_being_deleted(name):
             return NO_CAUSE
         return Cause(NODE_MISSING, f"The deletion of {topic} waits for its replicas on the failed brokers {failed}")
@@ -81,7 +83,7 @@ class Survivors:
     def _is_being_deleted(self, name: str) -> bool:
         """An indeterminate request from before the topic existed counts only if a replica of it has been deleted."""
         timeline, topic_id = self._state.timeline, topic_id_of(name)
-        requests = [one for one in timeline.all(ev.DeleteTopic, key=topic_of(name)) if one.type in (OK, INFO)]
+        requests = [event for event in timeline.all(ev.DeleteTopic, key=topic_of(name)) if event.type in (OK, INFO)]
         if requests and requests[-1].time_us >= self._state.metadata.created_us[name]:
             return True
         has_begun = any(stop.topic_id == topic_id and stop.deleted for stop in timeline.all(ev.ReplicaStopped))

@@ -116,7 +116,9 @@ class Timeline(EventIndex):
             and (isinstance(claim, ev.ControllerClaimed) and claim.node in self.quorum) == (node in self.quorum)
         ]
         start = self.node(node).at(before - 1).start
-        own = next((one for one in claims if one.node == node and (start is None or one.index > start.index)), None)
+        own = next(
+            (claim for claim in claims if claim.node == node and (start is None or claim.index > start.index)), None
+        )
         # A claim with an older epoch is a late one of a predecessor.
         latest = own and next(claim for claim in claims if claim.controller_epoch >= own.controller_epoch)
         return None if latest is None or latest.node == node else latest
@@ -124,7 +126,7 @@ class Timeline(EventIndex):
     def voters(self, node: int | None, before: int = NOW) -> list[int]:
         """Return the voters of the metadata quorum, as a node knew them."""
         known = None if node is None else self.last(before, ev.RaftVoters, node=node)
-        return list(self.header.voters or self.quorum) if known is None else [one[0] for one in known.voters]
+        return list(self.header.voters or self.quorum) if known is None else [voter[0] for voter in known.voters]
 
     def metadata_end(self, node: int, before: int = NOW) -> int:
         """Return the end offset of a node's metadata log."""

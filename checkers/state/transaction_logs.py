@@ -181,7 +181,9 @@ class TransactionLogs(EventRouter):
         log = partition.replica(event.node)
         states = self.states.setdefault(event.key, [])
         entry = log.entries[event.record_offset]
-        previous = next((each for each in reversed(states) if each.entry is not entry and log.holds(each.entry)), None)
+        previous = next(
+            (state for state in reversed(states) if state.entry is not entry and log.holds(state.entry)), None
+        )
         state = State(partition, entry, event, previous)
         states.append(state)
         self.ids[state.producer_id] = event.key

@@ -45,4 +45,4 @@ def unclean_elections(timeline: Timeline, partition: str | None = None) -> list[
 def _end(timeline: Timeline, asked: ev.ElectLeader, answer: ev.ElectLeader) -> int:
     epoch = max((one.leader_epoch for one in timeline.earlier(asked.index, ev.LeaderSeen, key=asked.key)), default=-1)
     polls = timeline.later(answer.index, ev.LeaderSeen, key=asked.key)
-    return next((one.index for one in polls if one.leader_epoch > epoch and {*one.replicas} <= {*one.isr}), NEVER)
+    return next((poll.index for poll in polls if poll.leader_epoch > epoch and {*poll.replicas} <= {*poll.isr}), NEVER)

@@ -110,7 +110,7 @@ def count_challenges(header: Header, events: ByKind, claims: Claims) -> None:
         (ClaimKind.SINGLE_CONTROLLER, max(0, contested - 1)),
         (ClaimKind.EPOCH_FENCING, _refused_requests(header, events)),
         (ClaimKind.METADATA_CONSISTENCY, failovers + restarts),
-        (ClaimKind.ACKNOWLEDGED_RECORDS, sum(one.index > written.get(one.key, NEVER) for one in leaders)),
+        (ClaimKind.ACKNOWLEDGED_RECORDS, sum(leader.index > written.get(leader.key, NEVER) for leader in leaders)),
         (ClaimKind.REPLICATED_LOGS, failovers + restarts + len(leaders)),
         (ClaimKind.COMMITTED_OFFSETS, coordinators),
         (ClaimKind.TRANSACTIONS, disturbed),

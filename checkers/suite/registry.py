@@ -264,5 +264,7 @@ def find_rule(name: str, checker: str | None = None) -> Rule | None:
     found = [rule for rule in RULES if rule.name == name]
     if len(found) > 1:
         reporter = (checker or "").removesuffix(ZOOKEEPER_SIDE)
-        found = [rule for rule in found if any(each.name == reporter and rule in each.rules for each in CHECKERS)]
+        found = [
+            rule for rule in found if any(checker.name == reporter and rule in checker.rules for checker in CHECKERS)
+        ]
     return found[0] if len(found) == 1 else None

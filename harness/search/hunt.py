@@ -184,7 +184,7 @@ def _result_of(
 
 def medians(results: Sequence[BugSearchResult]) -> dict[str, float | None] | None:
     """Return the medians of runs, CPU time and shrunk size over the bugs that were found; None if none was found."""
-    found = [one for one in results if one.rule is not None]
+    found = [result for result in results if result.rule is not None]
     sizes = [one.shrunk.after for one in found if one.shrunk is not None]
     figures: dict[str, list[float]] = {
         "runs": [one.runs for one in found],

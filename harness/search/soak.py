@@ -200,7 +200,9 @@ def soak(
     if campaign.journal is not None:
         journal.delete(campaign.journal.path)  # a soak resumes from its log
     campaign.can_resume, campaign.unwritten = False, [*campaign.unwritten, *unwritten]
-    unlogged = Campaign(batch.config, (one for one in campaign.all_outcomes() if one.seed >= batch.config.first))
+    unlogged = Campaign(
+        batch.config, (outcome for outcome in campaign.all_outcomes() if outcome.seed >= batch.config.first)
+    )
     return campaign, _batch_of(unlogged, commit) if unlogged.done else None
 
 

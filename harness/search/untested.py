@@ -57,7 +57,7 @@ def possible_faults(campaign: Campaign) -> tuple[str, ...]:
 def untested(campaign: Campaign) -> Untested:
     """Return what a campaign on the model has not tested."""
     target = HistorySource.SIMULATION if campaign.config.spec.procedure is None else HistorySource.PROCEDURE
-    checkers = [one for one in CHECKERS if target in one.targets and one not in _OF_PROGRAMS]
+    checkers = [checker for checker in CHECKERS if target in checker.targets and checker not in _OF_PROGRAMS]
     rules = {rule.name for checker in checkers for rule in checker.rules if campaign.config.spec.mode in rule.modes}
     checks = checks_by_rule(campaign.conclusion().claims)
     ran = {counted.partition(" ")[0] for counted in campaign.coverage.operations}

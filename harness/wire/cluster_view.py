@@ -61,7 +61,7 @@ class ClusterView:
     def is_compacted(self, topic: str) -> bool:
         """Return whether the topic's cleanup.policy includes `compact`."""
         brokers = self.cluster.running_brokers().values()
-        return any(one.replica_manager.log_settings.of(topic).compacts for one in brokers)
+        return any(broker.replica_manager.log_settings.of(topic).compacts for broker in brokers)
 
     def replicas(self) -> dict[str, Replicas]:
         """Return each partition that a running broker has, Kafka's own too."""
@@ -88,7 +88,9 @@ class ClusterView:
         leader = self._replica(node, partition)
         end_offset = leader.high_watermark if is_final else leader.log.end_offset
         start_offset, batches = _ever_held(leader, end_offset)
-        others = (one.replica_manager.partitions.get(partition) for one in self.cluster.running_brokers().values())
+        others = (
+            broker.replica_manager.partitions.get(partition) for broker in self.cluster.running_brokers().values()
+        )
         for other in sorted(filter(None, others), key=lambda one: -one.high_watermark):
             # As a follower, the leader may have restarted its log at a later offset. Take the batches before that
             # from a replica that has had them, so that they do not look lost.

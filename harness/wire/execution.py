@@ -341,7 +341,9 @@ class WireExecution(Execution):
             )
 
         return min(
-            (one for one in self.cluster.brokers if not self.refuses(instance, one)), key=is_silent, default=None
+            (broker for broker in self.cluster.brokers if not self.refuses(instance, broker)),
+            key=is_silent,
+            default=None,
         )
 
     def newest_leader(self, partition: str) -> int:

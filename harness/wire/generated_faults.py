@@ -89,7 +89,7 @@ def _failure(
     if not weighted:
         return []
     request = rng.weighted(weighted)
-    possible = [one for one in errors[request] if has_fetch_sessions or one[0] not in SESSION_ERRORS]
+    possible = [error for error in errors[request] if has_fetch_sessions or error[0] not in SESSION_ERRORS]
     error, is_applied = rng.choice(possible)
     fault = _few_times(rng, fault)
     # A client has most to get right if one leader fails while the others succeed.

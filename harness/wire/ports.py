@@ -63,7 +63,7 @@ class Ports:
                 if port.is_listening != should_listen:
                     self.switch(port)
         for instance, entry in self._entries.items():
-            if entry.is_listening != any(ports[instance, one].is_listening for one in execution.cluster.brokers):
+            if entry.is_listening != any(ports[instance, broker].is_listening for broker in execution.cluster.brokers):
                 self.switch(entry)
 
     def entry(self, instance: int) -> Port:

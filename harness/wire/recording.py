@@ -136,8 +136,8 @@ def _has_valid_data(one: Input) -> bool:
     if one.kind == Kind.REPORTS:
         reports = json.loads(one.data)
         return isinstance(reports, list) and all(
-            isinstance(each, list) and list(map(type, each)) in ([str, dict, str], [str, dict, NoneType])
-            for each in reports
+            isinstance(report, list) and list(map(type, report)) in ([str, dict, str], [str, dict, NoneType])
+            for report in reports
         )
     if one.kind not in _JSON_TYPES:
         return True

@@ -138,7 +138,9 @@ class WireSpec:
             "contents": self.contents and asdict(self.contents),
             "users": list(self.users),
             "oauth": self.oauth,
-            "schemas": {key: one if isinstance(one, str) else one.to_data() for key, one in self.schemas.items()},
+            "schemas": {
+                key: schema if isinstance(schema, str) else schema.to_data() for key, schema in self.schemas.items()
+            },
         }
 
 

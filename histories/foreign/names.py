@@ -162,7 +162,7 @@ class NameMapping:
     def with_results(self, meanings: Mapping[str, ResultMeaning]) -> "NameMapping":
         """Return a copy with the meanings of further functions' results."""
         other = copy(self)
-        other.result_meanings = self.result_meanings | {normalize_name(f): one for f, one in meanings.items()}
+        other.result_meanings = self.result_meanings | {normalize_name(f): meaning for f, meaning in meanings.items()}
         return other
 
     def function(self, name: Any) -> str | None:

@@ -61,7 +61,7 @@ def _one_at_a_time(lines: list[HistoryOp]) -> list[HistoryOp]:
     """Give each interval that overlaps another one of the same client its own client."""
     busy: dict[Any, int] = {}
     result = list(lines)
-    begins = [place for place, line in enumerate(lines) if line.type == INVOKE]
+    begins = [position for position, line in enumerate(lines) if line.type == INVOKE]
     for place in sorted(begins, key=lambda place: lines[place].time or 0):
         call, ret = lines[place], lines[place + 1]
         if call.time is not None and busy.get(call.process, call.time - 1) >= call.time:

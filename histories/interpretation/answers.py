@@ -68,7 +68,7 @@ def _answering_commands(
         if not (meaning or own or (f not in checkable and _REFUSABLE.intersection(synonyms(f)))):
             continue
         reading.spend()
-        places = [place for place, call in enumerate(calls) if call.f == f and call.type == OK]
+        places = [position for position, call in enumerate(calls) if call.f == f and call.type == OK]
         command = _Command(f, [calls[place] for place in places], own, reading)
         if meaning or command.has_answers:
             yield command, meaning, places
@@ -121,7 +121,7 @@ class _Command:
                 return None
             if any(text not in written for text, _ in values) or any(map(is_success, answers)):
                 return None
-            if all(isinstance(one, int) for one in answers) and not any(one in initial for one in answers):
+            if all(isinstance(answer, int) for answer in answers) and not any(answer in initial for answer in answers):
                 return None  # these may be counts or revisions
         self._reading.note(f"the result of {self._f} is read as the previous value")
         return ResultMeaning.PREVIOUS
@@ -142,7 +142,7 @@ class _Command:
             self._reading.gap(
                 f"in this format, a {self._f} that returned 0 looks like one without a result; use other values"
             )
-            return [one if self._answer(one) is None else self._with(one, meaning) for one in self._calls]
+            return [call if self._answer(call) is None else self._with(call, meaning) for call in self._calls]
         return [self._with(call, meaning) for call in self._calls]
 
     def _with(self, call: Call, meaning: ResultMeaning) -> Call:
@@ -182,12 +182,12 @@ class _Command:
     def _plausible(self, calls: list[Call]) -> list[ResultMeaning]:
         answers, checkable = list(map(self._answer, calls)), self._checkable
         if ResultMeaning.OFFSET in checkable:
-            return [ResultMeaning.OFFSET] if all(type(one) is int for one in answers) else []
-        if not all(one in (0, 1) for one in answers):
+            return [ResultMeaning.OFFSET] if all(type(answer) is int for answer in answers) else []
+        if not all(answer in (0, 1) for answer in answers):
             is_value = self._f == "delete" and not any(map(suggests_failure, answers))
             is_key = all(self._answer(call) == call.key for call in calls)
             return [ResultMeaning.PREVIOUS] if is_value and not is_key and ResultMeaning.PREVIOUS in checkable else []
-        are_flags = self._field is None and all(isinstance(one, bool) for one in answers)
+        are_flags = self._field is None and all(isinstance(answer, bool) for answer in answers)
         if ResultMeaning.CHANGED in checkable:
             is_read_by_model = are_flags and checkable[ResultMeaning.CHANGED] == self._f
             return [] if is_read_by_model else [ResultMeaning.CHANGED]

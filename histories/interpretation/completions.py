@@ -36,15 +36,15 @@ def check_completions(calls: Sequence[Call], repeating: Collection[str], reading
     """
     checked = list(calls)
     commands = {f: _command_name(f, repeating) for f in {call.f for call in calls}}
-    for place, call in enumerate(calls):
+    for position, call in enumerate(calls):
         result = call.result
         if result is None or call.type != OK or (result == call.argument and result is not False):
             continue
         f = commands[call.f]
         if f is not None:
-            checked[place] = _command(call, f, f in repeating, reading)
+            checked[position] = _command(call, f, f in repeating, reading)
         elif call.f == "txn" and _has_only_filled_reads(call.argument, result):
-            checked[place] = call._replace(argument=result)
+            checked[position] = call._replace(argument=result)
         elif isinstance(call.argument, list):
             _compare_transaction(call)
     return checked

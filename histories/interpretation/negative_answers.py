@@ -96,7 +96,7 @@ def _error_of(call: Call) -> Any:
         others.insert(0, call.result)
     if call.extra_ok.get("found") is False:  # Go writes that after a timeout too
         others.append("found: false, so it may be missing")
-    return next((one for one in others if meaning_of(one) is not Meaning.OTHER), None)
+    return next((other for other in others if meaning_of(other) is not Meaning.OTHER), None)
 
 
 class _History:
@@ -121,8 +121,8 @@ class _History:
 
     def read(self) -> list[Call]:
         kept = []
-        for place, call in enumerate(self._calls):
-            if place % _CALLS_PER_CHECK == 0:
+        for position, call in enumerate(self._calls):
+            if position % _CALLS_PER_CHECK == 0:
                 self._reading.spend()
             is_plain = call.error is None and call.result is not None and call.type == OK and call.f != "txn"
             answer = call if is_plain else self._answer(call)

@@ -30,7 +30,7 @@ def nearest(name: object, known: Iterable[str], other_words: Mapping[str, tuple[
     meant = [one for one in (other_words or {}).get(typed, ()) if one.lower() in names]
     if meant:
         return meant
-    parts = [one for one in names if len(typed) >= _MIN_SUBSTRING and typed in one]
+    parts = [name for name in names if len(typed) >= _MIN_SUBSTRING and typed in name]
     near = (
         parts if 0 < len(parts) <= _MOST_SHOWN else difflib.get_close_matches(typed, names, n=1, cutoff=_MIN_SIMILARITY)
     )

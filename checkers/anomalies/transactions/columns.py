@@ -177,8 +177,8 @@ class Columns:
                 process=decoded(process),
                 type=_OUTCOMES[outcome],
                 call=0,
-                ret=None if _OUTCOMES[outcome] == INFO else place,
+                ret=None if _OUTCOMES[outcome] == INFO else position,
                 operations=[(f, decoded(key), decoded(value)) for f, key, value in steps],
             )
-            for place, (number, process, outcome, steps) in enumerate(paced(found, self._spend))
+            for position, (number, process, outcome, steps) in enumerate(paced(found, self._spend))
         ]

@@ -176,7 +176,7 @@ class _Component:
     def _groups(self, adjacency: Adjacency) -> dict[int, int]:
         """Return the component number of each node that is on a cycle."""
         components = strong_components(adjacency, self._budget.spend)
-        return {node: place for place, nodes in enumerate(components) for node in nodes}
+        return {node: position for position, nodes in enumerate(components) for node in nodes}
 
     def _adjacency(self, kinds: int) -> Adjacency:
         return {before: [after for after, has in out.items() if has & kinds] for before, out in self.edges.items()}
@@ -208,7 +208,7 @@ class _Component:
             else:
                 edges.append(next(kind for kind in mildness if self.edges[before][after] & kind))
         nodes = [node for node in nodes if not self._graph.is_junction(node)]
-        jumps = [place for place, kind in enumerate(edges) if kind == RW]
+        jumps = [position for position, kind in enumerate(edges) if kind == RW]
         if len(jumps) > 1:
             meet = any(edges[(place + 1) % len(edges)] == RW for place in jumps)
             base = "G2-item" if meet else "G-nonadjacent"
@@ -251,10 +251,10 @@ def _without_repeats(path: list[int]) -> list[int]:
     That part is usable only if it has an rw edge.
     """
     places: dict[int, int] = {}
-    for place, node in enumerate(path):
-        earlier = places.setdefault(node // 2, place)
-        if earlier != place:
-            part = path[earlier:place] if path[earlier] % 2 else path[place:] + path[:earlier]
+    for position, node in enumerate(path):
+        earlier = places.setdefault(node // 2, position)
+        if earlier != position:
+            part = path[earlier:position] if path[earlier] % 2 else path[position:] + path[:earlier]
             part = [part[0] - 1, *part[1:]]
             return _without_repeats(part) if any(node % 2 for node in part) else []
     return path

@@ -176,8 +176,8 @@ def _without_sources(edges: Mapping[int, Iterable[int]], spend: Spend) -> dict[i
         for after in out:
             leading[after] = leading.get(after, 0) + 1
     first = [node for node in edges if node not in leading]
-    for place, node in enumerate(first):  # the list grows during the loop
-        if place % 1_000 == 0:
+    for position, node in enumerate(first):  # the list grows during the loop
+        if position % 1_000 == 0:
             spend(0)
         for after in edges.get(node, ()):
             leading[after] -= 1

@@ -54,7 +54,7 @@ class ListOrder:
 
 def _preceding(elements: Elements) -> dict[Any, Elements]:
     distinct = list(dict.fromkeys(elements))
-    return {element: tuple(distinct[max(place - 1, 0) : place]) for place, element in enumerate(distinct)}
+    return {element: tuple(distinct[max(position - 1, 0) : position]) for position, element in enumerate(distinct)}
 
 
 def incompatible_orders(order: ListOrder) -> Iterator[Anomaly]:

@@ -52,8 +52,8 @@ class Observations:
         self.failed_writers: dict[Any, dict[Any, Transaction]] = {}
         self.repeated: list[str] = []
         self.revisiting: list[Transaction] = []
-        for place, transaction in enumerate(self.possible):
-            self._index(place, transaction)
+        for position, transaction in enumerate(self.possible):
+            self._index(position, transaction)
         for transaction in transactions:
             if transaction.type == FAIL:
                 for f, key, value in transaction.operations:
@@ -102,8 +102,13 @@ class Observations:
         """
         seen, writers = self.seen, self.writers
         return [
-            (place, key, value, writers.get(key, _NOBODY).get(elements[-1]) if (elements := seen(value)) else INITIAL)
-            for place, transaction in enumerate(self.possible)
+            (
+                position,
+                key,
+                value,
+                writers.get(key, _NOBODY).get(elements[-1]) if (elements := seen(value)) else INITIAL,
+            )
+            for position, transaction in enumerate(self.possible)
             if transaction.type == OK
             for f, key, value in transaction.operations
             if f == READ

@@ -103,7 +103,7 @@ class VersionOrders:
         for key, later in self.later.items():
             writers = self.history.writers.get(key, {})
             following[key] = {
-                writers[version]: [writers[one] for one in versions if one in writers]
+                writers[version]: [writers[version] for version in versions if version in writers]
                 for version, versions in later.items()
                 if version in writers
             }

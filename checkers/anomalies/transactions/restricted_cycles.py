@@ -63,11 +63,11 @@ def _cycles(kind: str, graph: DependencyGraph, states: _States, spend: Spend) ->
     for component in strong_components(states, spend):
         path = shortest_cycle(within(states, component), component, Effort(_EFFORT))
         cycle = Cycle(kind, [], [])
-        for place, state in enumerate(path):
-            following = path[(place + 1) % len(path)]
+        for position, state in enumerate(path):
+            following = path[(position + 1) % len(path)]
             # A junction is a helper node that bundles rw edges. Leave it out, and record the direct edge.
             if graph.is_junction(state // 2):
-                graph.bypass(path[place - 1] // 2, state // 2, following // 2)
+                graph.bypass(path[position - 1] // 2, state // 2, following // 2)
             elif states[state][following]:
                 cycle.nodes.append(state // 2)
                 cycle.edges.append(states[state][following])

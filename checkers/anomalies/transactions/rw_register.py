@@ -138,7 +138,7 @@ def analyse(
 
 def _implied_by(levels: Sequence[str]) -> list[str]:
     """Return the assumptions about the order of versions that one of these levels implies."""
-    return [name for name, model in _IMPLIED_BY.items() if any(canonical(one) in implying(model) for one in levels)]
+    return [name for name, model in _IMPLIED_BY.items() if any(canonical(level) in implying(model) for level in levels)]
 
 
 def _under_assumption(
@@ -165,7 +165,9 @@ class KernelCheck:
         self._findings = AnalysisState(kinds := forbidden(levels), budget)
         #: The anomalies to look for, with special cases first.
         self._kinds = [kind for kind in LEVELS.values() if kind in kinds]
-        is_weak = all(canonical(one) in LEVELS for one in levels) and any(forbidden([one]) == kinds for one in levels)
+        is_weak = all(canonical(level) in LEVELS for level in levels) and any(
+            forbidden([level]) == kinds for level in levels
+        )
         if not (is_weak and is_chosen(engine)):
             raise NotCoveredError
         self.columns = Columns(budget.spend)

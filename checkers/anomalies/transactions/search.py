@@ -88,7 +88,7 @@ def returning(
     upwards = list(reversed(list(nx.topological_sort(condensed))))
     targets = sorted({before for before, _ in wanted})
     for begin in range(0, len(targets), _TARGETS_AT_ONCE):
-        bit = {target: 1 << place for place, target in enumerate(targets[begin : begin + _TARGETS_AT_ONCE])}
+        bit = {target: 1 << position for position, target in enumerate(targets[begin : begin + _TARGETS_AT_ONCE])}
         reached = dict.fromkeys(upwards, 0)
         for target, mask in bit.items():
             reached[group[target]] |= mask

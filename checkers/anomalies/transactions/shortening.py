@@ -46,9 +46,9 @@ def shortened(
     if not orders:
         return nodes, edges
     # Rotate the cycle so that it ends with an edge that stays: an rw edge, or else another data edge.
-    last = next((place for place, edge in enumerate(edges) if edge == RW), None)
+    last = next((position for position, edge in enumerate(edges) if edge == RW), None)
     if last is None:
-        last = next(place for place, edge in enumerate(edges) if not edge & _ORDERS)
+        last = next(position for position, edge in enumerate(edges) if not edge & _ORDERS)
     nodes, edges = nodes[last + 1 :] + nodes[: last + 1], edges[last + 1 :] + edges[: last + 1]
     kept_nodes, kept_edges = [], []
     place = 0

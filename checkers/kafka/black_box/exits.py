@@ -111,7 +111,7 @@ class Exits(BaseChecker):
         if was_cut_off:
             return "a fault kept it from ZooKeeper during its start"
         stops = timeline.earlier(start.index, ev.NodeStopped, node=broker)
-        former = next((one for one in stops if one.exit_code is None), None)
+        former = next((stop for stop in stops if stop.exit_code is None), None)
         if former is None:
             return None
         # A new leader of the ensemble renews every session, and sessions expire only at its ticks.

@@ -141,5 +141,7 @@ def _last_states(events: EventIndex) -> Iterator[ev.LeaderSeen]:
         reports.setdefault((seen.key, seen.topic_id), []).append(seen)
     for (key, _), own in reports.items():
         deletions = events.all(ev.DeleteTopic, key=topic_of(key))
-        if not any(one.may_act_later or (one.type == OK and one.index > own[0].index) for one in deletions):
+        if not any(
+            deletion.may_act_later or (deletion.type == OK and deletion.index > own[0].index) for deletion in deletions
+        ):
             yield max(own, key=lambda seen: (seen.leader_epoch, seen.told_by == seen.node, seen.index))

@@ -150,7 +150,7 @@ class ConsultedAcls(BaseChecker):
                 continue
             if principal in self._super_users:
                 continue
-            certain = [one for one in acls.values() if not one.is_in_doubt]
+            certain = [acl for acl in acls.values() if not acl.is_in_doubt]
             created = next((one.event for one in certain if self._has_spread(one, invocation)), None)
             if created is None:
                 self.withdraw(CONSULTED, NOT_YET_DUE if certain else NOT_OBSERVED)

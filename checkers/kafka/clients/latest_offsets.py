@@ -81,7 +81,9 @@ class LatestOffsets(BaseChecker):
             return
         for partition in partitions:
             # A mark says that the leader of `epoch` had committed up to `end` by the event with the index `event`.
-            marks = [one for one in partition.marks if one.event < invoked and one.epoch <= epoch and offset < one.end]
+            marks = [
+                mark for mark in partition.marks if mark.event < invoked and mark.epoch <= epoch and offset < mark.end
+            ]
             if not marks:
                 continue
             # The response is too low. The check counts as skipped if a leader has lost records or restarted since.

@@ -171,7 +171,7 @@ class ClientMetadata(BaseChecker):
         logs = [self._records]
         if self.state.branches.may_have_forgotten:
             batches = [{event.index for event in branch} for branch in self.state.branches.all()]
-            logs = [[record for record in self._records if record.committed.index in each] for each in batches]
+            logs = [[record for record in self._records if record.committed.index in batch] for batch in batches]
         resolved = [self._check_log(log, self._last) for log in logs]
         self._note_indeterminate(resolved[-1])
         return super().finish()

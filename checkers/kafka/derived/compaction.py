@@ -88,7 +88,7 @@ class Compactions(BaseChecker):
         """Return the first offset that must not have been removed, and why."""
         settings = self.state.settings
         policies = settings.values(event.node, self.state.ledger.of(event).name, CLEANUP_POLICY)
-        if event.removed and settings.has_receipts and policies and not any("compact" in each for each in policies):
+        if event.removed and settings.has_receipts and policies and not any("compact" in policy for policy in policies):
             return event.removed[0], "the topic's cleanup.policy does not include compact"
         transactions = self._transactions.of(event.key, log)
         high_watermark = log.high_watermark or 0

@@ -106,6 +106,8 @@ class Indexes(RowChecker):
         if not event.sessions:
             return
         last_zxid = event.offset  # the last transaction that the server has applied
-        closed = [one for one in event.sessions if one in self._closed and self._closed[one] <= last_zxid]
+        closed = [
+            session for session in event.sessions if session in self._closed and self._closed[session] <= last_zxid
+        ]
         rows = {f"session/{session}": "open" for session in closed}
         self.compare(INDEX, event, rows, {}, "the transactions that it has applied")

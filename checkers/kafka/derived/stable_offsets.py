@@ -146,5 +146,5 @@ def _fits(transaction: Transaction, producer_id: int, first_offset: int, log: Re
 
 def _listed(transactions: Sequence[Sequence[int]]) -> str:
     """Name the last few transactions."""
-    names = [f"producer {each[0]} from offset {each[1]}" for each in transactions[-4:]]
+    names = [f"producer {transaction[0]} from offset {transaction[1]}" for transaction in transactions[-4:]]
     return f"[{', '.join(['...', *names] if len(transactions) > len(names) else names)}]"

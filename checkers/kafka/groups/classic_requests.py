@@ -160,7 +160,7 @@ class ClassicRequests(ExchangeChecker):
         self.compared(DECIDED)
         if event.generation != group.generation or group.is_rebalancing:
             self.report_coordinator(FOLLOWS, f"{did}, although the next rebalance had begun", event, group.began)
-        elif not any(given == {one: sent.get(one, []) for one in group.members} for sent in group.proposals):
+        elif not any(given == {member: sent.get(member, []) for member in group.members} for sent in group.proposals):
             sent = f"sent {group.proposals[-1]}" if group.proposals else "sent none"
             self.report_coordinator(FOLLOWS, f"{did}, but the group's leader had {sent}", event, group.began)
         elif not self._is_stored(group, event):
@@ -248,7 +248,7 @@ class ClassicRequests(ExchangeChecker):
             if is_expiry:
                 self.report_coordinator(IN_USE, f"{did} during a rebalance", event, group.began)
         elif not (isinstance(event, ev.OffsetDeleted) and event.why == "topic"):
-            users = sorted(one for one in group.members if topic_of(event.of) in self._topics_of(group, one))
+            users = sorted(member for member in group.members if topic_of(event.of) in self._topics_of(group, member))
             if users:
                 why = f"although member {users[0]} subscribes to that topic"
                 self.report_coordinator(IN_USE, f"{did}, {why}", event, group.began)

@@ -279,7 +279,7 @@ class ConsumerGroupStates(BaseChecker):
         """Whether the group's size limit admits this member. Members and static replacements always fit."""
         limit = self.header.properties.get("group.consumer.max.size")
         is_known = name in group.members or any(
-            instance and one["instance"] == instance for one in group.members.values()
+            instance and member["instance"] == instance for member in group.members.values()
         )
         return is_known or limit is None or len(group.members) < int(limit)
 

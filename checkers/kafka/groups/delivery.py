@@ -285,7 +285,7 @@ class Delivery(ConsumerChecker):
         partition.gaps.append((max(read), records[0][0], revocation, poll))
         repeated = [offset for offset, record in records if read.get(offset) == record]
         deletions = (*self._deleting.values(), *self._maybe_deleted)
-        if repeated and any(one.key == group and deletes(one, key) for one in deletions):
+        if repeated and any(deletion.key == group and deletes(deletion, key) for deletion in deletions):
             self.withdraw(HAND_OVER, NOT_OBSERVED)
         elif repeated:
             # A consumer starts again from the earliest offset if its position is beyond the end of the log.
@@ -357,7 +357,7 @@ class Delivery(ConsumerChecker):
             reason = NOT_OBSERVED
         elif self._is_real and self.header.has_transactions:
             elections = unclean_elections(self.state.timeline, key)
-            reason = UNCLEAN_ELECTION if any(one.asked.index < event.index for one in elections) else reason
+            reason = UNCLEAN_ELECTION if any(election.asked.index < event.index for election in elections) else reason
         if reason is not None and self.is_new(rule, key, event.index, reason):
             self.skip(rule, reason)
         return reason is not None

@@ -51,7 +51,7 @@ class TornGroups:
         if partition is None or log is None or not log.absent or not partition.losses():
             return
         known = [tear.removed for tear in self._tears_in(event.key, log)]
-        last_by_key = {one.record.partition("=")[0]: one for one in log.entries}
+        last_by_key = {entry.record.partition("=")[0]: entry for entry in log.entries}
         for key, entry in last_by_key.items():
             is_tombstone = entry.record.endswith("=None")
             is_offset_commit = "/" in key
@@ -72,7 +72,7 @@ class TornGroups:
 
     def _tears_in(self, partition: str, log: ReplicaLog) -> list[_Tear]:
         return [
-            one for (key, end), tears in self._tears.items() if key == partition and log.holds(end) for one in tears
+            tear for (key, end), tears in self._tears.items() if key == partition and log.holds(end) for tear in tears
         ]
 
     def _unrepaired(self, group: ev.ConsumerGroupChanged) -> list[tuple[_Tear, ReplicaLog]]:
@@ -88,7 +88,7 @@ class TornGroups:
 
 def _loss_of_replacement(partition: PartitionLedger, key: str, removed: LogEntry) -> Cause:
     for loss in partition.losses():
-        if any(one.offset > removed.offset and one.record.startswith(f"{key}=") for one in loss.entries):
+        if any(entry.offset > removed.offset and entry.record.startswith(f"{key}=") for entry in loss.entries):
             cause = loss.consequence()
             return cause._replace(explanation=f"{cause.explanation}, after compaction had removed the older {key}")
     return NO_CAUSE

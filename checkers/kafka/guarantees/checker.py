@@ -71,7 +71,9 @@ class Guarantees(BaseChecker):
                 )
         for logs in topics.values():
             topic = logs[0][0].topic
-            self.compared(self.duplicate_rule, self._own_records(one.send for _, log in logs for one in log.batches))
+            self.compared(
+                self.duplicate_rule, self._own_records(batch.send for _, log in logs for batch in log.batches)
+            )
             duplicates = find_duplicates(logs, self.reader, self.counts_restarts(topic))
             for damage in duplicates.damage:
                 self.found(self.duplicate_rule, damage)

@@ -96,9 +96,9 @@ def _copies(logs: Sequence[tuple[Partition, Log]], wanted: dict[str, int]) -> di
     if wanted:
         for partition, log in logs:
             for offset, records, send in log.batches:
-                for place, record in enumerate(records):
+                for position, record in enumerate(records):
                     if record in wanted and send is not None:
-                        found.setdefault(record, []).append(_Copy(partition, Stored(offset + place, send, place)))
+                        found.setdefault(record, []).append(_Copy(partition, Stored(offset + position, send, position)))
     return found
 
 

@@ -122,10 +122,10 @@ def _missing(due: Sequence[Send], log: Log) -> Iterator[Missing]:
     for send in due:
         if send in own:
             continue
-        for place, record in enumerate(send.records):
+        for position, record in enumerate(send.records):
             if lacking[record] > 0:
                 lacking[record] -= 1
-                yield Missing(send, place, log)
+                yield Missing(send, position, log)
 
 
 def _why_unchecked(missing: Missing, newest: int) -> str | None:

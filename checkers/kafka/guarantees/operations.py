@@ -90,9 +90,9 @@ class OperationReader(Reader):
 
     @handles(*COMPLETIONS)
     def _on_answer(self, event: ev.Produce) -> None:
-        for place, send in enumerate(self._unanswered.pop(event.process, ())):
+        for position, send in enumerate(self._unanswered.pop(event.process, ())):
             send.answer = event
-            send.offset = event.offset_at(place) if event.type == OK else None
+            send.offset = event.offset_at(position) if event.type == OK else None
             if acknowledged_records(event):
                 self.acknowledged.append((event.key, send))
 

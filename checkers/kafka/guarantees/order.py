@@ -49,7 +49,11 @@ def find_reordered(partition: Partition, log: Log, reader: Reader, within_keys: 
         first, kept = placed.first, placed.stored.send
         # The retry of a producer without an id shows that two connections are the same producer's.
         channels = [first.channel] if first.is_idempotent else [first.channel, kept.channel]
-        ahead = max((latest[one] for one in channels if one in latest), key=lambda one: one.first.number, default=None)
+        ahead = max(
+            (latest[channel] for channel in channels if channel in latest),
+            key=lambda one: one.first.number,
+            default=None,
+        )
         if ahead is None or first.number >= ahead.first.number or _is_in_sequence(ahead.first, first):
             latest.update(dict.fromkeys(channels, placed))
         elif (
@@ -62,9 +66,11 @@ def find_reordered(partition: Partition, log: Log, reader: Reader, within_keys: 
 
 
 def _sent_after(first: Send, channels: Sequence[Hashable], records: Iterable[_Placed]) -> Iterator[_Placed]:
-    for one in records:
-        if one.first.number > first.number and (one.first.channel in channels or one.stored.send.channel in channels):
-            yield one
+    for record in records:
+        if record.first.number > first.number and (
+            record.first.channel in channels or record.stored.send.channel in channels
+        ):
+            yield record
 
 
 def _wrongly_ahead(placed: _Placed, overtaking: Iterable[_Placed], reader: Reader, within_keys: bool) -> _Placed | None:
@@ -114,14 +120,14 @@ def _placed(partition: Partition, log: Log, reader: Reader) -> Iterator[_Placed]
         if resent.keys().isdisjoint(records):
             yield _Placed(Stored(offset, send, 0), send, len(records))
             continue
-        for place, record in enumerate(records):
-            intent = stamped.get((record, send.stamps[place])) or contents.get(record)
+        for position, record in enumerate(records):
+            intent = stamped.get((record, send.stamps[position])) or contents.get(record)
             if intent is None:
-                yield _Placed(Stored(offset + place, send, place), send, 1)
+                yield _Placed(Stored(offset + position, send, position), send, 1)
             elif intent.meant == 1 and intent not in seen:
                 seen.add(intent)
                 first = intent.first if reader.is_same_process(intent.first, send) else send
-                yield _Placed(Stored(offset + place, send, place), first, 1)
+                yield _Placed(Stored(offset + position, send, position), first, 1)
 
 
 def _damage(partition: Partition, log: Log, late: list[tuple[_Placed, _Placed]], reader: Reader) -> Damage:

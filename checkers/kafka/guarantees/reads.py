@@ -62,7 +62,7 @@ def find_contradiction(partition: Partition, reader: Reader) -> Damage | None:
 def _contradictions(partition: Partition, reader: Reader) -> Iterator[Damage]:
     """Yield the records that were seen at a wrong offset, and then those whose order contradicts real time."""
     batches = () if partition.log is None else partition.log.batches
-    stored = {batch.offset + place: record for batch in batches for place, record in enumerate(batch.records)}
+    stored = {batch.offset + position: record for batch in batches for position, record in enumerate(batch.records)}
     kept = set(stored.values())
     earliest = dict[int, _Seen]()
     for seen in _sightings(partition, kept):

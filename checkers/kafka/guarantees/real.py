@@ -106,9 +106,9 @@ class RealReader(OperationReader):
 
     def why_lost(self, partition: Partition, send: Send) -> tuple[Cause, Event | None]:
         assert send.promise is not None
-        before = [one for one in partition.leaders if one.index < send.promise.index]
+        before = [leader for leader in partition.leaders if leader.index < send.promise.index]
         epoch = max((one.leader_epoch for one in before), default=-1)
-        successor = next((one for one in partition.leaders if one.leader_epoch > epoch), None)
+        successor = next((leader for leader in partition.leaders if leader.leader_epoch > epoch), None)
         return self._cause(partition, send.sent, send.acks), successor
 
     def why_replaced(self, partition: Partition, *records: str) -> Cause:

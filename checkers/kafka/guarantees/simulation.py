@@ -68,7 +68,7 @@ class SimulationReader(OperationReader):
     def _on_final_read(self, event: ev.FinalRead) -> None:
         ledger = self.state.ledger.named.get(event.key)
         leaders = () if ledger is None else ledger.leaders.values()
-        self._readable[event.index] = min((one.high_watermark for one in leaders if one.running), default=0)
+        self._readable[event.index] = min((leader.high_watermark for leader in leaders if leader.running), default=0)
 
     @handles()
     def _on_any(
@@ -195,7 +195,9 @@ class SimulationReader(OperationReader):
                 )
             end = request.invoked
         start = max(
-            (one for one in reversed(ledger.starts) if one.event.index < end), key=lambda one: one.epoch, default=None
+            (start for start in reversed(ledger.starts) if start.event.index < end),
+            key=lambda one: one.epoch,
+            default=None,
         )
         if start is None:
             return Log((), self._last, began=0)
@@ -255,7 +257,9 @@ class SimulationReader(OperationReader):
         loss = None if entry is None else ledger.loss_of(entry)
         if loss is not None:
             return loss.cause, loss.start.event
-        start = next((one for one in ledger.starts if entry and one.follows(entry) and not one.holds(entry)), None)
+        start = next(
+            (start for start in ledger.starts if entry and start.follows(entry) and not start.holds(entry)), None
+        )
         cause = NO_CAUSE
         written = self.state.ledger.written(ledger.key, send.records[0])
         if send.acks == 0 or (send.acks == 1 and any(_may_be_dropped(*place) for place in written)):
@@ -283,11 +287,11 @@ class SimulationReader(OperationReader):
         CompactionKeepsLatest checks the compaction itself.
         """
         start = 0
-        for place, (before, after) in enumerate(pairwise(read.offsets), 1):
+        for position, (before, after) in enumerate(pairwise(read.offsets), 1):
             skipped = [(name, offset) for offset in range(before + 1, after) if (name, offset) in known]
             if skipped and all(self._compacted.get(record, NEVER) < read.answer.index for record in skipped):
-                yield read._replace(offsets=read.offsets[start:place], records=read.records[start:place])
-                start = place
+                yield read._replace(offsets=read.offsets[start:position], records=read.records[start:position])
+                start = position
         yield read._replace(offsets=read.offsets[start:], records=read.records[start:])
 
     def _find(self, key: str, offset: int, record: str) -> PartitionLedger | None:

@@ -90,7 +90,7 @@ class StaleAuthority(BaseChecker):
         kinds = (ev.RequestAccepted, ev.BrokerHeartbeat, ev.AlterPartition)
         reports: Sequence[ev.Observation] = self.state.timeline.all(*kinds, node=obeyed.node)
         epochs = obeyed.message_epoch, obeyed.seen_epoch
-        return any(_admitted(one, obeyed) == epochs for one in reports if one.error is None)
+        return any(_admitted(report, obeyed) == epochs for report in reports if report.error is None)
 
     # --- stores -----------------------------------------------------------------------------------------------------
 

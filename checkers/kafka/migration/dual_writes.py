@@ -218,7 +218,7 @@ class DualWrites(MigrationChecker, DeadlineChecker):
 
     def _commit_of(self, offset: int) -> Event | None:
         """Return the first event that shows the quorum's record at this offset."""
-        applied = (one for one in self.state.timeline.all(ev.MetadataApplied) if one.node not in self._ensemble)
+        applied = (event for event in self.state.timeline.all(ev.MetadataApplied) if event.node not in self._ensemble)
         return next((one for one in applied if any(record[0] == offset for record in one.records)), None)
 
     def _is_known(self, entry: Entry) -> bool:

@@ -153,7 +153,7 @@ class MergedMetadataLog:
             for fields in self._zookeeper.orphaned_settings()
             if not self._quorum.holds("ConfigRecord", fields)
         ]
-        removals = [(self._quorum_base - len(gone) + place, *removal) for place, removal in enumerate(gone)]
+        removals = [(self._quorum_base - len(gone) + position, *removal) for position, removal in enumerate(gone)]
         new = [
             (offset, kind, fields) for offset, kind, fields in self._early if not self._zookeeper.holds(kind, fields)
         ]
@@ -174,7 +174,7 @@ class MergedMetadataLog:
         self._rollback_end, self._zookeeper_base = zookeeper.end, self._quorum_base + QUORUM_BASE
         # These records get the offsets just below ZooKeeper's next one.
         first = self._zookeeper_base + zookeeper.end - len(changes)
-        records = [(first + place, *change) for place, change in enumerate(changes)]
+        records = [(first + position, *change) for position, change in enumerate(changes)]
         value = {
             "role": "controller",
             "end_offset": self._zookeeper_base + zookeeper.end,

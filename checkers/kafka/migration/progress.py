@@ -135,7 +135,7 @@ class DuringMigration(DuringFaults):
     def _is_claimed_by_quorum(self) -> bool:
         """The quorum's /controller is persistent. No broker can be elected then, even if nothing is migrated yet."""
         states = self.state.timeline.earlier(NOW, ev.MigrationState)
-        claim = next((one for one in states if one.state in ("BECOME_CONTROLLER", "ZK_MIGRATION")), None)
+        claim = next((state for state in states if state.state in ("BECOME_CONTROLLER", "ZK_MIGRATION")), None)
         return claim is not None and all(
             one.node in self.header.controllers for one in self.state.timeline.later(claim.index, ev.ControllerClaimed)
         )

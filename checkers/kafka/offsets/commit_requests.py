@@ -119,7 +119,7 @@ class CommitRequests(ExchangeChecker):
         """The generation of an empty group follows the one in which its last member was removed."""
         for group, (generation, members) in loaded_groups(report).items():
             removals = self.state.timeline.all(ev.GroupMemberRemoved, key=group)
-            last = next((one for one in removals if one.generation in (generation - 1, generation)), None)
+            last = next((removal for removal in removals if removal.generation in (generation - 1, generation)), None)
             if members or last is not None:
                 self._emptied[report.node, group] = None if members else last
 

@@ -195,7 +195,7 @@ class OffsetDeletions(BaseChecker):
         # A deletion counts from the first metadata that the coordinator had not applied at the last commit.
         applied = timeline.earlier(commits[-1].index, ev.MetadataApplied, node=event.node)
         known_end = next((one.end_offset for one in applied if one.role == "broker"), 0)
-        unknown = (one.index for one in timeline.all(ev.MetadataApplied) if one.end_offset > known_end)
+        unknown = (event.index for event in timeline.all(ev.MetadataApplied) if event.end_offset > known_end)
         return self.state.may_be_deleted(topic_of(partition), next(unknown, event.index))
 
     @handles()

@@ -135,7 +135,7 @@ class OffsetOwners(BaseChecker):
     def _author(self, group: str | None, partition: str, offset: int) -> ev.CommitOffsets | None:
         """Return the open commit that matches a write in ZooKeeper, or None unless exactly one matches."""
         commits = [one for one in self._open.values() if isinstance(one, ev.CommitOffsets) and one.key == group]
-        found = [one for one in commits if (one.offsets or {}).get(partition) == offset]
+        found = [commit for commit in commits if (commit.offsets or {}).get(partition) == offset]
         return found[0] if len(found) == 1 else None
 
     # --- operations ---------------------------------------------------------------------------------------------------

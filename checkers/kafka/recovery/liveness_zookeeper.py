@@ -75,7 +75,11 @@ class ZkLiveness(Liveness):
     def _check_controller(self) -> None:
         newest = max((claim.controller_epoch for claim in self.state.timeline.all(ControllerClaimed)), default=-1)
         controllers = {broker: self._state_of(broker).controller for broker in self._survivors.brokers}
-        active = {broker: one.controller_epoch for broker, one in controllers.items() if one and one.active}
+        active = {
+            broker: controller.controller_epoch
+            for broker, controller in controllers.items()
+            if controller and controller.active
+        }
         self.compared(CONTROLLER)
         if list(active.values()) != [newest]:
             what = f"the active controllers are the brokers {sorted(active)}, in the epochs {sorted(active.values())}"

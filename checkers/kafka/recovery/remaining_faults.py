@@ -34,7 +34,7 @@ def waits_for_failed_node(
     if operation == "subscribe" and is_waiting:
         # A client waits for a JoinGroup response for max.poll.interval.ms plus 5 s, even from an unreachable broker.
         home = state.metadata.home(OFFSETS_TOPIC, key)
-        elected = [one.leader for (name, _), one in state.metadata.elections.items() if key_of(name) == home]
+        elected = [election.leader for (name, _), election in state.metadata.elections.items() if key_of(name) == home]
         if failed := sorted(survivors.failed.intersection(elected)):
             return Cause(NODE_MISSING, f"Clients may still wait for the former coordinator {failed}, which has failed")
     if SERVICES[operation].about != "cluster":

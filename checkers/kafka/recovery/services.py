@@ -211,7 +211,7 @@ class LateOperations(EventRouter):
         if isinstance(event, ev.CommitOffsets) and event.error in _NOT_A_MEMBER:
             # Only simulated members say that they are.
             members = self._state.timeline.earlier(NOW, ev.GroupHeartbeats, key=event.key)
-            is_stranger = all(one.member != event.member for one in members)
+            is_stranger = all(member.member != event.member for member in members)
             return (
                 self._state.timeline.header.target is None
                 and is_stranger

@@ -106,7 +106,11 @@ class UnfinishedWork(RecoveryChecker):
     @handles()
     def _on_applied(self, event: ev.MetadataApplied) -> None:
         if (self._open or self._acknowledged) and (changes := self.state.metadata.changes) is not None:
-            targets = _targets((one.partition, one.after) for one in changes.partitions if one.after is not None)
+            targets = _targets(
+                (partition.partition, partition.after)
+                for partition in changes.partitions
+                if partition.after is not None
+            )
             for request in (*self._open.values(), *(request for request, _ in self._acknowledged)):
                 request.targets.update(targets)
             pending = [(request, answer) for request, answer in self._acknowledged if not request.is_committed(answer)]
@@ -154,7 +158,7 @@ class UnfinishedWork(RecoveryChecker):
 
     def _check_coordinators(self, end: Event) -> None:
         timeline = self.state.timeline
-        last_loads = {(one.node, one.key): one for one in timeline.all(ev.CoordinatorLoaded)}
+        last_loads = {(event.node, event.key): event for event in timeline.all(ev.CoordinatorLoaded)}
         for load in last_loads.values():
             node, key = load.node, load.key
             self.compared(RESIGNS)

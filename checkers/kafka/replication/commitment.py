@@ -145,7 +145,7 @@ class Commitment(BaseChecker):
 
     @handles(OK)
     def _check_read(self, event: ev.Poll | ev.FinalRead | ev.Txn) -> None:
-        for key, records in (each for poll in polls_of(event) for each in poll.items()):
+        for key, records in (item for poll in polls_of(event) for item in poll.items()):
             self.compared(READ)
             last = records[-1][0] if records else -1
             if last >= self._highest.get(key, 0):

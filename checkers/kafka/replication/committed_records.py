@@ -128,7 +128,7 @@ class CommittedRecords(BaseChecker):
         # A leftover is an unanswered attempt of a request whose retry has already succeeded.
         if (request is not None and not request.is_leftover) or _is_handover(applied):
             return
-        earlier = [one for one in requests.deletions(partition.topic) if one.invoked < removal.event]
+        earlier = [deletion for deletion in requests.deletions(partition.topic) if deletion.invoked < removal.event]
         topic_ids = self.state.metadata.ids_of(partition.topic)
         before = topic_ids[: topic_ids.index(partition.topic_id)][-1:] if partition.topic_id in topic_ids else []
         is_by_mark = any(old in self.state.metadata.removed and self.state.may_keep_mark(old) for old in before)

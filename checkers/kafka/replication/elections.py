@@ -56,7 +56,9 @@ class Elections(BaseChecker):
 
     def is_due(self, event: Event) -> bool:
         elections = self.state.metadata.elections.values()
-        return any(one.before is not None and _is_election(one.before, one.after) for one in elections)
+        return any(
+            election.before is not None and _is_election(election.before, election.after) for election in elections
+        )
 
     @handles()
     def _on_applied(self, event: ev.MetadataApplied) -> None:
@@ -105,7 +107,7 @@ class Elections(BaseChecker):
         view = self.state.metadata
         assert view.changes is not None
         # The brokers that this batch of records has unregistered, or registered again after a restart.
-        lost = [one.broker for one in view.changes.brokers if one.after is None or one.is_new_incarnation]
+        lost = [broker.broker for broker in view.changes.brokers if broker.after is None or broker.is_new_incarnation]
         candidates = set(filter(before.may_elect, view.partitions.get(name, before).replicas))
         return leader in before.last_known_elr and candidates.issubset(lost)
 
@@ -113,7 +115,10 @@ class Elections(BaseChecker):
         """Whether the old leader had just proposed the new one for the ISR. One record can make both changes."""
         proposals = self.state.timeline.earlier(election.event, ev.IsrProposed, key=key)
         state = before.topic_id, before.partition_epoch
-        return any((one.topic_id, one.partition_epoch) == state and election.leader in one.isr for one in proposals)
+        return any(
+            (proposal.topic_id, proposal.partition_epoch) == state and election.leader in proposal.isr
+            for proposal in proposals
+        )
 
 
 def _is_election(before: PartitionMetadata, after: PartitionMetadata) -> bool:

@@ -111,12 +111,14 @@ class NamedState(BaseChecker):
         if name not in self.state.metadata.partitions:
             self.withdraw(EXISTS, DELETED_TOPIC)
             return
-        versions = [one for one in self._versions[name] if one.state.leader_epoch >= deletion.leader_epoch]
+        versions = [version for version in self._versions[name] if version.state.leader_epoch >= deletion.leader_epoch]
         if not versions:
             self.withdraw(EXISTS, NOT_YET_DUE)
         elif not any(_is_leaving(state, broker) for state, _ in versions) and self.is_new(name, broker):
             # The message shows the last of these states before the deletion, or else the first one after it.
-            state, shown = next((one for one in reversed(versions) if one.event.index < deletion.index), versions[0])
+            state, shown = next(
+                (version for version in reversed(versions) if version.event.index < deletion.index), versions[0]
+            )
             self.report(
                 EXISTS,
                 f"At {seconds(deletion.time_us)} broker {broker} deleted its log of {deletion.key}, "
@@ -150,7 +152,7 @@ class NamedState(BaseChecker):
         """Whether the broker's process has opened the log and still has it. Only KRaft brokers list their files."""
         timeline = self.state.timeline
         events = timeline.earlier(NOW, ev.LogOpened, ev.ReplicaStopped, node=node, key=key_of(name))
-        last = next((one for one in events if identity(one.key, one.topic_id) == name), None)
+        last = next((event for event in events if identity(event.key, event.topic_id) == name), None)
         is_open = isinstance(last, ev.LogOpened) and timeline.following(last, ev.NodeStopped) is None
         # Only a ZooKeeper-mode broker has a `cache`. Old histories have no list of `logs`.
         return is_open and (broker.cache is not None or broker.logs is None or name in broker.logs)

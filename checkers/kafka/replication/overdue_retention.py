@@ -61,7 +61,7 @@ class OverdueRetention(RecoveryChecker):
         partition = self.state.ledger.partitions[name]
         log = partition.replica(leader)
         appends = reversed(self.state.timeline.all(ev.LogAppend, node=leader, key=partition.key))
-        first = next((one for one in appends if one.base_offset <= log.start), None)
+        first = next((append for append in appends if append.base_offset <= log.start), None)
         if first is None or log.start == log.end:
             return
         settings = self.state.settings

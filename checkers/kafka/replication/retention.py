@@ -142,9 +142,9 @@ class Retention(BaseChecker):
         if not operations and not self.header.has_final_reads:
             return True  # A real client's DeleteRecords is not in the history.
         fitting = [
-            each
-            for each in operations
-            if event.log_start_offset == (high_watermark if each.offset < 0 else each.offset)
+            operation
+            for operation in operations
+            if event.log_start_offset == (high_watermark if operation.offset < 0 else operation.offset)
         ]
         if 2 * sum(each.type == INVOKE for each in fitting) > len(fitting):
             return True  # One of them is still open.
@@ -171,7 +171,9 @@ class Retention(BaseChecker):
 
     def _check_leaders_start(self, event: ev.LogStart | ev.LogReset, leader: int) -> None:
         starts = self._deletions_of(leader, event.key, event.index)
-        if not any(one.topic_id == event.topic_id and one.log_start_offset >= event.log_start_offset for one in starts):
+        if not any(
+            start.topic_id == event.topic_id and start.log_start_offset >= event.log_start_offset for start in starts
+        ):
             self._report(ONLY_EXPIRED, event, f"the log of its leader, broker {leader}, had never started that late")
 
     def _measure(self, event: ev.LogStart) -> int | None:
@@ -291,7 +293,7 @@ class Retention(BaseChecker):
             return
         followed = timeline.last(NOW, ev.FollowerStart, node=log.node, key=partition.key)
         deletions = self._deletions_of(leader.node, partition.key, NOW)
-        passed = min((one for one in deletions if one.log_start_offset > log.end), default=None)
+        passed = min((deletion for deletion in deletions if deletion.log_start_offset > log.end), default=None)
         healthy_us = self.state.faults.healthy_since([log.node, leader.node])
         # A new process follows only once it has registered, and for that it needs a controller.
         started = timeline.last(NOW, ev.NodeStarted, node=log.node)

@@ -162,7 +162,7 @@ class ShareClients(BaseChecker):
 
     def _deposed_leader(self, key: str, done: Event, asked: Event) -> Cause:
         faults = self._faults_between(asked.time_us, done.time_us)
-        seen = [one for one in self.state.timeline.all(ev.LeaderSeen) if one.key == key]
+        seen = [event for event in self.state.timeline.all(ev.LeaderSeen) if event.key == key]
         if faults and seen:
             before = max((one.leader_epoch for one in seen if one.index < faults[0].index), default=0)
             if any(one.leader_epoch > before for one in seen):

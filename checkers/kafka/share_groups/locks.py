@@ -178,7 +178,9 @@ class ShareLocks(BaseChecker):
     def _on_drained(self, event: ev.ShareDrained) -> None:
         loading = self._loading(event)
         offsets = range(event.start_offset, max(event.end_offset, self._readable_end(event)))
-        free = next((one for one in offsets if one not in loading.finished and one not in loading.locks), None)
+        free = next(
+            (offset for offset in offsets if offset not in loading.finished and offset not in loading.locks), None
+        )
         self._check(DELIVERED, free is None, f"found nothing to deliver, although offset {free} was available", event)
         self._check_overdue(loading, event)
 

@@ -126,7 +126,7 @@ class ShareRecords(BaseChecker):
         progress, asked = self._of(event), self._begun[event.node, event.loading]
         self._loaded.setdefault(_share_partition(event), []).append(event)
         finished = {
-            one for first, last, is_finished, _ in event.ranges if is_finished for one in range(first, last + 1)
+            number for first, last, is_finished, _ in event.ranges if is_finished for number in range(first, last + 1)
         }
         self.compared(STAYS_FINISHED)
         for offset, done in progress.confirmed.items():
@@ -271,13 +271,13 @@ class ShareRecords(BaseChecker):
         markers = [one for one in record.ended_by if one.event.index < read.index] if record else []
         if isinstance(read, ev.ShareAcquired):
             self.compared(ONLY_COMMITTED)
-            is_hidden = read.read_committed and not any(one.verdict == COMMIT for one in markers)
+            is_hidden = read.read_committed and not any(marker.verdict == COMMIT for marker in markers)
             if record and is_hidden and not self._is_gap(read, offset):
                 did = f"delivered offset {offset} at read_committed, whose transaction had not committed"
                 self._report(ONLY_COMMITTED, did, read, record.event, loss_at(self.state, read.key, offset))
         elif self.header.has_transactions and not any(self.state.timeline.all(ev.LogCompacted, key=read.key)):
             self.compared(DELIVERED)
-            if all(one.verdict == COMMIT for one in markers):
+            if all(marker.verdict == COMMIT for marker in markers):
                 did = f"skipped offset {offset}, which was not aborted"
                 self._report(DELIVERED, did, read, None, loss_at(self.state, read.key, offset))
 

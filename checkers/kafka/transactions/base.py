@@ -107,20 +107,22 @@ def is_in_memory(header: Header, shared: SharedState, state: State) -> bool:
     if shown is None or shown.time_us - state.event.time_us >= limit_us:
         return False
     changes = shared.timeline.all(*CHANGES, key=state.partition.key)
-    last_us: int = next((one.time_us for one in reversed(changes) if one.time_us <= shown.time_us), -1)
+    last_us: int = next((change.time_us for change in reversed(changes) if change.time_us <= shown.time_us), -1)
     return bool(last_us < state.event.time_us)
 
 
 def subject_of(state: SharedState, *transactions: Transaction) -> FindingBasis:
     """Return what a finding about these transactions rests on."""
-    places = [partition for each in transactions for partition in each.partitions]
-    if any(each.completion.offsets for each in transactions):
+    places = [partition for transaction in transactions for partition in transaction.partitions]
+    if any(transaction.completion.offsets for transaction in transactions):
         places.append(OFFSETS_TOPIC)
     # transactional id -> the index of the event by which these transactions were completely written
     ids: dict[str, int] = {}
     for each in transactions:
         ids[each.id] = max(ids.get(each.id, 0), over_by(state, each))
-    return FindingBasis(places, ids, since=min((each.invocation.index for each in transactions), default=0))
+    return FindingBasis(
+        places, ids, since=min((transaction.invocation.index for transaction in transactions), default=0)
+    )
 
 
 def cause_for(header: Header, state: SharedState, subject: FindingBasis) -> Cause:

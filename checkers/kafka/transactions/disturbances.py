@@ -153,7 +153,8 @@ def _may_have_missed_leader(shared: SharedState, transaction: Transaction, batch
     timeline, append = shared.timeline, batch.event
     requests = timeline.later(transaction.invocation.index, ev.TxnRequest, key=transaction.id)
     verified = sum(
-        one.index < append.index and one.api == "verify" and append.key in one.partitions for one in requests
+        request.index < append.index and request.api == "verify" and append.key in request.partitions
+        for request in requests
     )
     starts = list(timeline.earlier(append.index, ev.LeaderStart, key=append.key))
     if verified != 1 or all(start.node == append.node for start in starts):
@@ -172,7 +173,7 @@ def _is_producer_known(shared: SharedState, batch: Appended) -> bool:
     expiries = shared.timeline.later(
         batch.previous.event.index, ev.ProducersExpired, node=batch.event.node, key=batch.partition.key
     )
-    return not any(one.index < batch.event.index and batch.producer_id in one.producer_ids for one in expiries)
+    return not any(expiry.index < batch.event.index and batch.producer_id in expiry.producer_ids for expiry in expiries)
 
 
 def _forgotten(expiry: Event, what: str) -> Cause:

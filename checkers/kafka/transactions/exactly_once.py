@@ -137,11 +137,15 @@ class ExactlyOnce(TransactionChecker):
     def _is_settled(self, group: str, transactions: list[Transaction], offsets: Call[ev.FinalOffsets]) -> bool:
         """Whether the final reads show all outputs of the group, and began after its last transaction."""
         history = self.state.transactions
-        finals = [history.final_reads.get(partition) for each in transactions for partition in each.partitions]
+        finals = [
+            history.final_reads.get(partition) for transaction in transactions for partition in transaction.partitions
+        ]
         began = min([offsets.invocation.index, *(final.call.invocation.index for final in finals if final)])
         return (
             all(final is not None and final.start == 0 and final.stable >= final.end for final in finals)
-            and all(each.completion.index < began or not each.completion.sends for each in transactions)
+            and all(
+                transaction.completion.index < began or not transaction.completion.sends for transaction in transactions
+            )
             and not any(isinstance(one, ev.Txn | ev.Poll) and one.group == group for one in history.open)
         )
 
@@ -224,6 +228,6 @@ class ExactlyOnce(TransactionChecker):
 
 def _passing(transactions: list[Transaction], partition: str, offset: int) -> list[Transaction]:
     """Return the transactions that sent a later offset, up to the first one that is known to have committed."""
-    passing = [each for each in transactions if each.completion.offsets.get(partition, 0) > offset]
-    end = next((place for place, each in enumerate(passing) if each.completion.type == OK), len(passing))
+    passing = [transaction for transaction in transactions if transaction.completion.offsets.get(partition, 0) > offset]
+    end = next((position for position, each in enumerate(passing) if each.completion.type == OK), len(passing))
     return passing[: end + 1]

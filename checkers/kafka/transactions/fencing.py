@@ -58,8 +58,8 @@ class ReplacedProducers(TransactionChecker):
         """Return, for each (id, producer), the first initialisation of that id that began after its own had ended."""
         calls = self.state.transactions.initialised
         found: dict[tuple[str, str], Call[ev.InitTransactions]] = {}
-        for place, own in enumerate(calls):
-            for other in calls[place + 1 :]:
+        for position, own in enumerate(calls):
+            for other in calls[position + 1 :]:
                 if other.completion.key == own.completion.key and other.invocation.index > own.completion.index:
                     found[own.completion.key, own.completion.producer] = other
                     break

@@ -240,7 +240,7 @@ class Markers(TransactionChecker):
         """A coordinator may learn during a transaction of a deletion from before it, if its metadata was behind."""
         began, timeline = decision.first_ongoing().event.index, self.state.timeline
         if (known := timeline.last(began, ev.MetadataApplied, node=coordinator)) is not None:
-            unknown = (one.index for one in timeline.all(ev.MetadataApplied) if one.end_offset > known.end_offset)
+            unknown = (event.index for event in timeline.all(ev.MetadataApplied) if event.end_offset > known.end_offset)
             began = min(began, next(unknown, began))
         return self.state.may_be_deleted(topic_of(partition), began)
 
@@ -302,7 +302,9 @@ class Markers(TransactionChecker):
         """Check that all records that a committed marker ends belong to one transaction."""
         self.compared(OWN)
         writers = self.state.transactions.writers
-        ended = {writers[each.entry.record]: each for each in marker.open_records() if each.entry.record in writers}
+        ended = {
+            writers[record.entry.record]: record for record in marker.open_records() if record.entry.record in writers
+        }
         if len(ended) > 1:
             (one, first), (other, second), *_ = ended.items()
             self.report(
@@ -316,7 +318,7 @@ class Markers(TransactionChecker):
 
     def _check_gaps(self, transaction: Transaction, records: list[Appended]) -> None:
         """Each partition must have the first records that were sent to it, unless a send failed in the client."""
-        written = {each.entry.record: each for each in records}
+        written = {record.entry.record: record for record in records}
         lacking: dict[str, str] = {}
         for partition, record, _ in transaction.completion.sends:
             if record not in written:
@@ -339,11 +341,11 @@ class Markers(TransactionChecker):
         did = transaction.completion
         commits = self._offsets.get((transaction.id, str(sorted(transaction.completion.offsets.items()))), ())
         return [
-            each
-            for each in commits
-            if (each.partition.is_committed(each.entry) or _is_acknowledged(each.partition, each.entry))
-            and (each.producer_id, each.producer_epoch) == (did.producer_id, did.producer_epoch)
-            and transaction.invocation.index < each.event.index < transaction.completion.index
+            commit
+            for commit in commits
+            if (commit.partition.is_committed(commit.entry) or _is_acknowledged(commit.partition, commit.entry))
+            and (commit.producer_id, commit.producer_epoch) == (did.producer_id, did.producer_epoch)
+            and transaction.invocation.index < commit.event.index < transaction.completion.index
         ]
 
     def _check_verdicts(self, transaction: Transaction, records: list[Appended]) -> None:
@@ -381,7 +383,7 @@ class Markers(TransactionChecker):
 
     def _lacking(self, transaction: Transaction, records: list[Appended], offsets: list[Appended]) -> str:
         """Name what the transaction was given, but is in no committed log."""
-        written = {each.entry.record for each in records}
+        written = {record.entry.record for record in records}
         ledger = self.state.ledger
         for partition, record, _ in transaction.completion.sends:
             is_acknowledged = any(_is_acknowledged(found, entry) for found, entry in ledger.written(partition, record))

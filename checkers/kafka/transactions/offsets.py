@@ -130,7 +130,7 @@ class TransactionalOffsets(TransactionChecker):
         commits = [each for each in known if each.coordinator_epoch <= epoch]
         got = "no offset" if offset == NONE_COMMITTED else f"offset {offset}"
         words = f"At {seconds(event.time_us)} group {event.key} fetched {got} for {partition}"
-        matching = [each for each in commits if each.offset == offset]
+        matching = [commit for commit in commits if commit.offset == offset]
         if matching and offset != NONE_COMMITTED and not any(each.may_be_visible for each in matching):
             self._report(
                 f"{words}, but only a transaction that is open or aborted had sent it", matching[-1], event, partition

@@ -115,9 +115,9 @@ class AfterFaults(TransactionChecker):
         """
         appended = self.state.transaction_logs.appended_for(transactional_id)
         batches = [each for each in appended if each.partition.key == key and each.verdict is None]
-        earlier = len([each for each in batches if each.event.index < invocation.index])
+        earlier = len([batch for batch in batches if batch.event.index < invocation.index])
         return self.state.may_be_deleted(topic_of(key), invocation.index) or any(
-            each.partition.topic_id in self.state.metadata.removed for each in batches[max(earlier - 1, 0) :]
+            batch.partition.topic_id in self.state.metadata.removed for batch in batches[max(earlier - 1, 0) :]
         )
 
     def why_stuck(self, ids: list[str], places: list[str], since: Event, until: Event | None = None) -> Cause:
@@ -253,7 +253,7 @@ class TransactionProgress(AfterFaults):
         # Who wrote the record at which the read stopped? If nobody is known to, any unacknowledged send may have.
         owners = _senders(writers, partition, final.held_at)
         candidates = owners or _senders(writers, partition, (None,))
-        is_too_early = any(self._may_be_open(each, final) for each in candidates)
+        is_too_early = any(self._may_be_open(candidate, final) for candidate in candidates)
         is_held = not owners and any(self._may_hold(each, partition, final) for each in history.open)
         if is_too_early or is_held or read.invocation.index < heal.index:
             self.withdraw(HANGING, causes.NOT_YET_DUE)
@@ -265,8 +265,8 @@ class TransactionProgress(AfterFaults):
             f"the high watermark was {final.end}.{owner}"
         )
         shown = list(candidates[0].events if candidates else ())
-        ids = [each.id for each in candidates or writers]
-        since = min([read.invocation, *(each.invocation for each in candidates)])
+        ids = [candidate.id for candidate in candidates or writers]
+        since = min([read.invocation, *(candidate.invocation for candidate in candidates)])
         cause = Survivors(self.header, self.state).remote_unreadable(partition, final.stable)
         if cause.reason is None:
             cause = self.why_stuck(ids, [partition], since)
@@ -310,5 +310,7 @@ class TransactionProgress(AfterFaults):
 def _senders(transactions: list[Transaction], partition: str, offsets: Container[int | None]) -> list[Transaction]:
     """Return the transactions that wrote a record at one of these offsets. None: at one that they never learned."""
     return [
-        one for one in transactions if any(key == partition and at in offsets for key, _, at in one.completion.sends)
+        transaction
+        for transaction in transactions
+        if any(key == partition and at in offsets for key, _, at in transaction.completion.sends)
     ]

@@ -167,7 +167,7 @@ class TransactionReads(TransactionChecker):
     def _log_of(self, read: Read) -> str | None:
         """Name the log that was read. None if its topic was created again, and the records fit both logs or none."""
         ledger = self.state.ledger
-        logs = {each.name for each in ledger.partitions.values() if each.key == read.partition}
+        logs = {partition.name for partition in ledger.partitions.values() if partition.key == read.partition}
         if len(logs) < 2:
             return read.partition
         for offset, record in read.records:

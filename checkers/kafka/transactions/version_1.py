@@ -117,10 +117,15 @@ def _resent_requests(timeline: Timeline, transactions: Sequence[Transaction]) ->
             continue
         # TCP doubles its pauses, so a retransmission can follow a fault by as long as the fault has lasted.
         arrived_us = end_us + fault.duration_us + fault.latency_us
-        for each in transactions:
-            is_exposed = slow.completion.index < each.invocation.index and each.invocation.time_us < arrived_us
-            if is_exposed and each.completion.producer == slow.completion.producer:
-                yield each.invocation, f"a request of the {slow} had timed out in a fault, and could still arrive"
+        for transaction in transactions:
+            is_exposed = (
+                slow.completion.index < transaction.invocation.index and transaction.invocation.time_us < arrived_us
+            )
+            if is_exposed and transaction.completion.producer == slow.completion.producer:
+                yield (
+                    transaction.invocation,
+                    f"a request of the {slow} had timed out in a fault, and could still arrive",
+                )
 
 
 def _late_ends(shared: SharedState, transactions: Sequence[Transaction]) -> Iterator[tuple[Event, str]]:
@@ -164,7 +169,7 @@ def _late_appends(
     logs: TransactionLogs, transactions: Sequence[Transaction], writers: dict[str, Transaction]
 ) -> Iterator[tuple[Event, str]]:
     """Yield the markers and the records that were appended after their transaction was complete."""
-    ids = {each.id for each in transactions}
+    ids = {transaction.id for transaction in transactions}
     for marker in logs.effective():
         transactional_id = logs.ids.get(marker.producer_id, "")
         records = marker.open_records() if marker.verdict is not None and transactional_id in ids else []
@@ -187,10 +192,10 @@ def _late_appends(
         if writer is None or writer not in transactions:
             continue
         has_next_begun = any(
-            each.id == writer.id
-            and writer.completion.index < each.invocation.index < record.event.index
-            and each.completion.producer == writer.completion.producer
-            for each in transactions
+            transaction.id == writer.id
+            and writer.completion.index < transaction.invocation.index < record.event.index
+            and transaction.completion.producer == writer.completion.producer
+            for transaction in transactions
         )
         if has_next_begun:
             yield record.event, f"a delayed batch joined the next transaction in {record.partition.key}"
@@ -200,7 +205,11 @@ def _late_offsets(logs: TransactionLogs, transactions: Sequence[Transaction]) ->
     """Yield the accepted offsets that the running transaction had not sent, but an earlier one of its producer had."""
     for accepted in logs.accepted_offsets:
         key, offsets = logs.ids.get(accepted.producer[0]), accepted.offsets
-        begun = [each for each in transactions if each.id == key and each.invocation.index < accepted.index]
+        begun = [
+            transaction
+            for transaction in transactions
+            if transaction.id == key and transaction.invocation.index < accepted.index
+        ]
         running = max(begun, key=lambda each: each.invocation.index, default=None)
         if running is None or running.completion.offsets == offsets:
             continue

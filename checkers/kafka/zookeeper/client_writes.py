@@ -94,7 +94,7 @@ class ClientWrites(BaseChecker):
         }
         for part, counterexample in analysis.counterexamples:
             operations = counterexample.operation, *counterexample.related
-            shown = sorted({ends[one.process, one.call] for one in operations})
+            shown = sorted({ends[operation.process, operation.call] for operation in operations})
             last = events[max(shown, key=lambda index: events[index].time_us)]
             self.report(LINEARIZABLE, counterexample.words(part), last, shown, key=str(part))
         for undecided in analysis.undecided:

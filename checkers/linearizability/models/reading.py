@@ -67,7 +67,7 @@ class Reader:
         operations = self.read(list(calls), reading := ReadContext())
         operations.gaps = [
             *reading.gaps,
-            *(f"{one.example}, which only check_history can read" for one in reading.doubts),
+            *(f"{doubt.example}, which only check_history can read" for doubt in reading.doubts),
         ]
         return operations
 

@@ -82,9 +82,9 @@ class UnorderedQueue(Nondeterministic):
         there = Counter(self.choice.initial)
         for element, taken in dequeues.items():
             calls = sorted([operation.call for operation in enqueues.get(element, ())])
-            for place, operation in enumerate(sorted(taken, key=_returned), 1):
+            for position, operation in enumerate(sorted(taken, key=_returned), 1):
                 # The number of enqueues that this dequeue needs, after the copies that were there from the start.
-                number = place - there[element]
+                number = position - there[element]
                 if number > 0 and (number > len(calls) or calls[number - 1] > _returned(operation)):
                     others = [one for one in (*enqueues.get(element, ()), *taken) if one is not operation]
                     # The method's name, the verdict, the operations that prove it, and the message.

@@ -257,11 +257,11 @@ def _in_blocks(strings: _Strings, spend: Spend) -> PartOutcome | None:
         return found
     # Each block is an even level. The gap after it is an odd level.
     ladder = Ladder(0, 2 * len(blocks) - 1, spend)
-    for place, block in enumerate(in_order(blocks, spend)):
+    for position, block in enumerate(in_order(blocks, spend)):
         for link in paced(block.values, spend):
             for operation in link.operations():
-                ladder.reached(2 * place, operation)
-                ladder.below(2 * place + 1, operation)
+                ladder.reached(2 * position, operation)
+                ladder.below(2 * position + 1, operation)
     left_over = ladder.unplaceable((append, _gap) for append in _unread(strings, used))
     if left_over is None:
         return PartOutcome(NAME, True)

@@ -57,11 +57,11 @@ class Ladder:
         """Return the first contradiction, or None if all steps have valid times."""
         latest: Operation | None = None
         low = 0
-        for place, (below, reached) in enumerate(paced(zip(self._below, self._reached, strict=True), self._spend)):
+        for position, (below, reached) in enumerate(paced(zip(self._below, self._reached, strict=True), self._spend)):
             if below is not None and (latest is None or below.call > latest.call):
-                latest, low = below, place
+                latest, low = below, position
             if latest is not None and reached is not None and reached.ret is not None and reached.ret < latest.call:
-                return Contradiction(reached, self._first + place, latest, self._first + low)
+                return Contradiction(reached, self._first + position, latest, self._first + low)
         return None
 
     def unplaceable(self, constrained: Iterable[tuple[Operation, Choice]]) -> Operation | None:

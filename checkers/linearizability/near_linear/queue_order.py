@@ -104,11 +104,11 @@ def _in_order(
     spend: Spend,
 ) -> PartOutcome | None:
     elements = []
-    for place, (element, enqueue) in enumerate(paced(enqueued.items(), spend)):
+    for position, (element, enqueue) in enumerate(paced(enqueued.items(), spend)):
         dequeue = dequeued.get(element)
         if enqueue is None:
             # Initial elements come before all other times, in their order.
-            elements.append((_Element(None, dequeue, -inf, -inf), place - first))
+            elements.append((_Element(None, dequeue, -inf, -inf), position - first))
         elif enqueue.ret is not None:
             elements.append((_Element(enqueue, dequeue, enqueue.call, enqueue.ret), 0))
         elif dequeue is not None:

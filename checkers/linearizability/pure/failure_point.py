@@ -32,7 +32,7 @@ def failure_point_at(part: Part, window: Window, frontier: Sequence[Configuratio
     for configuration in ordered[:MAX_FRONTIER_ENTRIES]:
         order = _order(configuration.path)
         shared = next(
-            (place for place, (left, right) in enumerate(zip(first, order, strict=False)) if left != right),
+            (position for position, (left, right) in enumerate(zip(first, order, strict=False)) if left != right),
             min(len(first), len(order)),
         )
         frontier_entries.append(

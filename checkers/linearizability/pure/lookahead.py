@@ -100,15 +100,15 @@ class Lookahead:
     def _build_timelines(self, states: list[int]) -> None:
         part = self._part
         self._timelines = {state: Timeline([], [], [], []) for state in states}
-        for place, event in enumerate(part.events):
+        for position, event in enumerate(part.events):
             if event < 0:  # a return
                 continue
             pending = part.pendings[event]
             class_id = part.crashed[part.crashed_class[event]].class_id if pending is None else pending.class_id
             if self._gives[class_id] != _NONE:
-                self._timelines[self._gives[class_id]].supplies.append(place)
+                self._timelines[self._gives[class_id]].supplies.append(position)
             if pending is not None and self._needs[class_id] != _NONE:
-                self._timelines[self._needs[class_id]].calls.append(place)
+                self._timelines[self._needs[class_id]].calls.append(position)
                 self._timelines[self._needs[class_id]].deadlines.append(pending.deadline)
         for timeline in self._timelines.values():
             soonest = _NEVER

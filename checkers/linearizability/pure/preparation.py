@@ -88,10 +88,12 @@ def prepare(
     members: dict[Hashable, list[Operation]] = {}
     keys: dict[Hashable, Hashable] = {}
     by_key = per_key and getattr(type(model), "partition", None) is SequentialModel.partition
-    for place, operation in enumerate(paced(operations, spend)):
+    for position, operation in enumerate(paced(operations, spend)):
         call, ret, f, argument, result, _, key = operation
         if ret is not None and ret < call:
-            raise ValueError(f"operation {place}, {operation.words()}, returns at {ret} before it is called at {call}")
+            raise ValueError(
+                f"operation {position}, {operation.words()}, returns at {ret} before it is called at {call}"
+            )
         if by_key:
             members.setdefault(key, []).append(operation)
         elif per_key:
@@ -121,7 +123,7 @@ def _prepare_part(part: Part, spend: Spend) -> Part:
     width = 0
     part.pendings = [None] * len(part.operations)
     crashed: dict[int, list[int]] = {}
-    deadlines = {-1 - event: place for place, event in enumerate(ordered) if event < 0}
+    deadlines = {-1 - event: position for position, event in enumerate(ordered) if event < 0}
     for event in paced(ordered, spend):
         if event < 0:
             pending = part.pendings[-1 - event]

@@ -75,13 +75,13 @@ def _retention(advice: Advice) -> dict[str, Any]:
         "offsets_ms": offsets_retention_ms(advice),
         "findings": [
             {
-                "harm": one.harm.value,
-                "text": one.text,
-                "topics": [topic.name for topic in one.topics if topic.name],
-                "settings": dict(one.settings),
-                "source": one.source or None,
+                "harm": finding.harm.value,
+                "text": finding.text,
+                "topics": [topic.name for topic in finding.topics if topic.name],
+                "settings": dict(finding.settings),
+                "source": finding.source or None,
             }
-            for one in advice.forecast.findings
+            for finding in advice.forecast.findings
         ],
     }
 
@@ -155,7 +155,7 @@ def _group(group: Assessment, times: int) -> dict[str, Any]:
         "topic_config": subject.spec.topic_config,
         "replicas_in_one_rack": len(subject.racks) or None,
         "mildest_loss": group.mildest(),
-        "obstacles": [one.sentence for one in group.problems],
+        "obstacles": [problem.sentence for problem in group.problems],
         "fewest_copies": group.fewest_copies,
         "rows": rows_data(group.table, times),
         "improvements": [_improvement(improvement, times) for improvement in group.improvements],

@@ -195,9 +195,9 @@ def _stopped_metadata(advice: Advice) -> str:
 
 def _add_changes(page: _Page, needed: Sequence[str]) -> int:
     """Add them in order, and return how many do not fit."""
-    for place, text in enumerate(needed):
-        if not page.add(_ACTIONS, page.wrapped(f"{text}.", f"  {place + 1}. ", _MOST_IN_CHANGE), _LAST_LINES):
-            return len(needed) - place
+    for position, text in enumerate(needed):
+        if not page.add(_ACTIONS, page.wrapped(f"{text}.", f"  {position + 1}. ", _MOST_IN_CHANGE), _LAST_LINES):
+            return len(needed) - position
     return 0
 
 
@@ -285,7 +285,7 @@ def _condensed(advice: Advice, times: int, page: _Page, columns: int, most: int 
     for name, row in table.items():
         if most == 1 and name in (RANDOM, EXPIRY) and _data(row) in outcomes:
             continue
-        alike.setdefault((_data(row), *(_stop(row, one) for one in downtimes_us(row))), []).append(name)
+        alike.setdefault((_data(row), *(_stop(row, downtime_us) for downtime_us in downtimes_us(row))), []).append(name)
     rows = [(["data", "writes", "groups"][: 1 + columns], "failure")]
     for (data, *stops), names in sorted(alike.items(), key=lambda entry: _DATA.index(entry[0][0])):
         cells = []

@@ -100,13 +100,13 @@ def summary_of(
     others: such remarks on settings that may be defaults.
     times: the factor by which times were shortened.
     """
-    found = [one for group in advice.groups for one in group.problems if not one.changes]
+    found = [problem for group in advice.groups for problem in group.problems if not problem.changes]
     found.sort(key=lambda problem: problem.headline is None)  # only the gravest have a headline
     texts = [*without_effect, *(problem.text for problem in found), *others]
     # What no setting can fix comes first, then the settings, then what the files leave open.
     first = [*fault_lines(advice.deployment), *(Sentence(whole=text, brief=text) for text in texts)]
     questions = question_lines(advice.deployment)
-    of_retention = [one for one in advice.forecast.findings if one.harm is not Harm.WARNING]
+    of_retention = [finding for finding in advice.forecast.findings if finding.harm is not Harm.WARNING]
     needed = [*first, *(Sentence(one.text, one.text) for one in of_retention), *remedies.needed, *questions]
     besides = [
         *(one.whole for one in (*first, *questions)),
@@ -197,7 +197,7 @@ def _risk(advice: Advice) -> str:
     table = advice.table
     losing = {name for name, row in table.items() if row.loss}
     levels = (
-        (BROKEN, any(one.headline for group in advice.groups for one in group.problems)),
+        (BROKEN, any(problem.headline for group in advice.groups for problem in group.problems)),
         (BROKEN, advice.deployment.split),
         (RETENTION, advice.forecast.having(Harm.DELETES)),
         (ONE, losing & ONE_FAILURE),
@@ -241,7 +241,7 @@ def _problem(advice: Advice, risk: str) -> str | None:
     if advice.deployment.split:
         return WORDING[advice.deployment.split].problem
     if risk == BROKEN:
-        return next(one.headline for group in advice.groups for one in group.problems if one.headline)
+        return next(problem.headline for group in advice.groups for problem in group.problems if problem.headline)
     if risk == RETENTION:
         return _OF_HARMS[advice.forecast.findings[0].harm]
     if risk in _ROWS_AT_RISK:

@@ -201,7 +201,7 @@ def advise(
     """Assess each group of topics. Every loss counts, even an expected one. Ctrl-C returns a partial result."""
     known = known or Circumstances(release.version)
     subjects = [_strict(subject) for subject in subjects]
-    cases = [_cases(subject, plan, is_weakest=place == 0) for place, subject in enumerate(subjects)]
+    cases = [_cases(subject, plan, is_weakest=position == 0) for position, subject in enumerate(subjects)]
     with Workers(work, plan.jobs, plan.make_pool) as workers:
         simulator = Simulator(workers, watch)
         groups = [
@@ -216,7 +216,7 @@ def advise(
             of_machines = simulator.table(group.subject, _machine_cases(group, known.deployment), "simulating failures")
             group.table = with_problems(with_facts(group.table, known.deployment, of_machines), group.problems)
             group.table = known.forecast.applied_to(group.table)
-            if any(one.voids and not one.changes for one in group.problems):
+            if any(problem.voids and not problem.changes for problem in group.problems):
                 continue  # a problem makes the simulated losses meaningless, and no change removes it
             start = _without_problems(group)
             group.improvements = (
@@ -258,7 +258,7 @@ def _strict(subject: AdviceSubject) -> AdviceSubject:
 
 def _without_problems(group: Assessment) -> AdviceSubject:
     """The subject on which improvements are tried: in sync, and with the replicas that its problems ask for."""
-    changes = [change for one in group.problems for change in one.changes if change.name in (BROKERS, *FACTORS)]
+    changes = [change for problem in group.problems for change in problem.changes if change.name in (BROKERS, *FACTORS)]
     return changed(group.subject.repaired or group.subject, changes)
 
 
@@ -282,9 +282,9 @@ def _cases(subject: AdviceSubject, plan: AssessmentOptions, is_weakest: bool) ->
 def _machine_cases(group: Assessment, deployment: DeploymentFacts) -> dict[str, list[FailureScenario]]:
     """Each machine with several nodes loses its power, and its disk if they share it."""
     layout, machines = layout_of(group.subject), deployment.machines
-    cases = {"power": [machine_scenario(layout, one, POWER) for one in machines]}
+    cases = {"power": [machine_scenario(layout, machine, POWER) for machine in machines]}
     if deployment.is_false(FactName.DISKS):
-        cases["disk"] = [machine_scenario(layout, one, DISK) for one in machines if one.has_one_disk]
+        cases["disk"] = [machine_scenario(layout, machine, DISK) for machine in machines if machine.has_one_disk]
     return {name: list(dict.fromkeys(listed)) for name, listed in cases.items() if listed}
 
 

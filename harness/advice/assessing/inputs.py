@@ -82,7 +82,11 @@ def circumstances_of(
 
     topics: the properties of --topic-config.
     """
-    of_nodes = [item for _, properties in description.nodes for item in {one.name: one for one in properties}.values()]
+    of_nodes = [
+        item
+        for _, properties in description.nodes
+        for item in {setting.name: setting for setting in properties}.values()
+    ]
     given = (*of_nodes, *description.unmodelled, *description.zookeeper_properties, *topics.items.values())
     partly_shown = (topic.name for topic in description.topics if 0 < len(topic.placement) < (topic.partitions or 0))
     return Circumstances(
@@ -111,7 +115,9 @@ def _has_only_the_brokers_minimum(description: Description) -> bool:
         bool(nodes)
         and not is_shown
         and all(
-            one.get("process.roles", "").strip() == "broker" and ELR not in one and one.get(MIN_ISR, "1").strip() != "1"
-            for one in nodes
+            node.get("process.roles", "").strip() == "broker"
+            and ELR not in node
+            and node.get(MIN_ISR, "1").strip() != "1"
+            for node in nodes
         )
     )

@@ -46,7 +46,9 @@ class Layout:
     @property
     def follower_orders(self) -> list[tuple[int, ...]]:
         """The followers with those of the topic first, and with those of __consumer_offsets first if that differs."""
-        by_offsets = tuple(dict.fromkeys((*(one for one in self.offsets if one in self.followers), *self.followers)))
+        by_offsets = tuple(
+            dict.fromkeys((*(offset for offset in self.offsets if offset in self.followers), *self.followers))
+        )
         return list(dict.fromkeys((self.followers, by_offsets)))
 
     @property

@@ -80,7 +80,8 @@ class Measured(NamedTuple):
     def figures_us(self) -> Figures:
         """The mean of each figure."""
         return {
-            name: sum(each[name] for each in self.repetitions) // len(self.repetitions) for name in self.repetitions[0]
+            name: sum(repetition[name] for repetition in self.repetitions) // len(self.repetitions)
+            for name in self.repetitions[0]
         }
 
 

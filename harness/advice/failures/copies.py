@@ -59,7 +59,7 @@ class Copies:
 
     def may_be_committed(self, offset: int) -> bool:
         """Whether the offset is the last acknowledged one, or that of a later commit with an unknown outcome."""
-        last = max(place for place, (_, is_acknowledged) in enumerate(self.commits) if is_acknowledged)
+        last = max(position for position, (_, is_acknowledged) in enumerate(self.commits) if is_acknowledged)
         return any(offset == tried for tried, _ in self.commits[last:])
 
     @property

@@ -56,14 +56,14 @@ def check_guarantees(header: dict[str, Any], events: Sequence[Event]) -> Finding
     suite = CheckerSet(header, (CommittedRecords, _Guarantees))
     suite.feed_all(events)
     results = suite.finish()
-    losses = [one for checker in suite.checkers if isinstance(checker, _Guarantees) for one in checker.losses]
+    losses = [loss for checker in suite.checkers if isinstance(checker, _Guarantees) for loss in checker.losses]
     suite.release()
-    own = [one for result in results if result.checker == _Guarantees.name for one in result.violations]
+    own = [violation for result in results if result.checker == _Guarantees.name for violation in result.violations]
     broken = {violation.rule for violation in own if violation.key != OFFSETS_PARTITION}
-    lost = [missing.send.records[missing.place] for one in losses for missing in one.lost]
+    lost = [missing.send.records[missing.place] for loss in losses for missing in loss.lost]
     gaps = [f"{result.checker}: {gap}" for result in results for gap in result.gaps]
     # Finding no loss proves nothing if no record was compared, or if another guarantee was broken.
-    if not lost and not any(one.compared for one in losses):
+    if not lost and not any(loss.compared for loss in losses):
         gaps.append("the checker of client guarantees compared no record")
     if not lost:
         gaps += [f"a run broke the rule {rule}" for rule in sorted(broken - {DUPLICATE.name})]

@@ -287,7 +287,7 @@ def machine_scenario(layout: Layout, machine: Machine, kind: str) -> FailureScen
     # With known racks, the machine can only hold replicas from as many racks as its brokers are in.
     if None not in racks and all(site.count == 1 for site in machine.sites):
         reachable = list(dict.fromkeys(layout.racks[: layout.brokers]))[: len(racks)]
-        positions = [one for one in brokers if layout.racks[one] in reachable][: machine.brokers]
+        positions = [broker for broker in brokers if layout.racks[broker] in reachable][: machine.brokers]
     else:
         positions = list(brokers[: machine.brokers])
     hits = _hits(dict.fromkeys((*layout.quorum[: machine.voters], *positions)), kind)

@@ -56,7 +56,7 @@ _ELR_LAST = Precaution(
 
 def safe_order(proposals: Sequence[Proposal], release: Release) -> list[Precaution]:
     """Return the precautions for these proposals, in the order of the changes."""
-    changes = [change for one in proposals for change in one.changes]
+    changes = [change for proposal in proposals for change in proposal.changes]
     minimums = [change for change in changes if change.name in (MIN_ISR, TRANSACTIONS_MIN_ISR)]
     raises = any(int(change.value) > int(change.before) for change in minimums)
     moves = any(change.name in (*FACTORS, PLACEMENT) for change in changes)
@@ -67,7 +67,7 @@ def safe_order(proposals: Sequence[Proposal], release: Release) -> list[Precauti
         (bool(minimums), _WITH_LEADERS),
         (raises, _WITHOUT_WRITES),
     )
-    flaws = {flaw.id for flaw in exposures(release, [one.subject for one in proposals])}
+    flaws = {flaw.id for flaw in exposures(release, [proposal.subject for proposal in proposals])}
     last = [_ELR_LAST] if minimums and any(change.name == ELR for change in changes) else []
     if raises and release.source is None and release.can_have_elr and _WITHOUT_WRITES.flaw not in flaws:
         last.insert(0, _IF_NEWER)

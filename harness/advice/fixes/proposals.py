@@ -39,7 +39,9 @@ class Proposal:
 
     def covers(self, other: "Proposal") -> bool:
         """Whether it has all changes of the other."""
-        return {(one.name, one.value) for one in self.changes} >= {(one.name, one.value) for one in other.changes}
+        return {(change.name, change.value) for change in self.changes} >= {
+            (change.name, change.value) for change in other.changes
+        }
 
     def with_topics_of(self, other: "Proposal") -> "Proposal":
         """The same changes for the topics of both, to be put into words."""
@@ -47,7 +49,9 @@ class Proposal:
         has_new_topics = self.subject.has_new_topics or other.subject.has_new_topics
         present = [one.before.split(" or ") for one in (*self.changes, *other.changes) if one.name == REPLICATION]
         before = " or ".join(sorted({number for numbers in present for number in numbers}))
-        changes = tuple(replace(one, before=before) if one.name == REPLICATION else one for one in self.changes)
+        changes = tuple(
+            replace(change, before=before) if change.name == REPLICATION else change for change in self.changes
+        )
         return replace(
             self, changes=changes, subject=replace(self.subject, topics=topics, has_new_topics=has_new_topics)
         )
@@ -57,13 +61,22 @@ def proposals_of(advice: Advice) -> list[Proposal]:
     """All proposals, in the order in which to make them. Groups of topics can repeat each other's."""
     subjects = [(group, group.subject.repaired or group.subject) for group in advice.groups]
     found = [
-        Proposal(one.changes, subject, one.text) for group, subject in subjects for one in group.problems if one.changes
+        Proposal(problem.changes, subject, problem.text)
+        for group, subject in subjects
+        for problem in group.problems
+        if problem.changes
     ]
     if not advice.interrupted:
         for group, subject in subjects:
             found += [
-                Proposal(one.changes, subject, _effect(one), _is_needed(one, advice), (*one.saves, *one.softens))
-                for one in group.improvements
+                Proposal(
+                    improvement.changes,
+                    subject,
+                    _effect(improvement),
+                    _is_needed(improvement, advice),
+                    (*improvement.saves, *improvement.softens),
+                )
+                for improvement in group.improvements
             ]
     return found
 

@@ -47,7 +47,7 @@ class Reassignment:
 
 def reassignment_of(proposals: Sequence[Proposal], description: Description) -> Reassignment:
     """Plan the moves for the topics whose replicas are listed."""
-    is_needed = any(change.name in (*FACTORS, PLACEMENT) for one in proposals for change in one.changes)
+    is_needed = any(change.name in (*FACTORS, PLACEMENT) for proposal in proposals for change in proposal.changes)
     plan, racks = Reassignment(is_needed), _usable_brokers(description)
     placements = {topic.name: topic.placement for topic in description.topics}
     load = Counter(broker for own in placements.values() for partition in own for broker in partition.replicas)

@@ -43,9 +43,14 @@ class Remedies:
 def remedies_of(advice: Advice, given: Given) -> Remedies:
     """Find the places of all proposals. It reads the files again."""
     proposals = proposals_of(advice)
-    needed, optional = [one for one in proposals if one.is_needed], [one for one in proposals if not one.is_needed]
+    needed, optional = (
+        [proposal for proposal in proposals if proposal.is_needed],
+        [proposal for proposal in proposals if not proposal.is_needed],
+    )
     patch = Patch(
-        needed, given, [setting_edit for one in advice.forecast.findings for setting_edit in retention_edits(one)]
+        needed,
+        given,
+        [setting_edit for finding in advice.forecast.findings for setting_edit in retention_edits(finding)],
     )
     return Remedies(
         needed=_sentences(needed, patch),
@@ -58,7 +63,12 @@ def remedies_of(advice: Advice, given: Given) -> Remedies:
 
 def with_fitting_limits(advice: Advice) -> Advice:
     """Return the advice with limits of retention that fit the volumes after the needed changes too."""
-    changes = [(change, one.subject) for one in proposals_of(advice) if one.is_needed for change in one.changes]
+    changes = [
+        (change, proposal.subject)
+        for proposal in proposals_of(advice)
+        if proposal.is_needed
+        for change in proposal.changes
+    ]
     replicas = {
         topic: int(change.value)
         for change, subject in changes

@@ -77,7 +77,9 @@ class RetentionForecast:
     def own_rows(self) -> dict[str, RowResult]:
         """The row `expired-records`, if some topic has a purpose. Kafka's own topics count only if they lose."""
         lost = self.having(Harm.DELETES)
-        stores = {one.topic.name for one in self.policies if one.purpose and one.topic.name not in KAFKAS_TOPICS}
+        stores = {
+            policy.topic.name for policy in self.policies if policy.purpose and policy.topic.name not in KAFKAS_TOPICS
+        }
         if not stores and not lost:
             return {}
         outcome = FailureOutcome(Evidence({"topics": len(stores) or len(lost)}))
@@ -92,7 +94,9 @@ class RetentionForecast:
             return table
         row = table[FULL_DISK].with_caveat("retention may let the disks of several brokers fill together")
         if self.having(Harm.FILLS):
-            blocked = (replace(one, writes_us=max(one.writes_us or 0, UNTIL_REPAIRED_US)) for one in row.outcomes)
+            blocked = (
+                replace(outcome, writes_us=max(outcome.writes_us or 0, UNTIL_REPAIRED_US)) for outcome in row.outcomes
+            )
             row = replace(row, outcomes=tuple(blocked))
         return {**table, FULL_DISK: row}
 
@@ -172,7 +176,9 @@ def _on_disks(policies: Sequence[Policy]) -> list[Policy]:
     The metadata of tiered storage has only a few records for each segment.
     """
     small = (SHARE_TOPIC, REMOTE_METADATA_TOPIC)
-    return [one for one in policies if one.purpose is not Purpose.REPARTITION and one.topic.name not in small]
+    return [
+        policy for policy in policies if policy.purpose is not Purpose.REPARTITION and policy.topic.name not in small
+    ]
 
 
 def forecast_of(description: Description, options: RetentionOptions) -> RetentionForecast:
@@ -185,7 +191,7 @@ def forecast_of(description: Description, options: RetentionOptions) -> Retentio
         {item.name: item for item in (*own, *options.of_brokers) if item.name.startswith(_OF_BROKERS) and item.value}
         for own in nodes or [[]]
     ]
-    distinct = {frozenset(values_of(one.values()).items()): one for one in reversed(settings)}
+    distinct = {frozenset(values_of(setting.values()).items()): setting for setting in reversed(settings)}
     variants = [list(_policies(description, options, one)) for one in distinct.values()]
     findings: list[RetentionRisk] = []
     for policies in variants:
@@ -194,9 +200,9 @@ def forecast_of(description: Description, options: RetentionOptions) -> Retentio
     findings += _of_undescribed(description, settings[0])
     if description.topics:
         findings += (
-            RetentionRisk(Harm.MAY_DELETE, f"Check {_PERMANENT} {one.topic.name}: no described topic has that name")
-            for one in variants[0]
-            if one.topic.origin == _PERMANENT
+            RetentionRisk(Harm.MAY_DELETE, f"Check {_PERMANENT} {variant.topic.name}: no described topic has that name")
+            for variant in variants[0]
+            if variant.topic.origin == _PERMANENT
         )
     ranked = sorted(dict.fromkeys(findings), key=lambda finding: list(Harm).index(finding.harm))
     has_topics = any(topic.name not in KAFKAS_TOPICS for topic in description.topics)
@@ -259,10 +265,10 @@ def _without_effect(policies: Sequence[Policy]) -> Iterator[RetentionRisk]:
     first, *hidden = policies[0].inherited(TIME)
     if hidden[1:] and number_of(first) != number_of(hidden[0]):
         yield RetentionRisk(Harm.WARNING, f"{stated_words(first)} overrides {hidden[0].name}={hidden[0].value}")
-    misnamed = (item for one in policies for name, item in one.own.items() if name not in OF_RETENTION)
+    misnamed = (item for policy in policies for name, item in policy.own.items() if name not in OF_RETENTION)
     if item := next((item for item in misnamed if item.name.startswith(("log.", "retention", "cleanup"))), None):
         yield RetentionRisk(Harm.UNFIT, f"Rename {item.name} ({item.origin}): topics have {TIME}, {SIZE} and {POLICY}")
-    plain = [one for one in policies if one.purpose is None and one.topic.name not in KAFKAS_TOPICS]
+    plain = [policy for policy in policies if policy.purpose is None and policy.topic.name not in KAFKAS_TOPICS]
     if unlimited := [one for one in plain if one.compacts and not one.deletes and _expects_deletion(one)]:
         text = f"with {stated_words(unlimited[0].setting(POLICY))}, no retention applies to {names_of(unlimited)}"
         yield RetentionRisk(Harm.WARNING, f"{text}; new keys fill the disks", tuple(one.topic for one in unlimited))

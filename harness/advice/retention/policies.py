@@ -45,7 +45,7 @@ class Policy:
         """The places that give a default for a topic's setting, from the one that counts."""
         stem, _, unit = OF_RETENTION[name].rpartition(".")
         names = [f"{stem}.{one}" for one in (_UNITS_MS if unit == "ms" else (unit,))]
-        stated = [self.brokers[one] for one in names if one in self.brokers]
+        stated = [self.brokers[name] for name in names if name in self.brokers]
         return [*stated, Property(name, _DEFAULTS[name], KAFKAS_DEFAULT)]
 
     def setting(self, name: str) -> Property:
@@ -124,4 +124,4 @@ def stated_words(item: Property) -> str:
 
 def names_of(policies: Sequence[Policy]) -> str:
     """The first few of their topics."""
-    return some_topics([one.topic.name or "a new topic" for one in policies])
+    return some_topics([policy.topic.name or "a new topic" for policy in policies])

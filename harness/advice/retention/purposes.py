@@ -72,7 +72,7 @@ def purpose_findings(policies: Sequence[Policy]) -> Iterator[RetentionRisk]:
         topics = tuple(one.topic for one in own)
         yield RetentionRisk(Harm.DELETES if loses else Harm.UNFIT, text, topics, settings, required.source)
     yield from _of_remote_metadata(policies)
-    if compacted := [one for one in policies if one.purpose is Purpose.PERMANENT and one.compacts]:
+    if compacted := [policy for policy in policies if policy.purpose is Purpose.PERMANENT and policy.compacts]:
         text = f"compaction keeps only the last record of each key in {names_of(compacted)}"
         yield RetentionRisk(Harm.WARNING, text, tuple(one.topic for one in compacted))
 

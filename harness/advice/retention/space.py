@@ -73,7 +73,7 @@ class Space:
 
     def __init__(self, policies: Sequence[Policy], volumes: Sequence[BrokerVolumes], brokers: int) -> None:
         self._volumes = volumes
-        each = [one for one in volumes for _ in range(one.brokers)]
+        each = [volume for volume in volumes for _ in range(volume.brokers)]
         self._brokers = [*map(_Broker, each), *(_Broker(None) for _ in range(brokers - len(each)))]
         by_id = self._by_id(policies)
         for policy in sorted(policies, key=held_bytes, reverse=True):
@@ -81,25 +81,29 @@ class Space:
                 broker.replicas.append((policy, number))
                 broker.peak_bytes += number * peak_bytes(policy)
                 broker.held_bytes += number * held_bytes(policy)
-        self._sized = [one for one in self._brokers if one.size_bytes]
+        self._sized = [broker for broker in self._brokers if broker.size_bytes]
 
     def _by_id(self, policies: Sequence[Policy]) -> dict[int | None, _Broker]:
         """Files do not say which volume has which id, so placements count only if all volumes are equal."""
-        reported = {one.volumes.broker_id: one for one in self._brokers if one.volumes}
+        reported = {broker.volumes.broker_id: broker for broker in self._brokers if broker.volumes}
         if reported and None not in reported:
             return reported
-        ids = sorted({broker for one in policies for partition in one.topic.placement for broker in partition.replicas})
-        are_equal = len({one.size_bytes for one in self._brokers}) == 1
+        ids = sorted(
+            {broker for policy in policies for partition in policy.topic.placement for broker in partition.replicas}
+        )
+        are_equal = len({broker.size_bytes for broker in self._brokers}) == 1
         return dict(zip(ids, self._brokers, strict=False)) if are_equal else {}
 
     def _placed(self, policy: Policy, by_id: dict[int | None, _Broker]) -> list[tuple[_Broker, int]]:
         if by_id and len(policy.topic.placement) == policy.partitions:
             numbers = Counter(broker for one in policy.topic.placement for broker in one.replicas)
             return [(by_id[broker], number) for broker, number in numbers.items() if broker in by_id]
-        ranked = sorted(self._brokers, key=lambda one: one.held_bytes)
+        ranked = sorted(self._brokers, key=lambda broker: broker.held_bytes)
         each, rest = divmod(policy.partitions * min(policy.replicas, len(ranked)), len(ranked))
         return [
-            (broker, each + 1 if place < rest else each) for place, broker in enumerate(ranked) if each or place < rest
+            (broker, each + 1 if position < rest else each)
+            for position, broker in enumerate(ranked)
+            if each or position < rest
         ]
 
     @property
@@ -114,7 +118,7 @@ class Space:
             return None
         worst = max(full, key=lambda one: one.held_bytes / one.size_bytes)
         assert worst.volumes is not None
-        largest, number = max(worst.replicas, key=lambda one: held_bytes(one[0]) * one[1])
+        largest, number = max(worst.replicas, key=lambda replica: held_bytes(replica[0]) * replica[1])
         kept = sum((one.limit(SIZE, on_brokers=True) or 0) * number for one, number in worst.replicas)
         # One full broker of several is the failure that the row `full-disk` simulates.
         together = min(2, len(self._brokers))
@@ -144,7 +148,9 @@ class Space:
         for one in self._volumes:
             if not one.sizes_bytes:
                 yield RetentionRisk(Harm.MAY_FILL, f"Give --volume-size: the size in {one.origin} cannot be read")
-        if full := sorted((one for one in self._volumes if one.used >= _NEARLY_FULL), key=lambda one: -one.used):
+        if full := sorted(
+            (volume for volume in self._volumes if volume.used >= _NEARLY_FULL), key=lambda one: -one.used
+        ):
             others = f", and {len(full) - 1} more are above {_NEARLY_FULL:.0%}" if full[1:] else ""
             text = f"Add space or lower the retention: broker {full[0].broker_id} is {full[0].used:.0%} full{others}"
             yield RetentionRisk(Harm.MAY_FILL if others else Harm.WARNING, text)
@@ -176,7 +182,7 @@ class Space:
             grows = f"fills {_volume_words(broker.volumes)} in {time_words(time_ms)}"
         policies = list({one.topic.name: one for one in (policy, *(one for one, _, _ in endless))}.values())
         text = f"no retention limits {names_of(policies)}; 1 MiB/s of writes {grows}"
-        topics = tuple(one.topic for one in policies)
+        topics = tuple(policy.topic for policy in policies)
         if policy.purpose is None and broker.size_bytes:
             shortage = f"{text}; if that is meant, give --permanent"
             yield RetentionRisk(Harm.MAY_FILL, f"Set {SIZE}: {shortage}", topics, shortage=shortage)
@@ -191,7 +197,7 @@ class Space:
         ]
         if rates:
             # A described topic says more than one that may never exist.
-            rate, policy, volumes = min(rates, key=lambda one: (not one[1].topic.name, one[0]))
+            rate, policy, volumes = min(rates, key=lambda rate: (not rate[1].topic.name, rate[0]))
             number = len({one.topic.name for _, one, _ in rates} - {""})
             topic, whom = (names_of([policy]), "it") if number < 2 else ("one topic", f"{number:,} topics")
             text = (

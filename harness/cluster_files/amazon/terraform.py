@@ -91,7 +91,9 @@ class Module:
         # have more members than the files show. A function in it is called only when its value is needed.
         roots: dict[str, Any] = {
             "var": self._variables({name: value for file in every.values() for name, value in file.values.items()}),
-            "local": Incomplete({name: one for block in local_blocks for name, one in block.attributes.items()}),
+            "local": Incomplete(
+                {name: attribute for block in local_blocks for name, attribute in block.attributes.items()}
+            ),
             "path": {"module": os.path.relpath(folder, self._call.root), "root": ".", "cwd": "."},
             "module": Incomplete(
                 {block.labels[-1]: partial(self._outputs, block) for block in self.blocks.inner("module")}
@@ -266,6 +268,6 @@ def _with_names(block: Block, names: Mapping[str, Any]) -> Block:
     return Block(
         block.labels,
         block.origin,
-        {name: one.given(names) for name, one in block.attributes.items()},
+        {name: attribute.given(names) for name, attribute in block.attributes.items()},
         [_with_names(inner, names) for inner in block.blocks],
     )

@@ -70,7 +70,7 @@ def given_cluster(description: Description, mode: Mode, has_broker_count: bool) 
         if fact.name in (FactName.ALL_READ, FactName.GUESSES)
     ]
     description.notes += _refused_writes(cluster.given.modelled, description.release)
-    if mode == "zk" and any(0 <= one - FIRST_CONTROLLER_ID < MAX_CONTROLLERS for one in cluster.broker_ids):
+    if mode == "zk" and any(0 <= broker_id - FIRST_CONTROLLER_ID < MAX_CONTROLLERS for broker_id in cluster.broker_ids):
         description.notes.append(
             f"the model keeps the ids from {FIRST_CONTROLLER_ID} for controllers, so the run counts the brokers from 1"
         )
@@ -139,12 +139,12 @@ def _with_real_offsets_topic(description: Description) -> list[Node]:
 def _within_brokers(nodes: list[Node], description: Description) -> list[Node]:
     """Limit the brokers to the model's maximum, and the replicas to the number of brokers."""
     roles = [roles_of(properties) for _, properties in nodes]
-    brokers = [place for place, own in enumerate(roles) if "broker" in own]
+    brokers = [position for position, own in enumerate(roles) if "broker" in own]
     if len(brokers) > MAX_BROKERS:
         description.notes.append(f"the cluster has {len(brokers)} brokers; the first {MAX_BROKERS} are simulated")
         controllers_first = sorted(brokers, key=lambda place: "controller" not in roles[place])
         left_out = set(controllers_first[MAX_BROKERS:])
-        nodes = [node for place, node in enumerate(nodes) if place not in left_out]
+        nodes = [node for position, node in enumerate(nodes) if position not in left_out]
     count = min(len(brokers), MAX_BROKERS)
     _limit_topics(description, count)
     return [(source, _limited_defaults(properties, count, description.notes)) for source, properties in nodes]

@@ -123,7 +123,7 @@ def _fits(expression: Any, labels: Mapping[str, str | None]) -> bool:
     """Whether one of `matchExpressions` surely holds. None stands for the name of the Helm release."""
     key, values = str(at(expression, "key")), list_at(expression, "values")
     if labels.get(key, "") is None and values:
-        return at(expression, "operator") == "In" and any(_RELEASE_NAME.fullmatch(str(one)) for one in values)
+        return at(expression, "operator") == "In" and any(_RELEASE_NAME.fullmatch(str(value)) for value in values)
     is_in = key in labels and labels[key] in values
     results = {"In": is_in, "NotIn": not is_in, "Exists": key in labels, "DoesNotExist": key not in labels}
     return results.get(str(at(expression, "operator")), False)

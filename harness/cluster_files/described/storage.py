@@ -205,7 +205,7 @@ def deleted_place(directories: Sequence[str], command: str) -> str | None:
 
 def volatile_place(directories: Sequence[str], volumes: Volumes) -> str | None:
     """Say where a directory is that does not outlive its container, else one that may not. None if all do."""
-    places = [_with_folder(place, one) for one in directories if (place := _place_of(one, volumes))]
+    places = [_with_folder(place, directory) for directory in directories if (place := _place_of(directory, volumes))]
     return min(places, key=lambda place: isinstance(place, Unsure), default=None)
 
 

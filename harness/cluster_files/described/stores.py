@@ -86,9 +86,9 @@ def named_stores(text: str, source: str) -> Iterator[Store]:
         factors = []
         if names and purpose in _OF_CONNECT:
             factors = _values(f"{_OF_CONNECT[purpose]}.storage.replication.factor", text, source)
-        for place, name in enumerate(names):
+        for position, name in enumerate(names):
             # Several workers in one file may not all state a factor. The weakest one then stands for each.
-            own = [factors[place]] if len(factors) == len(names) else factors
+            own = [factors[position]] if len(factors) == len(names) else factors
             few = min((one for one in own if one.value in ("1", "2")), key=lambda one: one.value, default=None)
             yield Store(name.value, purpose, name.origin, few)
 

@@ -43,8 +43,8 @@ class Partition:
         """The partition during a reassignment. A replica that is being added does not count before it is in sync."""
         return replace(
             self,
-            replicas=tuple(one for one in self.replicas if one in self.isr or one not in adding),
-            target=tuple(one for one in self.replicas if one not in removing) if removing else (),
+            replicas=tuple(replica for replica in self.replicas if replica in self.isr or replica not in adding),
+            target=tuple(replica for replica in self.replicas if replica not in removing) if removing else (),
         )
 
 

@@ -105,7 +105,10 @@ def read_compose(files: Sequence[Source], env_files: Sequence[Path], home: Path 
         scripted = with_scripts(service, description)
         description.topics += created_topics(scripted)
         description.facts += unapplied_commands(scripted)
-    items = [*(item for one in services for item in one.variables), *(item for _, own in members for item in own)]
+    items = [
+        *(item for service in services for item in service.variables),
+        *(item for _, own in members for item in own),
+    ]
     origins = {*(item.origin for item in items), *(service.origin for service in services)}
     paths = {*project.files, *(Path(file_of(origin)) for origin in origins)}
     description.read_files |= {path.resolve() for path in paths - {path for path, _ in files}}

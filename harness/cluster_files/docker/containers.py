@@ -276,7 +276,8 @@ def _note_image(service: ComposeService, notes: list[str]) -> None:
     ignored = [
         item.name
         for item in service.variables
-        if item.origin not in used and any(one.name in server_fields() for one in kafka_properties([item], other_maker))
+        if item.origin not in used
+        and any(setting.name in server_fields() for setting in kafka_properties([item], other_maker))
     ]
     if ignored:
         notes.append(

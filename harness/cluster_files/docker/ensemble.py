@@ -138,14 +138,14 @@ def read_ensemble(found: Sequence[ZooKeeper], broker: list[Property], descriptio
         for name, item in members[0].settings.items()
         if name in UNMODELLED or (name in zookeeper_fields() and item.value.isdigit())
     ]
-    for one in members:
-        description.facts.append(one.service.storage(FactName.ZOOKEEPER_STORAGE, one.folders))
-        description.facts.append(_membership(one, members).about(one.service.name))
-        description.sites.append(replace(one.service.site, is_voter=True))
+    for member in members:
+        description.facts.append(member.service.storage(FactName.ZOOKEEPER_STORAGE, member.folders))
+        description.facts.append(_membership(member, members).about(member.service.name))
+        description.sites.append(replace(member.service.site, is_voter=True))
 
 
 def _running(members: Iterable[ZooKeeper]) -> int:
-    return sum(one.service.replicas for one in members)
+    return sum(member.service.replicas for member in members)
 
 
 def _members(found: Sequence[ZooKeeper], hosts: set[str]) -> Sequence[ZooKeeper]:
@@ -206,4 +206,4 @@ def file_facts(properties: Sequence[Property], servers: int) -> list[Fact]:
         ensemble = refuted(FactName.ENSEMBLE, finding, origin, "add a line server.N for each")
     items.setdefault(_DATA, Property(_DATA, COMPUTED, origin))
     folders = [items[name] for name in (_DATA, _LOG) if name in items]
-    return [ensemble, *(host_storage(FactName.ZOOKEEPER_STORAGE, one).about("ZooKeeper") for one in folders)]
+    return [ensemble, *(host_storage(FactName.ZOOKEEPER_STORAGE, folder).about("ZooKeeper") for folder in folders)]

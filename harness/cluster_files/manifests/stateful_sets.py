@@ -91,12 +91,12 @@ def read_stateful_sets(documents: Sequence[Any]) -> Description:
     """
     maps, description = _config_maps(documents), Description(is_whole=True, platform=Platform.KUBERNETES)
     containers = _containers(documents, maps)
-    ensemble = [_zookeeper(one, maps) for one in containers if is_zookeeper(one.service)]
+    ensemble = [_zookeeper(container, maps) for container in containers if is_zookeeper(container.service)]
     # Keep the first Kafka container of each workload.
-    nodes = {id(one.workload): one for one in reversed(containers) if _runs_kafka(one, maps)}
+    nodes = {id(container.workload): container for container in reversed(containers) if _runs_kafka(container, maps)}
     groups = [
-        (one, [_pod(one, ordinal, maps, bool(ensemble), description) for ordinal in range(one.service.replicas)])
-        for one in reversed(nodes.values())
+        (node, [_pod(node, ordinal, maps, bool(ensemble), description) for ordinal in range(node.service.replicas)])
+        for node in reversed(nodes.values())
     ]
     first, (properties, *_) = groups[0]
     _check_one_cluster(groups)
@@ -115,7 +115,7 @@ def read_stateful_sets(documents: Sequence[Any]) -> Description:
             description.volumes += _volumes(one, pods[0], claims)
     description.release = oldest_release(one.service for one, _ in groups)
     description.topics = list(dict.fromkeys(_topics(documents, maps, description)))
-    servers = [*nodes.values(), *(one for one in containers if is_zookeeper(one.service))]
+    servers = [*nodes.values(), *(container for container in containers if is_zookeeper(container.service))]
     description.volume_sources = {server.service.name: server.claim_names() for server in servers}
     _note_sources(servers, documents, description)
     return description
@@ -123,12 +123,12 @@ def read_stateful_sets(documents: Sequence[Any]) -> Description:
 
 def _note_sources(containers: Sequence[PodContainer], documents: Sequence[Any], description: Description) -> None:
     """Record the workloads and ConfigMaps that were read, and the Secrets that may hold settings."""
-    description.resources += [one.workload for one in containers]
-    words = {word for one in containers for word in flat_text(one.pod).split()}
+    description.resources += [container.workload for container in containers]
+    words = {word for container in containers for word in flat_text(container.pod).split()}
     maps = distinct(resources(documents, ("configmap",)))
-    description.resources += [one for one in maps if name_of(one) in words]
-    secrets = {name_of(one): one for one in resources(documents, ("secret",))}
-    for source in (source for one in containers for source in list_at(one.own, "envFrom")):
+    description.resources += [mapping for mapping in maps if name_of(mapping) in words]
+    secrets = {name_of(resource): resource for resource in resources(documents, ("secret",))}
+    for source in (source for container in containers for source in list_at(container.own, "envFrom")):
         # A Secret that is given is judged by its keys, like any resource that no reader applies.
         if (name := text_at(source, "secretRef", "name")) and name not in secrets:
             description.facts.append(unread(f"the Secret {name} may hold settings", name.origin, "give it too"))
@@ -138,7 +138,9 @@ def _volumes(container: PodContainer, properties: Sequence[Property], claims: Se
     """Return the volumes of the log directories. If the files do not show those, an only volume is taken for theirs."""
     sizes, service = container.volume_sizes(claims), container.service
     of_logs = [item for item in properties if item.name != "metadata.log.dir"]
-    targets = {mount_of(one, sizes) for one in log_directories(of_logs, default_directory(service.image.maker))}
+    targets = {
+        mount_of(directory, sizes) for directory in log_directories(of_logs, default_directory(service.image.maker))
+    }
     if service.image.maker is None and len(sizes) == 1:
         targets = set(sizes)
     return stated_volumes([sizes.get(target) for target in sorted(targets)], service.replicas)

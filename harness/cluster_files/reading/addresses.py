@@ -81,7 +81,7 @@ def _zookeepers(description: Description, items: Mapping[str, Property]) -> list
     if listed or connect is None:
         return listed
     addresses = connect.value.partition("/")[0].split(",")
-    return [Property(f"ZooKeeper {number}", one, connect.origin) for number, one in enumerate(addresses, 1)]
+    return [Property(f"ZooKeeper {number}", address, connect.origin) for number, address in enumerate(addresses, 1)]
 
 
 def _own_host(properties: list[Property]) -> tuple[str, str] | None:

@@ -155,14 +155,18 @@ def _as_cluster_file(file: File, usable: set[Form]) -> File:
 
 def _usable_forms(files: Sequence[File]) -> set[Form]:
     """Plain manifests are of use only if one of them runs Kafka."""
-    has_workload = has_kafka([one for file in files if file.form is Form.KUBERNETES for one in file.documents])
+    has_workload = has_kafka(
+        [document for file in files if file.form is Form.KUBERNETES for document in file.documents]
+    )
     return {form for form in _OF_CLUSTERS if has_workload or form is not Form.KUBERNETES}
 
 
 def _account_for_rest(taken: dict[Path, File], folders: Iterable[Folder], description: Description) -> None:
     """Name the files that were not read, and leave a fact open for whatever may change the cluster."""
     read = {*taken, *description.read_files}
-    rests = [replace(one, left=[file for file in one.left if file.path.resolve() not in read]) for one in folders]
+    rests = [
+        replace(folder, left=[file for file in folder.left if file.path.resolve() not in read]) for folder in folders
+    ]
     of_stores = {file_of(store.origin) for store in description.stores}
     for folder in rests:
         if backups := [str(file.path.relative_to(folder.path)) for file in folder.left if is_backup(file.path)]:

@@ -55,7 +55,7 @@ def folder_files(path: Path) -> list[File]:
         paths = list(islice(_walk(path, set()), MOST_FILES + 1))
         if len(paths) > MOST_FILES:
             raise PropertyError(f"{path}: this folder has more than {MOST_FILES:,} files; give the cluster's subfolder")
-        return [_file(one) for one in paths if not is_never_deployed(one) and not _is_binary(one)]
+        return [_file(path) for path in paths if not is_never_deployed(path) and not _is_binary(path)]
     except OSError as error:
         raise PropertyError(f"{error.filename or path}: cannot be read: {error.strerror or error}") from None
 

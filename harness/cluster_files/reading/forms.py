@@ -260,11 +260,11 @@ def _of_yaml(documents: list[Any], text: str, path: Path) -> _Found | None:
 def _unsupported_yaml(documents: list[Any], top: dict[Any, Any], text: str) -> str | None:
     """Say what a YAML file seems to be, for its refusal. `top` is its first mapping."""
     mappings = [document for document in documents if isinstance(document, dict)]
-    if text.lstrip().startswith(("{", "[")) and any(isinstance(one, dict | list) for one in documents):
+    if text.lstrip().startswith(("{", "[")) and any(isinstance(document, dict | list) for document in documents):
         return None if _SECTION.fullmatch(text.strip()) else "JSON"
     if any(at(top, key, part) for key in top for part in ("hosts", "children", "vars")):
         return "an Ansible inventory"
-    if any(at(play, "hosts") for one in documents if isinstance(one, list) for play in one):
+    if any(at(play, "hosts") for document in documents if isinstance(document, list) for play in document):
         return "an Ansible playbook"
     if top.keys() & {"replicaCount", "configurationOverrides", "image", "cp-zookeeper"}:
         return _OTHER_CHART

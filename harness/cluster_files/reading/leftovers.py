@@ -61,7 +61,7 @@ def leftover_facts(taken: Sequence[File], folders: Sequence[Folder], description
     yield from unapplied_directives(documents, description.resources, given)
     patches = patch_files(documents)
     left = [one for one in left if one.path.resolve() not in patches and not any(map(is_kustomization, one.documents))]
-    manifests = [one for file in (*taken, *left) if file.form in _MANIFESTS for one in file.documents]
+    manifests = [document for file in (*taken, *left) if file.form in _MANIFESTS for document in file.documents]
     yield from _of_resources(resources(manifests), description)
     for document in manifests:
         if not resources([document]) and may_change_cluster(flat_text(document)):
@@ -93,7 +93,7 @@ def _has_bearing(file: File, taken: Sequence[File], description: Description) ->
     charts = [one for one in taken if one.form in _CHARTS]
     if charts and re.search(r"helm\b(?=.*kafka).* --set", file.text.replace("\\\n", " ")):
         return True
-    keys = {key for one in charts for document in one.documents for key in mapping_at(document)}
+    keys = {key for chart in charts for document in chart.documents for key in mapping_at(document)}
     is_values = bool(charts) and not {*keys, "persistence", "controller", "broker", "replicaCount"}.isdisjoint(
         re.findall(r"(?m)^([\w-]+):", file.text)
     )
@@ -145,7 +145,9 @@ def _of_variants(folder: Folder, description: Description) -> Iterator[Fact]:
     rivals = [[file for file in files if file.form in _CHARTS]]
     composed = [file for file in files if file.form is Form.COMPOSE and ".override." not in file.path.name]
     for site in description.sites:
-        rivals.append([file for file in composed if any(at(one, "services", site.name) for one in file.documents)])
+        rivals.append(
+            [file for file in composed if any(at(document, "services", site.name) for document in file.documents)]
+        )
     for alike in rivals:
         if len(alike) > 1:
             finding, remedy = f"{NODES} may be alternatives", "name the files that are deployed, in their order"

@@ -147,7 +147,7 @@ class _ClusterReader:
                 self._source, [(broker, "", own) for broker, own in settings.items()], connect_string
             )
         description.release = self._release()
-        description.volumes = [one for broker in sorted(racks) for one in self._volumes(broker)]
+        description.volumes = [volume for broker in sorted(racks) for volume in self._volumes(broker)]
         note_host_storage(description)
         if len({broker.host for broker in metadata.brokers}) < len(racks):
             finding = "brokers advertise the same host, which may be their machine or a proxy"
@@ -167,13 +167,13 @@ class _ClusterReader:
         if response.error_code:
             return
         moves = {
-            (topic.name, one.partition_index): (one.adding_replicas, one.removing_replicas)
+            (topic.name, partition.partition_index): (partition.adding_replicas, partition.removing_replicas)
             for topic in response.topics
-            for one in topic.partitions
+            for partition in topic.partitions
         }
-        for place, topic in enumerate(description.topics):
+        for position, topic in enumerate(description.topics):
             own = tuple(one.reassigning(*moves.get((topic.name, one.number), ((), ()))) for one in topic.placement)
-            description.topics[place] = replace(topic, placement=own, replicas=usual_replicas(own))
+            description.topics[position] = replace(topic, placement=own, replicas=usual_replicas(own))
         description.facts.append(shown(FactName.NO_REASSIGNMENT, "no replicas are being removed", self._source))
 
     def _volumes(self, broker: int) -> Iterator[BrokerVolumes]:
@@ -184,7 +184,9 @@ class _ClusterReader:
         if response.error_code:
             raise self._refusal(f"the volumes of broker {broker}", response.error_code, "Describe on the cluster")
         # Directories on one file system report the same two numbers.
-        sizes = sorted({(one.total_bytes, one.usable_bytes) for one in response.results if one.total_bytes > 0})
+        sizes = sorted(
+            {(result.total_bytes, result.usable_bytes) for result in response.results if result.total_bytes > 0}
+        )
         if sizes:
             used = max(1 - usable / total for total, usable in sizes)
             yield BrokerVolumes(tuple(total for total, _ in sizes), self._source, broker_id=broker, used=used)
@@ -248,12 +250,12 @@ class _ClusterReader:
                 sorted(
                     (
                         Partition(
-                            one.partition_index,
-                            tuple(one.replica_nodes),
-                            tuple(one.isr_nodes),
-                            None if one.leader_id < 0 else one.leader_id,
+                            partition.partition_index,
+                            tuple(partition.replica_nodes),
+                            tuple(partition.isr_nodes),
+                            None if partition.leader_id < 0 else partition.leader_id,
                         )
-                        for one in topic.partitions
+                        for partition in topic.partitions
                     ),
                     key=lambda partition: partition.number,
                 )
@@ -363,7 +365,7 @@ class _ClusterReader:
         )
         response = self._ask(DescribeQuorumRequest(topics=[asked]))
         partitions = [partition for topic in response.topics for partition in topic.partitions]
-        code = response.error_code or next((one.error_code for one in partitions), 0)
+        code = response.error_code or next((partition.error_code for partition in partitions), 0)
         voters = sorted(voter.replica_id for partition in partitions for voter in partition.current_voters)
         if code or not voters:
             raise self._refusal("the quorum", code or -1, "Describe on the cluster")

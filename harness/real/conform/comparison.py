@@ -101,7 +101,9 @@ def _compare_answers(
         counts = [answers[error] for answers in there]
         times = here[error]
         if (times and not any(counts)) or (not times and min(counts) >= OFTEN):
-            event = next((one.index for one in real.events if one.f == operation and answer_of(one) == error), None)
+            event = next(
+                (event.index for event in real.events if event.f == operation and answer_of(event) == error), None
+            )
             seen = f"{times} of {sum(here.values())}" if times else "never"
             model = f"{min(counts)} to {max(counts)}" if any(counts) else "never"
             comparison.differences.append(Difference(ERRORS, f"{operation}: {error}", seen, model, event))

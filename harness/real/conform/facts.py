@@ -118,9 +118,9 @@ def roles_in(events: Sequence[Event]) -> Roles:
 def _seen(holders: list[tuple[int, int]]) -> list[tuple[int, int]]:
     """Remove repetitions, and holders that were too brief to be seen by polling."""
     seen: list[tuple[int, int]] = []
-    for place, (time_us, node) in enumerate(holders):
-        is_last = place + 1 == len(holders)
-        if (is_last or holders[place + 1][0] - time_us >= POLLING_DELAY_US) and (not seen or seen[-1][1] != node):
+    for position, (time_us, node) in enumerate(holders):
+        is_last = position + 1 == len(holders)
+        if (is_last or holders[position + 1][0] - time_us >= POLLING_DELAY_US) and (not seen or seen[-1][1] != node):
             seen.append((time_us, node))
     return seen
 

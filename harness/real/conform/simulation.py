@@ -35,5 +35,5 @@ def simulate_seed(spec: RunSpec) -> ObservedBehaviour:
         execution.run_to_end()
     events = execution.recorder.events
     # `fault` is the position in the schedule. A fault may have several events; in reverse order the first one wins.
-    first = {one.fault: one for one in reversed(events) if isinstance(one, Injected)}
+    first = {event.fault: event for event in reversed(events) if isinstance(event, Injected)}
     return facts(events, sorted(first.values(), key=lambda one: one.fault or 0))

@@ -17,7 +17,7 @@ _OF_EXAMPLE = {"is_final": bool, "data.events": dict, "data.target_observations"
 
 def changed() -> list[str]:
     """Return the attributes that Hypothesis, or its running example, lacks."""
-    found = missing(hypothesis, dict.fromkeys((*_FUNCTIONS, *(f"{_DATA}.{one}" for one in _DRAWS)), Callable))
+    found = missing(hypothesis, dict.fromkeys((*_FUNCTIONS, *(f"{_DATA}.{draw}" for draw in _DRAWS)), Callable))
     return found if found or current_example() is None else missing(current_example(), _OF_EXAMPLE)
 
 

@@ -60,7 +60,9 @@ def give_way(manager: pytest.PytestPluginManager, ours: ModuleType) -> None:
         reach(manager.hook, "pytest_plugin_registered._call_history").sort(key=lambda one: one[0]["plugin"] is not ours)
     with suppress(AttributeError):
         generators = reach(manager.hook, "pytest_generate_tests._hookimpls")
-        generators.sort(key=lambda one: not (one.trylast or one.plugin is ours or is_built_in(one.function)))
+        generators.sort(
+            key=lambda generator: not (generator.trylast or generator.plugin is ours or is_built_in(generator.function))
+        )
 
 
 def definitions_of(item: pytest.Item, metafunc: pytest.Metafunc | None = None) -> Definitions:
@@ -106,8 +108,9 @@ def state_of(item: pytest.Item) -> dict[str, Sequence[object]]:
     owners = *item.listchain(), item.config
     finalizers = [one for own, _ in item.session._setupstate.stack.values() for one in own]
     return {
-        "added a marker": [one for node in item.listchain() for one in node.own_markers],
-        "added a finalizer": finalizers + [one for fixture in active(item).values() for one in fixture._finalizers],
+        "added a marker": [marker for node in item.listchain() for marker in node.own_markers],
+        "added a finalizer": finalizers
+        + [finalizer for fixture in active(item).values() for finalizer in fixture._finalizers],
         "changed a stash": [value for _, value in stashed(item)],
         # An attribute that the class has too is a cached property.
         "changed the test's node, session or configuration": [

@@ -166,7 +166,8 @@ class Aim:
         commands = [
             to_others
             for (message, _), moments in self._messages.items()
-            if message in context.group.commands and (to_others := [one for one in moments if one.peer != one.node])
+            if message in context.group.commands
+            and (to_others := [moment for moment in moments if moment.peer != moment.node])
         ]
         return repetition(context, self._rng.choice(commands)) if commands else []
 

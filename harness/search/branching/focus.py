@@ -56,8 +56,8 @@ def _replacements(spec: RunSpec, rng: Stream, during_us: range, work: Callable[[
     """Replace the clients' routine operations with those of `work`. A third of the clients go on consuming."""
     turned = {client: cycle(work(client)) for client in range(spec.shape.clients) if rng.chance(2, 3)}
     return {
-        place: next(turned[operation.client]) | Op(at_us=operation.at_us, client=operation.client)
-        for place, operation in enumerate(spec.operations)
+        position: next(turned[operation.client]) | Op(at_us=operation.at_us, client=operation.client)
+        for position, operation in enumerate(spec.operations)
         if operation.at_us in during_us and operation.client in turned and _is_routine(operation)
     }
 

@@ -40,9 +40,9 @@ class BranchPlan:
 
     def applied_to(self, spec: RunSpec) -> RunSpec:
         """Return the branch's spec, given that of the run."""
-        kept = [fault for place, fault in enumerate(spec.schedule) if place not in self.left_out]
+        kept = [fault for position, fault in enumerate(spec.schedule) if position not in self.left_out]
         faults = [*kept, *self.faults]
-        workload = [self.operations.get(place, one) for place, one in enumerate(spec.operations)]
+        workload = [self.operations.get(position, operation) for position, operation in enumerate(spec.operations)]
         if self.bursts:
             workload = sorted([*workload, *self.bursts], key=lambda operation: operation.at_us)
         return spec.with_schedule(faults).with_operations(workload)
@@ -62,7 +62,7 @@ def later_faults(schedule: Sequence[Fault], fired_us: Mapping[int, int], time_us
     # guarantees in advance: without it, they would still check less.
     if any(not fault.is_generated or fault.beyond for fault in schedule):
         return frozenset()
-    places = {fault.name: place for place, fault in enumerate(schedule)}
+    places = {fault.name: position for position, fault in enumerate(schedule)}
     needed = [place for place, at_us in fired_us.items() if at_us <= time_us]
     unneeded = set(range(len(schedule)))
     while needed:

@@ -168,8 +168,8 @@ class Planner:
         if not faults:
             return None
         # No other fault of the run has these names and random streams.
-        first = max((stream_number(fault, place) + 1 for place, fault in enumerate(spec.schedule)), default=0)
-        own = [replace(one, draws=place) for place, one in enumerate(renamed(faults, f"b{first}"), first)]
+        first = max((stream_number(fault, position) + 1 for position, fault in enumerate(spec.schedule)), default=0)
+        own = [replace(one, draws=position) for position, one in enumerate(renamed(faults, f"b{first}"), first)]
         return BranchPlan(
             kind,
             own,

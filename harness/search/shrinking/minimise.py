@@ -37,8 +37,8 @@ def _without_groups(kept: list[T], first_that_holds: FirstThatHolds[T]) -> list[
         if number is None:
             break
         gone, needed = guesses.made[number]
-        kept = [item for place, item in enumerate(kept) if place not in gone]
-        needed = [belief for place, belief in enumerate(needed) if place not in gone]
+        kept = [item for position, item in enumerate(kept) if position not in gone]
+        needed = [belief for position, belief in enumerate(needed) if position not in gone]
     return kept
 
 
@@ -69,16 +69,17 @@ class _Guesses:
         """Yield the list without each group in turn, assuming that all earlier attempts failed."""
         while gone := _best_group(self._needed):
             self.made.append((gone, self._needed))
-            yield [item for place, item in enumerate(items) if place not in gone]
+            yield [item for position, item in enumerate(items) if position not in gone]
             some_needed = 1 - prod(1 - self._needed[place] for place in gone)
             self._needed = [
-                min(1.0, belief / some_needed) if place in gone else belief for place, belief in enumerate(self._needed)
+                min(1.0, belief / some_needed) if position in gone else belief
+                for position, belief in enumerate(self._needed)
             ]
 
 
 def _best_group(needed: list[float]) -> set[int]:
     """Return the positions whose removal has the largest expected gain: never all, and none if all are needed."""
-    unsure = [place for place, belief in enumerate(needed) if belief < 1]
+    unsure = [position for position, belief in enumerate(needed) if belief < 1]
     order = sorted(unsure, key=lambda place: (needed[place], -place))[: len(needed) - 1]
     best, best_gain, chance = 0, 0.0, 1.0
     for size, place in enumerate(order, start=1):

@@ -99,15 +99,15 @@ def name_messages(shrinker: Shrinker) -> None:
 
     Otherwise removing any other message would move the fault.
     """
-    for place, fault in enumerate(shrinker.spec.schedule):
+    for position, fault in enumerate(shrinker.spec.schedule):
         best = shrinker.best
-        if fault.at_point is not None and fault.at_point.point == SENT_NEW and place in best.messages:
-            time_us, sender = best.injected[place]
-            first = Trigger(SENT + best.messages[place], after=fault.at_point.after)
+        if fault.at_point is not None and fault.at_point.point == SENT_NEW and position in best.messages:
+            time_us, sender = best.injected[position]
+            first = Trigger(SENT + best.messages[position], after=fault.at_point.after)
             exact = replace(first, from_us=time_us, on={"role": "node", "id": sender})
             schedule = best.spec.schedule
             shrinker.first_accepted(
-                {"faults": [*schedule[:place], triggered(fault, trigger), *schedule[place + 1 :]]}
+                {"faults": [*schedule[:position], triggered(fault, trigger), *schedule[position + 1 :]]}
                 for trigger in (first, exact)
             )
 
@@ -116,7 +116,7 @@ def drop_after_violation(shrinker: Shrinker) -> None:
     """Remove the faults that were not injected before the violation, and the operations and time after it."""
     best = shrinker.best
     spec = best.spec
-    faults = [fault for place, fault in enumerate(spec.schedule) if place in best.injected]
+    faults = [fault for position, fault in enumerate(spec.schedule) if position in best.injected]
     workload = [operation for operation in spec.operations if operation.at_us <= best.end_us]
     shrinker.accepts(faults=faults, workload=workload)
     ends_us = [(fault.at_us or 0) + fault.duration_us for fault in faults] + [operation.at_us for operation in workload]
@@ -131,8 +131,8 @@ def fix_times(shrinker: Shrinker) -> None:
     """Give each fault of a causal chain the time at which it was injected, so that it needs no other fault."""
     injected = shrinker.best.injected
     faults = [
-        _at_fixed_time(fault, *injected[place]) if place in injected else fault
-        for place, fault in enumerate(shrinker.spec.schedule)
+        _at_fixed_time(fault, *injected[position]) if position in injected else fault
+        for position, fault in enumerate(shrinker.spec.schedule)
     ]
     if tuple(faults) != shrinker.spec.schedule:
         shrinker.accepts(faults=faults)
@@ -212,7 +212,7 @@ def drop_operations(shrinker: Shrinker) -> None:
             rest = [operation for operation in shrinker.spec.operations if part_of(operation) != value]
             shrinker.accepts(workload=rest)
     for key in sorted({operation.key for operation in shrinker.spec.operations if operation.f == "txn"}):
-        shrinker.accepts(workload=[each for each in shrinker.spec.operations if each.key != key])
+        shrinker.accepts(workload=[operation for operation in shrinker.spec.operations if operation.key != key])
     minimise(
         shrinker.spec.operations,
         lambda lists: shrinker.first_accepted({"workload": workload} for workload in lists),

@@ -172,9 +172,9 @@ class Shrinker:
         """
         begun: list[tuple[int, str]] = []
         outcomes = self.runner.run(self._untried(candidates, begun))
-        for place, failure in enumerate(outcomes):
+        for position, failure in enumerate(outcomes):
             # Several processes begin more candidates than are used. Only these count as tried.
-            number, key = begun[place]
+            number, key = begun[position]
             self._tried.add(key)
             self.runs += 1
             self.progress(self)
@@ -261,7 +261,7 @@ def begin(
     """Create a shrinker for a complete spec. Raises FencepostError if the spec does not break the rule."""
     # `draws` is the number of a fault's random stream, by default its position. Pin it, so that removing one fault does
     # not change the random choices of the others.
-    numbered = [replace(fault, draws=stream_number(fault, place)) for place, fault in enumerate(spec.schedule)]
+    numbered = [replace(fault, draws=stream_number(fault, position)) for position, fault in enumerate(spec.schedule)]
     failure = attempt(CandidateSpec(spec.with_schedule(numbered), rule))
     if failure is None:
         raise FencepostError(f"{spec.name}: the replay does not break {rule}; `fencepost replay` shows what differs")

@@ -221,7 +221,7 @@ def api(
     """
     served = range(versions[0], versions[1] + 1)
     name = schema_name(key, title, served)
-    if key in APIS or not all(isinstance(one, Recorded) for one in records):
+    if key in APIS or not all(isinstance(record, Recorded) for record in records):
         raise ValueError(f"{title}: declare it once, with records that are each a Sent, a Received or a Change")
 
     def declare(handle: Handler) -> Handler:

@@ -57,7 +57,7 @@ def _failed(fields: tuple[Field, ...], values: Values, error: str) -> Values:
     failed: dict[str, Any] = dict(values)
     lists = [field for field in fields if field.is_array and field.fields and values.get(field.name)]
     if not any(field.name == "error_code" for field in fields):
-        failed |= {field.name: [_failed(field.fields, one, error) for one in values[field.name]] for field in lists}
+        failed |= {field.name: [_failed(field.fields, value, error) for value in values[field.name]] for field in lists}
     elif values.get("error_code") is None:
         failed |= {"error_code": error, **{field.name: () for field in lists}}
     return failed

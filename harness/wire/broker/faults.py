@@ -38,7 +38,9 @@ class ProtocolFaults:
         """Activate the fault with this position in the schedule."""
         self._active[index] = fault
         if fault.fault.kind == StaleMetadata.name:
-            self._copies[fault] = {one.image: _copy(one.image) for one in self._cluster.running_brokers().values()}
+            self._copies[fault] = {
+                broker.image: _copy(broker.image) for broker in self._cluster.running_brokers().values()
+            }
         elif fault.fault.kind == CloseIdle.name:
             self._check_at(self._cluster.now_us)
 

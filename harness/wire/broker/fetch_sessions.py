@@ -49,7 +49,7 @@ def wanted_by(request: Message, earlier: Mapping[Place, Message] | None = None) 
     """
     wanted = dict(earlier or {})
     for topic in request.topics:
-        wanted |= {_place(topic, one.partition): one for one in topic.partitions}
+        wanted |= {_place(topic, partition.partition): partition for partition in topic.partitions}
     if earlier is not None:
         for topic in request.forgotten_topics_data:
             for number in topic.partitions:
@@ -149,8 +149,12 @@ def next_epoch(epoch: int) -> int:
 
 def _evictable(sessions: list[FetchSession], partitions: int, now_us: int) -> FetchSession | None:
     """Return the session that must make room for a new one with so many partitions, or None."""
-    idlest = min(sessions, key=lambda one: one.used_us, default=None)
+    idlest = min(sessions, key=lambda session: session.used_us, default=None)
     if idlest is None or now_us - idlest.used_us > _EVICTION_US:
         return idlest
-    smaller = [one for one in sessions if one.used_us - one.created_us > _EVICTION_US and len(one.wanted) < partitions]
+    smaller = [
+        session
+        for session in sessions
+        if session.used_us - session.created_us > _EVICTION_US and len(session.wanted) < partitions
+    ]
     return min(smaller, key=lambda one: (len(one.wanted), one.id), default=None)

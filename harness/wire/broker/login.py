@@ -77,7 +77,7 @@ def begin_session(call: Call, token_left_us: int | None) -> int:
     lifetimes_us = [fault.fault.delay_us or ExpireLogin.lifetime_us for fault in faults]
     lifetimes_us.append(1000 * int(call.context.properties["connections.max.reauth.ms"]))
     lifetimes_us.append(token_left_us or 0)
-    lifetime_us = min((max(1000, one) for one in lifetimes_us if one > 0), default=0)
+    lifetime_us = min((max(1000, lifetime_us) for lifetime_us in lifetimes_us if lifetime_us > 0), default=0)
     login.step, login.began_us = LoginStage.DONE, call.node.now_us
     login.expires_us = login.began_us + lifetime_us if lifetime_us else None
     return lifetime_us

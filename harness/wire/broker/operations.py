@@ -106,7 +106,7 @@ class Operations:
         Raises LookupError if the change is not declared. The rules would blame the cluster for it.
         """
         f = request.operation if isinstance(request, AdminRequest) else _DELETIONS.get(type(request))
-        change = next((one for one in frame.api.records if isinstance(one, Change) and one.f == f), None)
+        change = next((record for record in frame.api.records if isinstance(record, Change) and record.f == f), None)
         if change is None and f is not None and f not in _UNRECORDED:
             raise LookupError(f"add Change({f!r}, ...) to the records of {frame.api.title}")
         if change is None or (described := change.describe(request)) is None:

@@ -59,7 +59,9 @@ def lookup_error(call: Call, partition: Named, operation: str) -> Refusal | None
 
 def unknown_topic_error(topics: Sequence[Message]) -> str:
     """Return the error of a broker that lacks these topics of a request, which have either names or ids."""
-    return errors.UNKNOWN_TOPIC_ID if any(one.get("topic_id") for one in topics) else errors.UNKNOWN_TOPIC_OR_PARTITION
+    return (
+        errors.UNKNOWN_TOPIC_ID if any(topic.get("topic_id") for topic in topics) else errors.UNKNOWN_TOPIC_OR_PARTITION
+    )
 
 
 def by_topic(

@@ -21,7 +21,7 @@ class RefusedRecords:
     def is_among(self, fault: ActiveFault, topic: str, records: Sequence[ClientRecord]) -> bool:
         """Return whether a batch has the record of this fault. The first record that a fault sees becomes that."""
         own_topic, refused = self._refused.setdefault(fault, (topic, records[0]))
-        return topic == own_topic and any(self._is_same(topic, refused, one) for one in records)
+        return topic == own_topic and any(self._is_same(topic, refused, record) for record in records)
 
     def _is_same(self, topic: str, one: ClientRecord, other: ClientRecord) -> bool:
         if one.key != other.key or abs(len(one.value or b"") - len(other.value or b"")) > _RESTAMPED_BYTES:

@@ -99,11 +99,11 @@ def _with_own(call: Call, scope: str, name: str, inherited: Setting, own: Synony
 def broker_setting(call: Call, name: str) -> Setting:
     """Return a property of the broker. Like Kafka, it lists no place before the first that has this very name."""
     units = {name: 1, **_OTHER_UNITS.get(name, {})}
-    places = [Synonym(one, _value_in(call, one, source), source) for source in _OF_A_BROKER for one in units]
+    places = [Synonym(unit, _value_in(call, unit, source), source) for source in _OF_A_BROKER for unit in units]
     places = [place for place in places if place.value is not None]
     first = next((index for index, place in enumerate(places) if place.name == name), len(places))
     # The finest unit that is set wins, wherever it is set.
-    decisive = next((place for one in units for place in places if place.name == one), None)
+    decisive = next((place for unit in units for place in places if place.name == unit), None)
     if decisive is None or units[decisive.name] == 1:
         return Setting(decisive and decisive.value, places[first:])
     return Setting(str(max(-1, int(decisive.value or 0) * units[decisive.name])), places[first:])

@@ -67,8 +67,8 @@ def parsed(schema: PayloadSchema) -> Parsed:
         return part
 
     try:
-        for one in schema.all_references().values():
-            fastavro.parse_schema(json.loads(one.text, object_hook=plain), named)
+        for reference in schema.all_references().values():
+            fastavro.parse_schema(json.loads(reference.text, object_hook=plain), named)
         fields = [{"name": "datum", "type": json.loads(schema.text, object_hook=plain)}]
         return Parsed(fastavro.parse_schema({"type": "record", "name": "_Holder", "fields": fields}, named), named)
     except Exception as error:
@@ -108,9 +108,9 @@ def _converted(datum: Any, kind: Any, whole: Parsed, path: str) -> Any:
         case list(), _:
             return _of_union(datum, [whole.resolved(one) for one in kind], whole, path)
         case {"type": "record" | "error", "fields": fields}, dict():
-            if unknown := datum.keys() - {one["name"] for one in fields}:
+            if unknown := datum.keys() - {field["name"] for field in fields}:
                 raise PayloadError(f"the schema has no field {path}.{min(unknown)}")
-            return {one["name"]: _of_field(datum, one, whole, f"{path}.{one['name']}") for one in fields}
+            return {field["name"]: _of_field(datum, field, whole, f"{path}.{field['name']}") for field in fields}
         case {"type": "array", "items": items}, list():
             return [_converted(one, items, whole, path) for one in datum]
         case {"type": "map", "values": values}, dict():
@@ -173,7 +173,10 @@ def _whole_number(datum: str | int, meaning: str) -> int:
 
 
 def _of_union(datum: Any, branches: list[dict[str, Any]], whole: Parsed, path: str) -> Any:
-    names = {one["name"] if one["type"] in ("record", "enum", "fixed") else one["type"]: one for one in branches}
+    names = {
+        branch["name"] if branch["type"] in ("record", "enum", "fixed") else branch["type"]: branch
+        for branch in branches
+    }
     if datum == "" and "null" in names and not {"string", "bytes"} & set(map(_type_name, branches)):
         return None  # an empty cell
     natural = _NATURAL.get(type(datum), ())

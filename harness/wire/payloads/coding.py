@@ -52,7 +52,7 @@ def normalized(schema: PayloadSchema) -> PayloadSchema:
         from fencepost.harness.wire.payloads import avro
 
         avro.parsed(schema)
-    references = tuple((name, replace(one, references=())) for name, one in schema.all_references().items())
+    references = tuple((name, replace(reference, references=())) for name, reference in schema.all_references().items())
     return replace(schema, text=json.dumps(from_json(schema.text), sort_keys=True), references=references)
 
 

@@ -148,7 +148,11 @@ def _fields(message: Any) -> dict[str, object]:
         return [plain(one, field) for one in value]
 
     descriptor = message.DESCRIPTOR
-    zeros = [(one, one.default_value) for one in descriptor.fields if not one.has_presence and one.default_value == 0]
+    zeros = [
+        (field, field.default_value)
+        for field in descriptor.fields
+        if not field.has_presence and field.default_value == 0
+    ]
     found = {field.name: plain(value, field) for field, value in (*zeros, *message.ListFields())}
     return Wrapper(found) if found and descriptor.file.name == "google/protobuf/wrappers.proto" else found
 

@@ -92,7 +92,9 @@ def handle_describe(call: Call) -> None:
 def handle_create(call: Call) -> None:
     """Add each entry."""
     refusal = _access_error(call, "ALTER")
-    call.ask_all(dict(enumerate(refusal or _creation(call, one) for one in call.request.creations)), _respond_create)
+    call.ask_all(
+        dict(enumerate(refusal or _creation(call, creation) for creation in call.request.creations)), _respond_create
+    )
 
 
 def _creation(call: Call, one: Message) -> AdminRequest | Refusal:

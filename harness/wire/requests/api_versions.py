@@ -56,7 +56,9 @@ def _feature_levels(context: SharedContext) -> dict[str, tuple[int, int, int]]:
         return {}
     release, config = context.release, context.config
     chosen = {TRANSACTION_VERSION: config.transaction_version, ELR_FEATURE: int(config.eligible_leader_replicas_enable)}
-    levels = {name: (0, chosen.get(name, one.default), one.highest) for name, one in release.features.items()}
+    levels = {
+        name: (0, chosen.get(name, feature.default), feature.highest) for name, feature in release.features.items()
+    }
     return {
         "metadata.version": (release.metadata_version, release.metadata_version, release.metadata_version),
         **levels,
@@ -82,7 +84,7 @@ def handle_update_features(call: Call) -> None:
     if not call.may("ALTER"):
         call.respond(error_code=errors.CLUSTER_AUTHORIZATION_FAILED)
         return
-    results = {one.feature: _update_result(call, one) for one in call.request.feature_updates}
+    results = {update.feature: _update_result(call, update) for update in call.request.feature_updates}
     failed = next((result for result in results.values() if result.error), None)
     if failed is not None and call.context.mode == "kraft":
         call.respond(**error_values(failed))

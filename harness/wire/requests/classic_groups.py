@@ -93,7 +93,7 @@ def handle_join(call: Call) -> None:
         subscription.topics,
         call.principal,
         protocol_type=request.protocol_type,
-        protocols=tuple((one.name, one.metadata) for one in request.protocols),
+        protocols=tuple((protocol.name, protocol.metadata) for protocol in request.protocols),
         owned=subscription.owned,
         requires_member_id=call.version >= _MEMBER_ID_VERSION,
         can_skip_assignment=call.version >= _SKIP_ASSIGNMENT_VERSION,
@@ -127,7 +127,7 @@ def _respond_join(call: Call, response: JoinGroupResponse) -> None:
 def handle_sync(call: Call) -> None:
     """Pass on the leader's assignments, and respond with the member's own."""
     request = call.request
-    given = {one.member_id: read_assignment(one.assignment) for one in request.assignments}
+    given = {assignment.member_id: read_assignment(assignment.assignment) for assignment in request.assignments}
     if "protocol_type" in vars(request) and None in (request.protocol_type, request.protocol_name):
         call.respond(error_code=errors.INCONSISTENT_GROUP_PROTOCOL)
         return
@@ -136,7 +136,7 @@ def handle_sync(call: Call) -> None:
         request.generation_id,
         tuple((member_id, one.partitions) for member_id, one in given.items()),
         call.principal,
-        opaque_assignments=tuple((one.member_id, one.assignment) for one in request.assignments),
+        opaque_assignments=tuple((assignment.member_id, assignment.assignment) for assignment in request.assignments),
         has_user_data=any(one.has_user_data for one in given.values()),
         protocol_type=request.get("protocol_type"),
         protocol_name=request.get("protocol_name"),
@@ -192,7 +192,9 @@ def handle_leave(call: Call) -> None:
 def _respond_leave(call: Call, responses: dict[int, GroupResponse], members: list[tuple[str, str | None]]) -> None:
     # From version 3 these errors belong to single members. Any other fails the whole request.
     of_members = () if call.request.get("members") is None else (errors.UNKNOWN_MEMBER_ID, errors.FENCED_INSTANCE_ID)
-    error = next((one.error for one in responses.values() if one.error and one.error not in of_members), None)
+    error = next(
+        (response.error for response in responses.values() if response.error and response.error not in of_members), None
+    )
     results = [
         {"member_id": member_id, "group_instance_id": instance_id, "error_code": responses[position].error}
         for position, (member_id, instance_id) in enumerate(members)

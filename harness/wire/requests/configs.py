@@ -262,5 +262,8 @@ def _items(text: str) -> list[str]:
 
 def _respond_alter(call: Call, responses: dict[tuple[int, str | None], Any]) -> None:
     failed = {position: response for (position, _), response in responses.items() if response.error}
-    results = [_result(one, failed.get(position, Refusal(None))) for position, one in enumerate(call.request.resources)]
+    results = [
+        _result(resource, failed.get(position, Refusal(None)))
+        for position, resource in enumerate(call.request.resources)
+    ]
     call.respond_after_metadata(responses, responses=results)

@@ -19,7 +19,11 @@ _FIELDS = ("topic_name", "partitions", "partition_index")
 @api(55, "DescribeQuorum", versions=(0, 2), records=[], needs_kraft=True)
 def handle(call: Call) -> None:
     """Respond with the state of the quorum's leader, once the broker has reached it."""
-    asked = [Named(topic.topic_name, one.partition_index) for topic in call.request.topics for one in topic.partitions]
+    asked = [
+        Named(topic.topic_name, partition.partition_index)
+        for topic in call.request.topics
+        for partition in topic.partitions
+    ]
     if asked == [_METADATA_PARTITION]:
         call.ask(call.admin_request("describe-quorum"), _respond)
     else:

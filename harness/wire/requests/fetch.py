@@ -323,8 +323,8 @@ def encoded_batch(call: Call, batch: RecordBatch) -> bytes:
     attributes = batches.TRANSACTIONAL if batch.is_transactional else 0
     if batch.marker is None:
         records = [
-            ClientRecord(one.offset - batch.base_offset, time_ms, _text(one.key), _text(one.value))
-            for one in batch.records
+            ClientRecord(record.offset - batch.base_offset, time_ms, _text(record.key), _text(record.value))
+            for record in batch.records
         ]
     else:
         attributes = batches.TRANSACTIONAL | batches.CONTROL

@@ -72,13 +72,13 @@ def handle_list(call: Call) -> None:
     types = [word.strip().lower() for word in call.request.get("types_filter", ())]
     groups = [
         {
-            "group_id": one.group,
-            "protocol_type": one.protocol_type,
-            "group_state": one.state,
-            "group_type": one.protocol,
+            "group_id": group.group,
+            "protocol_type": group.protocol_type,
+            "group_state": group.state,
+            "group_type": group.protocol,
         }
-        for one in response.groups
-        if (not states or one.state.lower() in states) and (not types or one.protocol in types)
+        for group in response.groups
+        if (not states or group.state.lower() in states) and (not types or group.protocol in types)
     ]
     call.respond(error_code=response.error, groups=groups)
 

@@ -38,7 +38,7 @@ _NOT_AVAILABLE_VERSION = 5
 
 def _as_sent(asked: RequestContext, error: str) -> str | None:
     """A new leader withholds only the latest offset (KIP-207)."""
-    are_latest = all(one.timestamp == LATEST for topic in asked.request.topics for one in topic.partitions)
+    are_latest = all(partition.timestamp == LATEST for topic in asked.request.topics for partition in topic.partitions)
     return error if are_latest or error != errors.OFFSET_NOT_AVAILABLE else None
 
 
@@ -49,7 +49,9 @@ _ERRORS = Errors(before=(*OF_LEADER, errors.OFFSET_NOT_AVAILABLE), as_sent=_as_s
 def handle(call: Call) -> None:
     """Respond with an offset for each partition. A partition that is named twice is refused."""
     asked = [
-        (named(call, topic, one.partition_index), one) for topic in call.request.topics for one in topic.partitions
+        (named(call, topic, partition.partition_index), partition)
+        for topic in call.request.topics
+        for partition in topic.partitions
     ]
     times = Counter(partition for partition, _ in asked)
 

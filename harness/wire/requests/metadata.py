@@ -66,7 +66,7 @@ def _metadata(call: Call) -> dict[str, Any]:
         asked = [topic for topic in request.topics if topic.topic_id or call.version < _TOPIC_ID_VERSION]
         topics = [_topic_by_id(call, topic, with_operations) for topic in asked]
     else:
-        topics = [_topic(call, name, with_operations) for name in dict.fromkeys(one.name for one in request.topics)]
+        topics = [_topic(call, name, with_operations) for name in dict.fromkeys(topic.name for topic in request.topics)]
     return {"topics": topics, "brokers": _brokers(call, with_fenced=False), **_cluster(call)}
 
 
@@ -151,8 +151,12 @@ def handle_describe_cluster(call: Call) -> None:
     if endpoint_type == _BROKER_ENDPOINTS:
         registered = call.image.brokers
         brokers = [
-            {"broker_id": one["node_id"], "is_fenced": registered[one["node_id"]].fenced, **without(one, "node_id")}
-            for one in _brokers(call, call.request.get("include_fenced_brokers", False))
+            {
+                "broker_id": broker["node_id"],
+                "is_fenced": registered[broker["node_id"]].fenced,
+                **without(broker, "node_id"),
+            }
+            for broker in _brokers(call, call.request.get("include_fenced_brokers", False))
         ]
         call.respond(brokers=brokers, **_cluster(call))
     else:

@@ -207,7 +207,11 @@ def handle_fetch(call: Call) -> None:
     for group in groups:
         partitions = [named(call, topic, index) for topic in group.topics or () for index in topic.partition_indexes]
         asked.append(None if group.topics is None else partitions)
-        keys = None if group.topics is None else tuple(one.key for one in partitions if not one.is_unknown_id)
+        keys = (
+            None
+            if group.topics is None
+            else tuple(partition.key for partition in partitions if not partition.is_unknown_id)
+        )
         member = group.get("member_id"), group.get("member_epoch", -1)
         is_stable = call.request.get("require_stable", False)
         requests.append(OffsetFetchRequest(group.group_id, keys, is_stable, call.principal, *member))

@@ -186,10 +186,12 @@ def _request(call: Call, partition: Named, data: Message) -> ProduceRequest:
     _check_sticky_errors(call, partition.topic, records)
     settings = call.broker.replica_manager.log_settings.of(partition.topic)
     if header.attributes & batches.CODEC_BITS and (most := topic_config(call, partition.topic, _DECOMPRESSED)):
-        are_larger = [len(one.key or b"") + len(one.value or b"") > int(most) for one in records]
+        are_larger = [len(record.key or b"") + len(record.value or b"") > int(most) for record in records]
         _check_records(INVALID_RECORD, f"is larger than {_DECOMPRESSED}", are_larger)
     if settings.compacts:
-        _check_records(INVALID_RECORD, "has no key, and the topic is compacted", [one.key is None for one in records])
+        _check_records(
+            INVALID_RECORD, "has no key, and the topic is compacted", [record.key is None for record in records]
+        )
     # The topic may become a compacted one later.
     append.keys = tuple(record.key for record in records)
     append.values = tuple(None if record.value is None else "" for record in records)
@@ -341,7 +343,9 @@ def _success(call: Call, partition: Named, request: ProduceRequest, base_offset:
     """Like Kafka, give a duplicate the timestamp of its first copy, whatever the topic's timestamp type is."""
     replica = call.broker.replica_manager.partitions.get(partition.name)
     producer = None if replica is None else replica.log.producers.entries.get(request.producer_id)
-    copies = [] if producer is None else [one.payload for one in producer.batches if one.base_offset == base_offset]
+    copies = (
+        [] if producer is None else [batch.payload for batch in producer.batches if batch.base_offset == base_offset]
+    )
     stored = copies[0] if copies else request.payload
     assert stored is not None
     header = batches.read_header(stored.data)
@@ -362,6 +366,6 @@ def _error(call: Call, partition: Named, response: Any, endpoints: dict[int, Val
     if error == errors.NOT_LEADER_OR_FOLLOWER and call.version >= _LEADER_VERSION:
         return {**values, **current_leader(call, partition, endpoints)}
     if isinstance(response, Refusal):
-        wrong = [{"batch_index": one, "batch_index_error_message": response.message} for one in response.records]
+        wrong = [{"batch_index": record, "batch_index_error_message": response.message} for record in response.records]
         return {**values, "error_message": response.message, "record_errors": wrong}
     return {**values, "log_start_offset": -1 if replica is None else replica.log.start_offset}

@@ -50,12 +50,12 @@ def handle_describe(call: Call) -> None:
         call.respond(**error_values(refusal), entries=None)
         return
     administrator = call.context.config.administrator
-    matching = [one for one in call.context.quota_entities if _matches(_entity(one), call.request)]
+    matching = [entity for entity in call.context.quota_entities if _matches(_entity(entity), call.request)]
     call.ask_all({one: DescribeRequest("config", *one, administrator) for one in matching}, _respond_describe)
 
 
 def _filter_error(call: Call) -> Refusal | None:
-    kinds = [one.entity_type for one in call.request.components]
+    kinds = [component.entity_type for component in call.request.components]
     if not call.may("DESCRIBE_CONFIGS"):
         return Refusal(errors.CLUSTER_AUTHORIZATION_FAILED)
     if "" in kinds or len(set(kinds)) < len(kinds) or (_IP in kinds and len(kinds) > 1):
@@ -72,8 +72,9 @@ def _matches(entity: _Entity, request: Message) -> bool:
     if request.strict and len(entity) != len(request.components):
         return False
     return all(
-        one.entity_type in entity and (one.match_type == _ANY or entity[one.entity_type] == one.match)
-        for one in request.components
+        component.entity_type in entity
+        and (component.match_type == _ANY or entity[component.entity_type] == component.match)
+        for component in request.components
     )
 
 
@@ -108,7 +109,7 @@ def handle_alter(call: Call) -> None:
         elif not call.request.validate_only:
             kind, name = resource = _resource(entity)
             call.context.quota_entities[resource] = None
-            call.context.unused_settings.note("quota", (one.key for one in entry.ops if not one.remove))
+            call.context.unused_settings.note("quota", (op.key for op in entry.ops if not op.remove))
             for one in entry.ops:
                 value = None if one.remove else _text(one.value)
                 arguments = {"resource_type": kind, "resource_name": name, "key": one.key, "value": value}
@@ -126,7 +127,7 @@ def _alteration_error(call: Call, entity: _Entity, changes: tuple[Message, ...],
         return Refusal(errors.CLUSTER_AUTHORIZATION_FAILED)
     if not entity or not entity.keys() <= {_USER, _CLIENT} or "" in entity.values():
         return Refusal(errors.INVALID_REQUEST, "the simulated cluster has quotas for a user, a client-id, or both")
-    if times > 1 or len({one.key for one in changes}) < len(changes):
+    if times > 1 or len({change.key for change in changes}) < len(changes):
         return Refusal(errors.INVALID_REQUEST, "an entity or a quota is named twice")
     for one in changes:
         if one.key not in QUOTAS or not (one.remove or is_quota_value(one.key, _text(one.value))):

@@ -60,7 +60,11 @@ def _error_of(_: Named, response: Any) -> Values:
 def handle_alter_reassignments(call: Call) -> None:
     """Begin or cancel the reassignment of each partition."""
     may_resize = call.request.get("allow_replication_factor_change", True)
-    asked = {Named(topic.name, one.partition_index): one for topic in call.request.topics for one in topic.partitions}
+    asked = {
+        Named(topic.name, partition.partition_index): partition
+        for topic in call.request.topics
+        for partition in topic.partitions
+    }
     requests = {partition: _reassignment(call, partition, one.replicas, may_resize) for partition, one in asked.items()}
     call.ask_all(requests, _respond_alter_reassignments, may_resize)
 

@@ -28,7 +28,7 @@ _NOT_FOUND, _DUPLICATE, _UNACCEPTABLE = "RESOURCE_NOT_FOUND", "DUPLICATE_RESOURC
 @api(50, "DescribeUserScramCredentials", versions=(0, 0), records=[])
 def handle_describe(call: Call) -> None:
     """Respond with the mechanisms and iterations of the users that are named, or of all."""
-    named = Counter(one.name for one in call.request.users or ())
+    named = Counter(user.name for user in call.request.users or ())
     if not call.may("DESCRIBE"):
         denied = {"error_code": errors.CLUSTER_AUTHORIZATION_FAILED}
         call.respond(**denied, results=[denied] * named.total())
@@ -53,7 +53,7 @@ def _described(call: Call, user: str, times: int) -> Values:
 def handle_alter(call: Call) -> None:
     """Set or delete one credential of each user."""
     changes = (*call.request.deletions, *call.request.upsertions)
-    times, by_user = Counter(one.name for one in changes), {one.name: one for one in changes}
+    times, by_user = Counter(change.name for change in changes), {change.name: change for change in changes}
     requests = {user: _error(call, one, times[user]) or _request(call, one) for user, one in by_user.items()}
     call.ask_all(requests, _respond_alter, by_user)
 

@@ -54,7 +54,7 @@ def _acknowledgements(request: Message, partition: Message) -> tuple[Acknowledge
         first, last, hows = (
             batch.first_offset,
             batch.last_offset,
-            [names.get(one, "") for one in batch.acknowledge_types],
+            [names.get(acknowledge_type, "") for acknowledge_type in batch.acknowledge_types],
         )
         is_each = len(hows) == last - first + 1 > 0
         ranges += ranges_of(enumerate(hows, first)) if is_each else [(first, last, hows[0] if len(hows) == 1 else "")]
@@ -91,8 +91,8 @@ def _acknowledged(value: Values, response: Values) -> Outcome:
 def _reads(request: Message, response: Values) -> Iterator[Described]:
     for key, delivery in response.get("_deliveries", {}).items():
         for first, last, deliveries in delivery.acquired:
-            batches = [one for one in delivery.batches if one.end_offset > first and one.base_offset <= last]
-            named = [[batch_name(one), one.base_offset, min(one.end_offset, last + 1)] for one in batches]
+            batches = [batch for batch in delivery.batches if batch.end_offset > first and batch.base_offset <= last]
+            named = [[batch_name(batch), batch.base_offset, min(batch.end_offset, last + 1)] for batch in batches]
             shared = {"share_group": request.group_id, "deliveries": deliveries}
             if named:
                 yield key, {"offset": first, "read_committed": False, "batches": named, "aborted": [], **shared}
@@ -123,7 +123,11 @@ def handle(call: Call) -> None:
     if not has_ids or (asked.get("is_renew_ack") and any(limits)):
         call.respond(error_code=errors.INVALID_REQUEST)
         return
-    named = {(_topic_id(call, topic), one.partition_index): one for topic in asked.topics for one in topic.partitions}
+    named = {
+        (_topic_id(call, topic), partition.partition_index): partition
+        for topic in asked.topics
+        for partition in topic.partitions
+    }
     acknowledgements = {
         place: _acknowledgements(asked, one) for place, one in named.items() if one.acknowledgement_batches
     }
@@ -176,7 +180,7 @@ def _with_partition_errors(
 
 def _respond(call: Call, answer: ShareFetchResponse | Refusal, request: ShareAcknowledgeRequest) -> None:
     response, endpoints = _with_partition_errors(call, answer, request), dict[int, Values]()
-    deliveries = {_named(call, place): one for place, one in response.deliveries.items()}
+    deliveries = {_named(call, place): delivery for place, delivery in response.deliveries.items()}
     acknowledged = {_named(call, place): error for place, error in response.acknowledged.items()}
 
     def values_of(partition: Named, _: object) -> Values:

@@ -137,9 +137,9 @@ def _respond_offsets(call: Call, responses: dict[int, Any]) -> None:
 def handle_alter_offsets(call: Call) -> None:
     """Set the start offsets of a group without members, which forgets all records that are in flight."""
     asked = {
-        _named(call, topic.topic_name, one.partition_index): one.start_offset
+        _named(call, topic.topic_name, partition.partition_index): partition.start_offset
         for topic in call.request.topics
-        for one in topic.partitions
+        for partition in topic.partitions
     }
     results = {one: (lookup_error(call, one, "READ") or Refusal(None)).error for one in asked}
     offsets = {_place(call, one): max(messages.UNSET, offset) for one, offset in asked.items() if not results[one]}
@@ -156,7 +156,7 @@ def _respond_altered(call: Call, response: ShareOffsetsResponse, results: dict[N
 def handle_delete_offsets(call: Call) -> None:
     """Delete the state of whole topics, for a group without members."""
     topics = [_named(call, topic.topic_name, 0) for topic in call.request.topics]
-    topic_ids = tuple(_place(call, one)[0] for one in topics if not lookup_error(call, one, "READ"))
+    topic_ids = tuple(_place(call, topic)[0] for topic in topics if not lookup_error(call, topic, "READ"))
     request = messages.DeleteShareOffsetsRequest(call.request.group_id, topic_ids, call.principal)
     call.ask(request, _respond_deleted, topics)
 
@@ -166,8 +166,8 @@ def _respond_deleted(call: Call, response: ShareOffsetsResponse, topics: list[Na
         call.respond(error_code=response.error)
         return
     results = []
-    for one in topics:
-        had_state = any(topic_id == _place(call, one)[0] for topic_id, _ in response.partitions)
-        refusal = lookup_error(call, one, "READ") or Refusal(None if had_state else errors.UNKNOWN_TOPIC_OR_PARTITION)
-        results.append({"topic_name": one.topic, "topic_id": one.uuid, "error_code": refusal.error})
+    for topic in topics:
+        had_state = any(topic_id == _place(call, topic)[0] for topic_id, _ in response.partitions)
+        refusal = lookup_error(call, topic, "READ") or Refusal(None if had_state else errors.UNKNOWN_TOPIC_OR_PARTITION)
+        results.append({"topic_name": topic.topic, "topic_id": topic.uuid, "error_code": refusal.error})
     call.respond(responses=results)

@@ -95,7 +95,7 @@ def _request(call: Call, topic: Message, added: int) -> AdminRequest | Refusal:
         partitions=topic.num_partitions,
         replication_factor=topic.replication_factor,
         configs={config.name: config.value.strip() for config in topic.configs if config.value is not None},
-        assignments=[list(one.broker_ids) for one in sorted(topic.assignments, key=_partition_index)],
+        assignments=[list(assignment.broker_ids) for assignment in sorted(topic.assignments, key=_partition_index)],
         validate_only=call.request.validate_only,
     )
 
@@ -199,7 +199,7 @@ def handle_create_partitions(call: Call) -> None:
             requests[name] = Refusal(errors.INVALID_REPLICA_ASSIGNMENT)
         else:
             added += max(0, topic.count - (present or 0))
-            assignments = [list(one.broker_ids) for one in topic.assignments or ()]
+            assignments = [list(assignment.broker_ids) for assignment in topic.assignments or ()]
             given = {"count": topic.count, "validate_only": call.request.validate_only, "assignments": assignments}
             requests[name] = _limit_error(call, added) or call.admin_request("create-partitions", name=name, **given)
     call.ask_all(requests, _respond_create_partitions)

@@ -178,7 +178,7 @@ class Vault:
                 values["auth_bytes"] = self._outcome(stream, values["auth_bytes"])
             else:
                 values["deletions"] = list(map(vars, values["deletions"]))
-                values["upsertions"] = [self._with_serial(**vars(one)) for one in values["upsertions"]]
+                values["upsertions"] = [self._with_serial(**vars(value)) for value in values["upsertions"]]
             return request_frame(name, full_header, values)
         except MalformedError:
             return _cut(stream, _without_body(header))

@@ -70,11 +70,11 @@ def _from_json(lines: Lines) -> Iterator[Transaction]:
         lines.pace()
         if not isinstance(session, list):
             raise lines.error(f"session {number} is {literal(session):.40}, not a list of transactions", line)
-        for place, transaction in enumerate(session, 1):
+        for position, transaction in enumerate(session, 1):
             try:
                 yield from transactions_of(number, *_transaction(transaction), line)
             except ValueError as error:
-                raise lines.error(f"session {number}, transaction {place}: {error}", line) from None
+                raise lines.error(f"session {number}, transaction {position}: {error}", line) from None
 
 
 def _transaction(data: Any) -> tuple[list[tuple[Step, bool]], bool]:

@@ -74,8 +74,10 @@ def _limited(spend: Spend, work: int) -> Spend:
 def _guess(problem: Problem) -> list[float]:
     """Guess when each transaction committed: at its completion, or by its place in its session if that fits better."""
     transactions = problem.transactions
-    by_time: list[float] = [one.call if one.ret is None else one.ret for one in transactions]
-    lengths, done = Counter(one.process for one in transactions), Counter[Any]()
+    by_time: list[float] = [
+        transaction.call if transaction.ret is None else transaction.ret for transaction in transactions
+    ]
+    lengths, done = Counter(transaction.process for transaction in transactions), Counter[Any]()
     by_session = []
     for one in transactions:
         done[one.process] += 1

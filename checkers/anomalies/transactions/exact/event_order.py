@@ -27,8 +27,8 @@ class EventOrder:
     def __init__(self, graph: Precedence, events: list[int]) -> None:
         self._graph = graph
         self.position = [0] * len(events)
-        for place, event in enumerate(events):
-            self.position[event] = place
+        for position, event in enumerate(events):
+            self.position[event] = position
         self.moved = dict.fromkeys(events)
         self._unspent = 0
 

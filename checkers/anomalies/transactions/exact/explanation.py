@@ -51,7 +51,7 @@ class _Explanation:
     def __init__(self, proof: Proof, lists: bool) -> None:
         self._proof, self._lists = proof, lists
         self._graph, self._problem = proof.graph, proof.graph.problem
-        self._names = {node: f"T{place}" for place, node in enumerate(proof.members(), 1)}
+        self._names = {node: f"T{position}" for position, node in enumerate(proof.members(), 1)}
         self._lines: list[str] = []
         self._keys: set[Any] = set()
 
@@ -59,8 +59,8 @@ class _Explanation:
         transactions = {name: self._problem.transactions[node] for node, name in self._names.items()}
         self._lines += [
             f"{name} committed, because a read shows one of its writes."
-            for name, one in transactions.items()
-            if one.type != OK
+            for name, transaction in transactions.items()
+            if transaction.type != OK
         ]
         data: dict[str, Any] = {"write_orders": [self._inference(*item) for item in self._proof.inferences.items()]}
         if len(self._proof.cycles) == 1:
@@ -70,11 +70,14 @@ class _Explanation:
             self._lines.append(f"Every order of the writes falls under one of {len(self._proof.cycles)} cases.")
             data["cases"] = [self._case(*case) for case in enumerate(self._proof.cycles, 1)]
         headline = f"{len(transactions)} transactions {_HEADLINES[self._graph.level.base]}"
-        named = [f"{name} is {one.words()}: {one.content(self._keys)}" for name, one in transactions.items()]
+        named = [
+            f"{name} is {transaction.words()}: {transaction.content(self._keys)}"
+            for name, transaction in transactions.items()
+        ]
         return Anomaly(
             self._graph.level.kind,
             "\n  ".join(map(printable, [headline, *named, *self._lines])),
-            tuple([one.number for one in transactions.values()]),
+            tuple([transaction.number for transaction in transactions.values()]),
             data,
         )
 

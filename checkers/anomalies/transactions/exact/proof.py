@@ -93,7 +93,9 @@ def simple_cycle(graph: Precedence, sorted_events: list[int]) -> list[Edge]:
         return inf if head in done else _cost(inf, head, reason)
 
     candidates = on_cycle[:: -(-len(on_cycle) // _CANDIDATES)]
-    return min((graph.cheapest_path(one, (one,), cost) for one in candidates), key=lambda found: found[0])[1]
+    return min(
+        (graph.cheapest_path(candidate, (candidate,), cost) for candidate in candidates), key=lambda found: found[0]
+    )[1]
 
 
 def _cost(before_step: float, _head: int, reason: Reason) -> float:

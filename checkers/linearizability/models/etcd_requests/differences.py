@@ -35,9 +35,9 @@ def _differences(got: Answer, due: Answer) -> Iterator[str]:
         failure, results = body
         yield from _field("Failure", failure, due.body.failure)
         yield from _field("the number of Results", len(results), len(due.body.results))
-        for place, ((kvs, total, deleted), result) in enumerate(zip(results, due.body.results, strict=False)):
-            yield from _of_keys(f"Results[{place}].", kvs, total, Found(result.kvs, result.total))
-            yield from _field(f"Results[{place}].Deleted", deleted, result.deleted)
+        for position, ((kvs, total, deleted), result) in enumerate(zip(results, due.body.results, strict=False)):
+            yield from _of_keys(f"Results[{position}].", kvs, total, Found(result.kvs, result.total))
+            yield from _field(f"Results[{position}].Deleted", deleted, result.deleted)
 
 
 def _of_keys(prefix: str, kvs: Sequence[KeyValue], total: int | None, due: Found) -> Iterator[str]:

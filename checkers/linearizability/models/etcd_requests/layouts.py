@@ -176,11 +176,11 @@ def _txn_result(request: Txn, response: _Struct) -> TxnResult:
 def _found(result: _Struct, keys_only: bool) -> Found:
     kvs = [
         KeyValue(
-            _required(one, str, "Key"),
-            None if keys_only else value_of(_present(one, "Value") or ""),
-            _optional(one, int, "ModRevision"),
-            _optional(one, int, "Version"),
+            _required(struct, str, "Key"),
+            None if keys_only else value_of(_present(struct, "Value") or ""),
+            _optional(struct, int, "ModRevision"),
+            _optional(struct, int, "Version"),
         )
-        for one in _structs(result, "KVs")
+        for struct in _structs(result, "KVs")
     ]
     return Found(tuple(kvs), _optional(result, int, "Count"))

@@ -68,7 +68,7 @@ class _Times:
 
 def use_revisions(operations: Recorded, reading: ReadContext) -> None:
     """Narrow down the failed writes, and add what was seen of old revisions."""
-    if not (returned := [one for one in operations if not one.crashed]):
+    if not (returned := [operation for operation in operations if not operation.crashed]):
         return
     results = [found for one in returned for found in _results(one)]
     _account_for_fields(results, reading)
@@ -80,7 +80,7 @@ def use_revisions(operations: Recorded, reading: ReadContext) -> None:
     # A refusal may be due to a failed compaction, at a revision that no answer shows.
     last = max([times.last, *map(_asked_revision, operations)]) if refused else times.last
     # Each needs a write of its own, so no more of them can be reached than there are operations.
-    others = islice((one for one in range(_FIRST_CHANGE, last + 1) if one not in made), len(operations))
+    others = islice((number for number in range(_FIRST_CHANGE, last + 1) if number not in made), len(operations))
     unexplained = _changes_seen_at(others, watched, results)
     kept = []
     for operation in operations:
@@ -191,7 +191,7 @@ def _results(operation: Operation) -> Sequence[Found | StepResult]:
 
 
 def _read_changes(results: Iterable[Found | StepResult]) -> Iterator[Change]:
-    for one in dict.fromkeys(one for found in results for one in found.kvs):
+    for one in dict.fromkeys(entry for found in results for entry in found.kvs):
         if one.mod_revision is not None:
             yield Change(one.mod_revision, one.key, False, one.value)
 
@@ -207,11 +207,11 @@ def _account_for_fields(results: Sequence[Found | StepResult], reading: ReadCont
 
     An older layout lacks a field everywhere. Today's omits a zero, which no key can have.
     """
-    kvs = [one for found in results for one in found.kvs]
+    kvs = [entry for found in results for entry in found.kvs]
     for name, values in (
-        ("Version", [one.version for one in kvs]),
-        ("ModRevision", [one.mod_revision for one in kvs]),
-        ("Count", [one.total for one in results]),
+        ("Version", [entry.version for entry in kvs]),
+        ("ModRevision", [entry.mod_revision for entry in kvs]),
+        ("Count", [result.total for result in results]),
     ):
         missing = values.count(None)
         if 0 < missing < len(values):

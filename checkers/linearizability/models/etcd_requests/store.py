@@ -163,7 +163,7 @@ def _txn(state: Store, fields: Any) -> tuple[Store, Answer]:
     request = Txn(*fields)
     if request.may_make is not None and state.revision + 1 not in request.may_make:
         return state, Answer(None)
-    has_failed = not all(_holds(state, Condition(*one)) for one in request.conditions)
+    has_failed = not all(_holds(state, Condition(*condition)) for condition in request.conditions)
     after = unchanged = state._replace(deleted=())
     results = []
     for step in request.on_failure if has_failed else request.on_success:

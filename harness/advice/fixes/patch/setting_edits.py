@@ -89,11 +89,13 @@ def setting_edits(change: SettingChange, subject: AdviceSubject, given: Given) -
         inherits = subject.has_new_topics or any(topic.replicas is None for topic in topics)
         return [*(_of_nodes(change, subject, given) if inherits else ()), *_of_replicas(change, topics)]
     # If all these topics have their own minimum, lower only theirs, so that other topics stay as safe as they are.
-    if _is_lowering(change) and not subject.has_new_topics and all(MIN_ISR in one.modelled for one in topics):
+    if _is_lowering(change) and not subject.has_new_topics and all(MIN_ISR in topic.modelled for topic in topics):
         own = list(_of_topics(change, topics))
         if own:
             return own
-    offsets = [one for one in given.description.topics if one.name == OFFSETS_TOPIC and not subject.is_transaction_log]
+    offsets = [
+        topic for topic in given.description.topics if topic.name == OFFSETS_TOPIC and not subject.is_transaction_log
+    ]
     return [*_of_nodes(change, subject, given), *_of_topics(change, [*topics, *offsets])]
 
 
@@ -229,5 +231,5 @@ def _of_topics(change: SettingChange, topics: Sequence[DescribedTopic]) -> Itera
                 yield _placed(change, present, None, topic.origin)
     if others:
         yield SettingEdit(
-            name, change.value, others[0].origin, by_hand=f"for {some([one.name for one in others])}, {how}"
+            name, change.value, others[0].origin, by_hand=f"for {some([other.name for other in others])}, {how}"
         )

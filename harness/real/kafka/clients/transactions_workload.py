@@ -165,8 +165,8 @@ class TransactionsWorkload:
                 for group, topics in ((_PIPELINE_GROUP, [_INPUT]), (_OTHER_GROUP, TOPICS[1:]))
             ),
         ]
-        for place, read in enumerate(reads):
-            yield Op(at_us=at_us + 2, client=place % self._clients, insist=True) | read
+        for position, read in enumerate(reads):
+            yield Op(at_us=at_us + 2, client=position % self._clients, insist=True) | read
 
 
 def _is_worker(client: int) -> bool:

@@ -23,7 +23,9 @@ def levels_to_raise(broker: Connection) -> dict[str, int]:
     current = {feature.name: feature.max_version_level for feature in answer.finalized_features}
     return {
         feature.name: feature.max_version
-        for feature in sorted(answer.supported_features, key=lambda one: (one.name != METADATA_VERSION, one.name))
+        for feature in sorted(
+            answer.supported_features, key=lambda feature: (feature.name != METADATA_VERSION, feature.name)
+        )
         if feature.name != _KRAFT_VERSION and current.get(feature.name, 0) < feature.max_version
     }
 

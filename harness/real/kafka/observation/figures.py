@@ -68,7 +68,9 @@ def _low_rate(header: Header, events: Sequence[Event]) -> list[str]:
     begin_us, end_us = load["begin_us"], min(load["end_us"], events[-1].time_us)
     if end_us <= begin_us:
         return []
-    begun = [one for one in events if one.type == INVOKE and one.f in _LOAD and begin_us <= one.time_us < end_us]
+    begun = [
+        event for event in events if event.type == INVOKE and event.f in _LOAD and begin_us <= event.time_us < end_us
+    ]
     per_second = len(begun) * 1_000_000 / (end_us - begin_us)
     if 2 * per_second >= load["rate"]:
         return []
