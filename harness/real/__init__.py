@@ -6,7 +6,7 @@ From the bottom up:
 - `java`: finds Java and fetches the servers' jars.
 - `network`: links between hosts that can be cut, delayed and reset.
 - `hosts`: a host has an address, a disk, a wall clock and one server process. A `Sandbox` holds all hosts.
-- `run`: `RealCluster`, into which the nemesis injects faults, and the course of one run.
+- `run`: `RealCluster`, into which the nemesis injects faults, and the life cycle of one run.
 - `zookeeper` and `kafka`: the servers and clients of each system.
 - `campaign`: many runs. `conform`: a stored run beside the model.
 

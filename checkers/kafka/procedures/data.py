@@ -12,7 +12,7 @@ from fencepost.checkers.core.claims import ClaimKind, Count
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
-from fencepost.checkers.kafka.procedures.course import SOURCE, ProcedureChecker
+from fencepost.checkers.kafka.procedures.base_checker import SOURCE, ProcedureChecker
 from fencepost.checkers.policy.causes import NO_CAUSE, Cause
 from fencepost.checkers.state.ledger import RecordLoss
 from fencepost.checkers.state.shared import SharedState

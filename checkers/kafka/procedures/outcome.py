@@ -24,7 +24,7 @@ from fencepost.checkers.core.observations import METADATA_LOG
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import View
-from fencepost.checkers.kafka.procedures.course import SOURCE, ProcedureChecker, split_of
+from fencepost.checkers.kafka.procedures.base_checker import SOURCE, ProcedureChecker, split_of
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE, OK, Event

@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from fencepost.checkers.core.gaps import GapKind
 from fencepost.checkers.core.verdict import INVALID, UNKNOWN, VALID, Verdict
-from fencepost.checkers.kafka.procedures.course import STEP_KEY
+from fencepost.checkers.kafka.procedures.base_checker import STEP_KEY
 from fencepost.checkers.kafka.procedures.data import KEEPS_DATA, KEEPS_OFFSETS
 from fencepost.checkers.kafka.procedures.outcome import NO_SPLIT, STEP_ENDS, WORKS
 from fencepost.harness.advice.planned.change import PlannedChange

@@ -32,7 +32,7 @@ from fencepost.histories.text.plurals import count
 
 if TYPE_CHECKING:
     from fencepost.harness.real.run.cluster import RealCluster
-    from fencepost.harness.real.run.course import RealTarget, RunRequest
+    from fencepost.harness.real.run.lifecycle import RealTarget, RunRequest
     from fencepost.harness.real.run.spec import RealRunSpec
     from fencepost.harness.results.terminal.screen import Screen
 
@@ -135,7 +135,7 @@ def require_packages(*packages: str) -> None:
 
 def request_of(options: WorkloadOptions) -> "RunRequest":
     """Return what the options of `REAL_RUN` ask of a run. Raises InputError."""
-    from fencepost.harness.real.run.course import requested
+    from fencepost.harness.real.run.lifecycle import requested
     from fencepost.harness.results.runs.store import check_store
     from fencepost.harness.simulation.schedules.schedule_file import given_schedule
 
@@ -149,7 +149,7 @@ def request_of(options: WorkloadOptions) -> "RunRequest":
 
 def run_and_report(target: "RealTarget", options: WorkloadOptions) -> int:
     """Run the test, store it and print the verdict. Return the exit code."""
-    from fencepost.harness.real.run.course import real_run
+    from fencepost.harness.real.run.lifecycle import real_run
     from fencepost.harness.real.run.phases import phases_in
     from fencepost.harness.results.terminal import output
     from fencepost.harness.results.terminal.junit import case_of, remove_junit, write_junit

@@ -19,7 +19,7 @@ from fencepost.harness.cli.given import SearchOptions
 from fencepost.harness.real.campaign.one_run import RealJob
 from fencepost.harness.real.campaign.shrinking import Shrinking
 from fencepost.harness.real.campaign.subject import RealSubject
-from fencepost.harness.real.run.course import RealTarget, RunRequest
+from fencepost.harness.real.run.lifecycle import RealTarget, RunRequest
 from fencepost.harness.results.terminal.layout import Rank
 from fencepost.harness.results.terminal.progress import ProgressDisplay
 from fencepost.harness.results.terminal.screen import Screen

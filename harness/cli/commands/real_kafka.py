@@ -40,7 +40,7 @@ from fencepost.histories.modes import Mode
 if TYPE_CHECKING:
     from fencepost.harness.cli.configuration_files import Configuration
     from fencepost.harness.real.kafka.clients.choice import ClientChoice
-    from fencepost.harness.real.run.course import RealTarget
+    from fencepost.harness.real.run.lifecycle import RealTarget
 
 #: The default release for each mode.
 _RELEASES = {"kraft": "4.4.0", "zk": "3.9.1"}

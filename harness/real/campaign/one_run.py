@@ -27,8 +27,8 @@ from typing import IO, NamedTuple
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.kafka.run.requested_faults import injected_faults
 from fencepost.harness.real.run.cluster import RealCluster
-from fencepost.harness.real.run.course import RealTarget, RunRequest, real_run
 from fencepost.harness.real.run.execution import RealRunResult
+from fencepost.harness.real.run.lifecycle import RealTarget, RunRequest, real_run
 from fencepost.harness.real.run.redaction import redacted
 from fencepost.harness.real.system import linux, namespaces
 from fencepost.harness.results.report.writing import SHRUNK

@@ -39,7 +39,7 @@ _ROLES = {
 
 
 class ZooKeeperTarget:
-    """Implements `course.RealTarget`.
+    """Implements `lifecycle.RealTarget`.
 
     own: the settings of the user's zoo.cfg.
     """

@@ -7,7 +7,7 @@ from reported import reported
 
 from fencepost.harness.real.campaign.one_run import RealJob
 from fencepost.harness.real.campaign.shrinking import Shrinking
-from fencepost.harness.real.run.course import RunRequest
+from fencepost.harness.real.run.lifecycle import RunRequest
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.nemesis.core.faults import Fault, schedule_data

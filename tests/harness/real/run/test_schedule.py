@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from fencepost.harness.real.run.course import requested
+from fencepost.harness.real.run.lifecycle import requested
 from fencepost.harness.real.run.schedule import kinds_for, random_schedule
 from fencepost.harness.simulation.schedules.schedule_file import given_schedule
 from fencepost.histories.errors import InputError

@@ -1,4 +1,4 @@
-"""The course of a procedure: which step ran when, and since when something has been wrong."""
+"""The base of the checkers of an operator's procedure: which step ran when, and in which step a problem began."""
 
 from collections.abc import Callable
 from itertools import takewhile

@@ -1,4 +1,4 @@
-"""The course of one run on real servers: from the start of the servers to the stored verdict.
+"""The life cycle of one run on real servers: from the start of the servers to the stored verdict.
 
 A `RealTarget` supplies what is special to the system under test, and a `RunRequest` what the user asked for. `real_run`
 makes the sandbox (the hosts and their network), generates the faults unless a schedule gives them, starts the servers,
