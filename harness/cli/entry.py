@@ -60,7 +60,7 @@ _USE_WSL = "this command does not run on Windows itself; run it in WSL 2, which 
 #: The commands that have no module of their own name.
 _HOMES = {
     "exec": "application:exec_command",
-    "cluster": "application:cluster",
+    "cluster": "application_cluster:cluster",
     **{name: f"campaigns:{name}" for name in ("campaign", "soak")},
     **{name: f"runs:{name}" for name in ("run", "report", "debug", "replay", "shrink", "serve")},
 }

@@ -1,26 +1,22 @@
-"""`fencepost exec` and `fencepost cluster`: test your own application against a simulated cluster.
+"""`fencepost exec`: test your own application against a simulated cluster. `cluster` and `client` share its options.
 
-Both read their options into a `Deployment` (the cluster, the user's programs, and what to check) and a list of
-`Schedule`s (the faults of one run: a built-in scenario such as `lost-ack`, or a file). `exec` wraps the deployment in a
-`Plan`, which can perform runs, and `run_plan` chooses how many: one for each schedule, a campaign of many seeds, or a
-sweep, which fails each request in each way. A plan `is_exact` in virtual time, where runs repeat exactly. A schedule
-`is_optional` if only `--schedule all` selected it; it is then dropped where it does not apply.
+The options become a `Plan`, which can perform runs. `run_plan` chooses how many: one for each schedule of faults, a
+campaign of many seeds, or a sweep, which fails each request in each way. A plan `is_exact` in virtual time, where runs
+repeat exactly.
 """
 
-import contextlib
 import sys
 import textwrap
-import time
 from dataclasses import replace
-from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 import click
 
 from fencepost.checkers.kafka.application.rules import ALLOWANCES
-from fencepost.harness.application.deployment.scenarios import SCENARIOS, ScenarioAim, Schedule
+from fencepost.harness.application.deployment.scenarios import SCENARIOS, Schedule
 from fencepost.harness.cli import completion
 from fencepost.harness.cli import options as shared
+from fencepost.harness.cli.commands.application_arguments import read_deployment
 from fencepost.harness.cli.commands.application_kind import (
     is_campaign,
     is_sweep,
@@ -38,17 +34,13 @@ from fencepost.harness.cli.options import (
     typed_parameters,
 )
 from fencepost.harness.cli.values import FLAG, PATH, TIME, Choice, IntRange, Name, Text
-from fencepost.harness.runtime.text.plain import say
 from fencepost.histories.errors import InputError
-from fencepost.histories.modes import Mode
-from fencepost.nemesis.core.faults import Fault, at_time
 
 if TYPE_CHECKING:
     from fencepost.harness.application.deployment.config_file import ConfigFile
     from fencepost.harness.application.deployment.description import Deployment
     from fencepost.harness.application.running.plan import Plan
     from fencepost.harness.cli.commands.application_campaign import Extras
-    from fencepost.harness.simulation.schedules.schedule_file import GivenSchedule
 
 CLUSTER = (
     Option("--topic topics", Text("NAME[:PARTITIONS[:REPLICAS]]"), "Create this topic first.", multiple=True),
@@ -171,14 +163,6 @@ REAL_KAFKA = (
         "KAFKA_HOME",
     ),
 )
-#: The options that `describe` takes as they are.
-_AS_GIVEN = (
-    *("topics", "bugs", "pipelines", "allow", "store", "records", "host", "port", "advertised_host"),
-    *("expect", "verify", "input_ids", "output_ids", "first_broker_id", "tls", "client_certs", "users"),
-    *("key", "schema_registry", "instances", "setup", "restarts", "until_caught_up", "feeds", "dead_letters"),
-    *("schema_registry_port", "init", "effects", "oauth"),
-)
-_TIMES = ("recover_within", "timeout", "duration", "grace_period", "token_lifetime")
 SCENARIO_LIST = "\b\nScenarios:\n" + "\n".join(
     textwrap.fill(f"{name:<22}{scenario.description}", 76, initial_indent="  ", subsequent_indent=" " * 24)
     for name, scenario in SCENARIOS.items()
@@ -398,184 +382,3 @@ def run_plan(plan: "Plan", options: ApplicationOptions, extras: "Extras | None" 
         )
         refuse([option.name for option in CAMPAIGN if option.name not in allowed], "use it with --runs")
         return application_scenarios.run_and_print(plan, schedules or [Schedule(NO_FAULTS, [])], options)
-
-
-@click.command(
-    cls=GroupedCommand,
-    first=("topic", "brokers", "port", "schedule"),
-    short_help="Run a cluster for your clients, and type faults into it.",
-    epilog=SCENARIO_LIST,
-)
-@declared(*CLUSTER)
-@reads(ApplicationOptions)
-def cluster(options: ApplicationOptions) -> int:
-    """Keep a cluster running, show its leaders and ISRs, and take faults as you type them.
-
-    \b
-    fencepost cluster --topic orders:3 --port 9092
-    > kill leader orders-0 for 5s
-
-    `quit`, Ctrl-C or SIGTERM ends it, with the verdict about the clients. With --json, the first line has the
-    addresses of the brokers and of the control port, and the rest is the verdict.
-    """
-    import json
-
-    from fencepost.harness.application.cluster.console import converse, refuse_crash
-    from fencepost.harness.application.cluster.live_cluster import DeployedCluster
-    from fencepost.harness.application.deployment.run_plan import RunPlan
-    from fencepost.harness.application.processes.command import TOKEN_URL
-    from fencepost.harness.application.running.plan import Run
-    from fencepost.harness.application.running.scenario_runs import ScheduleOutcome, reported
-    from fencepost.harness.cli.commands import application_output
-    from fencepost.harness.results.terminal.junit import remove_junit
-    from fencepost.harness.results.terminal.progress import ProgressDisplay
-    from fencepost.harness.runtime.signals import interruptible
-    from fencepost.harness.runtime.text.printer import Printer
-
-    schedules, deployment = read_deployment(options)
-    as_json = options.as_json
-    if "all" in options.schedule:
-        # They are injected together, so none may need the application's process, or keep brokers down for long.
-        unfit = [
-            name for name, one in SCENARIOS.items() if one.kills or one.outlasts_timeouts or one.needs_spare_broker
-        ]
-        schedules = [one for one in schedules if not (one.is_optional and one.name in unfit)]
-    instances = max([options.instances, *(schedule.instances for schedule in schedules)])
-    for schedule in schedules:
-        refuse_crash(schedule.name)
-    began = time.monotonic()
-    with (
-        DeployedCluster(RunPlan(deployment.with_instances(instances), options.seed)) as live,
-        interruptible(),
-        contextlib.suppress(KeyboardInterrupt),
-    ):
-        live.inject(*(fault for schedule in schedules for fault in schedule.faults))
-        remove_junit(options.junit)
-        servers = list(map(live.servers_of, range(instances)))
-        if as_json:
-            addresses = {"bootstrap_servers": servers[0], "instances": servers, "control_url": live.control_url}
-            if deployment.schema_registry is None:
-                addresses["schema_registry_url"] = live.schema_registry_url
-            if live.token_url is not None:
-                addresses["token_url"] = live.token_url
-            say(json.dumps(addresses | live.security.fields))
-        else:
-            # The URL of a real registry may hold a secret.
-            given = live.registry.variables if deployment.schema_registry else {}
-            shown = live.variables | ({TOKEN_URL: live.token_url} if live.token_url else {})
-            variables = [f"{name}={value}" for name, value in shown.items() if name not in given]
-            say(*(f"KAFKA_BOOTSTRAP_SERVERS={one}" for one in servers), *variables)
-            say("Type a fault, `help` or `quit`.")
-        converse(live, Printer(sys.stderr if as_json else None))
-    with ProgressDisplay() as progress:
-        live.result(progress).store(live.store, "cluster", live.keeps_records)
-    result = reported(Run("cluster", options.seed), live.result(), time.monotonic() - began)
-    return application_output.conclude(None, [ScheduleOutcome("cluster", result)], options)
-
-
-def read_deployment(
-    options: ApplicationOptions, file: "ConfigFile | None" = None
-) -> "tuple[list[Schedule], Deployment]":
-    """Return the schedules that the options name, and what they describe with a command and a file."""
-    from fencepost.harness.application.deployment.building import describe
-
-    schedules, arguments = _read_arguments(options)
-    typed = [str(option.name) for option in typed_parameters(vars(options).keys() - {"words"})]
-    if options.words:
-        typed.append("command")
-    deployment = describe(
-        arguments | {"command": options.words or (file and file.settings.get("command"))}, file, typed
-    )
-    if options.key and not (deployment.expected.pipelines or options.init):
-        raise InputError("--key: use it with --pipeline")
-    if (host := deployment.cluster.host) in ("0.0.0.0", "::") and deployment.cluster.advertised_host is None:
-        remark(f"--host {host}: clients in a container cannot reach that address; give --advertised-host too")
-    if not deployment.dependencies:
-        unfit = [one for one in schedules if one.name in SCENARIOS and SCENARIOS[one.name].hits_dependency]
-        if name := next((one.name for one in unfit if not one.is_optional), None):
-            raise InputError(f"--schedule {name}: it needs a table [dependency.NAME] in fencepost.toml; add one")
-        schedules = [one for one in schedules if one not in unfit]
-    return schedules, deployment
-
-
-def _read_arguments(options: ApplicationOptions) -> tuple[list[Schedule], dict[str, Any]]:
-    """Return the schedules that the options name, and the arguments of `describe`. Raises InputError."""
-    from fencepost.harness.application.deployment.arguments import used_settings
-    from fencepost.harness.application.results.client_bugs import read_bug_ids
-    from fencepost.harness.cli.configuration_files import (
-        describe_cluster,
-        mode_of,
-        named,
-        read_configuration,
-        shape_of,
-        simulated_release,
-    )
-    from fencepost.harness.results.runs.store import check_store
-
-    if options.topic_config and not options.topics:
-        raise InputError("--topic-config: it applies to the topics of --topic; give one, or use --broker-property")
-    check_store(options.store)
-    description, schedules = describe_cluster(options), list[Schedule]()
-    mode = options.mode
-    for text in options.schedule:
-        more, mode = _schedules(text, mode)
-        schedules += more
-    mode = mode_of(replace(options, mode=mode), description, None)
-    given = read_configuration(replace(options, broker_property=()), description, mode)
-    shape, properties = shape_of(options, mode, given, 1), dict[str, str]()
-    if description.topics:
-        raise InputError(f"{description.topics[0].origin}: topics are not taken from files; give them with --topic")
-    unused: list[str] = []
-    if description.nodes:
-        properties, unused = used_settings(given.cluster.given, given.source)
-        remark(*unused)
-    release = None
-    if not options.real_kafka:
-        release, remarks = simulated_release(options.kafka_version, given, mode)
-        remark(*remarks)
-    return schedules, {
-        **{name: value for name, value in vars(options).items() if name in _AS_GIVEN},
-        **{name: value / 1_000_000 for name, value in vars(options).items() if name in _TIMES and value is not None},
-        **{name: getattr(shape, name) for name in ("brokers", "controllers", "zookeepers", "combined")},
-        "finds_effects": isinstance(options, ExecOptions),
-        "mode": mode,
-        "kafka_version": release,
-        "remarks": unused,
-        "accept": read_bug_ids(options.accept),
-        "strict": options.no_excuses,
-        "properties": properties
-        | {item.name: item.value for item in named("--broker-property", options.broker_property)},
-        "topic_config": {item.name: item.value for item in named("--topic-config", options.topic_config)},
-    }
-
-
-def _schedules(text: str, mode: Mode | None) -> tuple[list[Schedule], Mode | None]:
-    """Return the schedules of one `--schedule`, and the mode, which a file may fix. Raises InputError."""
-    from fencepost.harness.simulation.schedules.schedule_file import examples, given_schedule, mode_for, own_mode
-    from fencepost.histories.text.suggestions import did_you_mean
-
-    names = list(SCENARIOS) if text == "all" else text.split(",")
-    unknown = [name for name in names if name.partition(":")[0] not in SCENARIOS]
-    if not unknown:
-        # In SCENARIO:NAME, the label after the colon aims the faults at one service or group.
-        parts = [(whole, *whole.partition(":")) for whole in names]
-        return [Schedule(name, [whole], text == "all", ScenarioAim(label)) for whole, name, _, label in parts], mode
-    if not Path(text).exists() and text not in examples():
-        hint = did_you_mean(unknown[0], [*SCENARIOS, *examples()], listed_by="fencepost exec --help")
-        raise InputError(f"--schedule {text}: there is no such scenario or file; {hint}")
-    given = given_schedule(Path(text))
-    given.refuse_own(("workload", "duration"), "the application is the workload")
-    mode = mode_for(given.data, mode, given.source) if own_mode(given.data) else mode
-    return [Schedule(f"file-{Path(text).stem[:40]}", _from_their_start(given))], mode
-
-
-def _from_their_start(given: "GivenSchedule") -> list[Fault]:
-    """Return the faults. A stored run of an application counts their times from the start of its cluster."""
-    from fencepost.harness.results.runs.replay import stored_results
-    from fencepost.harness.simulation.schedules.schedule_file import is_spec
-    from fencepost.histories.store import RESULTS
-
-    directory = Path(given.source).parent
-    results = stored_results(directory) if is_spec(given.data) and (directory / RESULTS).is_file() else {}
-    from_us = results.get("application", {}).get("faults_from_us") or 0
-    return [fault if fault.at_us is None else at_time(fault, max(0, fault.at_us - from_us)) for fault in given.faults]

@@ -14,15 +14,8 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from fencepost.harness.cli import options as shared
-from fencepost.harness.cli.commands.application import (
-    ACCEPT,
-    CAMPAIGN,
-    CLUSTER,
-    REAL_KAFKA,
-    SCENARIO_LIST,
-    read_deployment,
-    run_plan,
-)
+from fencepost.harness.cli.commands.application import ACCEPT, CAMPAIGN, CLUSTER, REAL_KAFKA, SCENARIO_LIST, run_plan
+from fencepost.harness.cli.commands.application_arguments import read_deployment
 from fencepost.harness.cli.commands.application_options import ApplicationOptions
 from fencepost.harness.cli.given import reads
 from fencepost.harness.cli.help import GroupedCommand
