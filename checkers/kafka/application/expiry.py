@@ -10,7 +10,7 @@ and `expired_below` is the leader's log start offset. `facts.fed` are the topics
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from fencepost.checkers.kafka.application.requests import ApplicationReader
+from fencepost.checkers.kafka.application.queries import ApplicationReader
 from fencepost.checkers.kafka.guarantees.traffic import Partition
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.text.durations import rough_duration

@@ -21,7 +21,8 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from fencepost.checkers.kafka.application.requests import ApplicationReader, Group
+from fencepost.checkers.kafka.application.queries import ApplicationReader
+from fencepost.checkers.kafka.application.requests import Group
 from fencepost.checkers.kafka.guarantees.damage import Damage, Party
 from fencepost.checkers.kafka.guarantees.traffic import Batch, Commit, Partition, Read, Stored
 from fencepost.histories import vocabulary as ev

@@ -10,7 +10,7 @@ progress. The result has a note, and the change explains any input that is then 
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
-from fencepost.checkers.kafka.application.requests import ApplicationReader
+from fencepost.checkers.kafka.application.queries import ApplicationReader
 from fencepost.checkers.kafka.guarantees.damage import Blame, Damage, Party
 from fencepost.histories import vocabulary as ev
 

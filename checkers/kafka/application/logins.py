@@ -2,7 +2,7 @@
 
 from collections.abc import Collection, Iterable
 
-from fencepost.checkers.kafka.application.requests import ApplicationReader
+from fencepost.checkers.kafka.application.queries import ApplicationReader
 from fencepost.checkers.kafka.guarantees.damage import Blame, Party
 from fencepost.histories.text.durations import seconds
 from fencepost.histories.vocabulary import AppLogin, LoginError

@@ -16,7 +16,7 @@ from dataclasses import dataclass
 from itertools import pairwise
 
 from fencepost.checkers.kafka.application.groups import GroupLag
-from fencepost.checkers.kafka.application.requests import ApplicationReader
+from fencepost.checkers.kafka.application.queries import ApplicationReader
 from fencepost.checkers.kafka.guarantees.damage import Damage, Party, reference
 from fencepost.checkers.kafka.guarantees.traffic import Partition, Send, Stored
 from fencepost.histories.text import flags

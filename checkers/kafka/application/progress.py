@@ -34,8 +34,9 @@ from fencepost.checkers.kafka.application.groups import GroupLag, crash_rounds, 
 from fencepost.checkers.kafka.application.identities import group_changes
 from fencepost.checkers.kafka.application.logins import blame_of, open_refusals
 from fencepost.checkers.kafka.application.loops import LateOutput, Loop
+from fencepost.checkers.kafka.application.queries import ApplicationReader
 from fencepost.checkers.kafka.application.readers import last_work_us, unread_outside_groups
-from fencepost.checkers.kafka.application.requests import ApplicationReader, Window
+from fencepost.checkers.kafka.application.requests import Window
 from fencepost.checkers.kafka.application.rules import CONSUMER_PROGRESS, OUTPUT_ENDS, PRODUCER_PROGRESS
 from fencepost.checkers.kafka.application.stall_causes import CRASH_ROUNDS, why_stalled
 from fencepost.checkers.kafka.guarantees.damage import Damage, Party, reference

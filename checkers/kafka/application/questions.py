@@ -11,7 +11,7 @@ from fencepost.checkers.kafka.application.effects import FoundPipeline, PartialR
 from fencepost.checkers.kafka.application.pipelines.account import Account
 from fencepost.checkers.kafka.application.pipelines.findings import PipelineDamage
 from fencepost.checkers.kafka.application.progress import ApplicationProgress
-from fencepost.checkers.kafka.application.requests import ApplicationReader
+from fencepost.checkers.kafka.application.queries import ApplicationReader
 from fencepost.checkers.kafka.application.rules import PARTIAL, SKIPPED
 from fencepost.checkers.kafka.application.story import story_of
 from fencepost.checkers.kafka.guarantees.damage import NAMED_RECORDS, Damage, Party

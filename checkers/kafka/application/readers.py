@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Sequence
 
 from fencepost.checkers.kafka.application.groups import GroupLag
-from fencepost.checkers.kafka.application.requests import ApplicationReader
+from fencepost.checkers.kafka.application.queries import ApplicationReader
 from fencepost.checkers.kafka.guarantees.traffic import Stored
 
 

@@ -3,7 +3,7 @@
 from fencepost.checkers.kafka.application.groups import GroupLag, crash_rounds
 from fencepost.checkers.kafka.application.identities import group_changes, shared_transactional_ids
 from fencepost.checkers.kafka.application.logins import blame_of, open_refusals
-from fencepost.checkers.kafka.application.requests import ApplicationReader
+from fencepost.checkers.kafka.application.queries import ApplicationReader
 from fencepost.checkers.kafka.guarantees.damage import Blame, Party
 from fencepost.histories.text.durations import seconds
 from fencepost.histories.text.plurals import count

@@ -10,7 +10,7 @@ from fencepost.checkers.core.observations import NEVER
 from fencepost.checkers.core.story import Act, StoryStep
 from fencepost.checkers.kafka.application import expiry
 from fencepost.checkers.kafka.application.pipelines.sides import stored_in, stored_topic
-from fencepost.checkers.kafka.application.requests import ApplicationReader
+from fencepost.checkers.kafka.application.queries import ApplicationReader
 from fencepost.checkers.kafka.application.stopping import ONLY_AT_THE_STOP
 from fencepost.checkers.kafka.guarantees.damage import Damage
 from fencepost.checkers.kafka.guarantees.traffic import Partition, Read, Send, Stored

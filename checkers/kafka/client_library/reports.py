@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from fencepost.checkers.core.rule import Rule
-from fencepost.checkers.kafka.application.requests import ApplicationReader
+from fencepost.checkers.kafka.application.queries import ApplicationReader
 from fencepost.checkers.kafka.client_library.facts import PARTITIONS, PRODUCED, ClientFacts
 from fencepost.checkers.kafka.client_library.rules import Role
 from fencepost.checkers.kafka.guarantees.damage import Damage

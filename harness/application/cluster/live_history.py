@@ -6,7 +6,7 @@ from typing import Any
 
 from fencepost.checkers.kafka.application.pipelines.sides import stored_in
 from fencepost.checkers.kafka.application.progress import ApplicationProgress
-from fencepost.checkers.kafka.application.requests import ApplicationReader
+from fencepost.checkers.kafka.application.queries import ApplicationReader
 from fencepost.checkers.policy.policy import Policy
 from fencepost.checkers.state.shared import SharedState
 from fencepost.harness.application.cluster.run_context import RunContext

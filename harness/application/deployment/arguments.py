@@ -16,7 +16,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from fencepost.checkers.kafka.application.checker import ALLOWANCES
+from fencepost.checkers.kafka.application.rules import ALLOWANCES
 from fencepost.harness.application.deployment.description import Deployment, Expectations, Pipeline
 from fencepost.harness.application.effects.places import is_place
 from fencepost.harness.simulation.spec_checks import check_shape

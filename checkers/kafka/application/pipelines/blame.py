@@ -24,7 +24,7 @@ from fencepost.checkers.core.observations import NEVER
 from fencepost.checkers.kafka.application import expiry
 from fencepost.checkers.kafka.application.groups import fetch_position
 from fencepost.checkers.kafka.application.process_ends import ProcessEnd
-from fencepost.checkers.kafka.application.requests import ApplicationReader
+from fencepost.checkers.kafka.application.queries import ApplicationReader
 from fencepost.checkers.kafka.guarantees.damage import Blame, Party
 from fencepost.checkers.kafka.guarantees.traffic import Commit, Partition, Read, Send, Stored
 from fencepost.histories import vocabulary as ev

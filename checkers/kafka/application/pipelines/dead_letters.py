@@ -15,7 +15,7 @@ from fencepost.checkers.core.outcomes import Outcome
 from fencepost.checkers.kafka.application.effects import effects_line
 from fencepost.checkers.kafka.application.pipelines.account import Account
 from fencepost.checkers.kafka.application.pipelines.findings import PipelineDamage, damage_to
-from fencepost.checkers.kafka.application.requests import ApplicationReader
+from fencepost.checkers.kafka.application.queries import ApplicationReader
 from fencepost.checkers.kafka.application.rules import SKIPPED
 from fencepost.checkers.kafka.guarantees.damage import NO_BLAME, Damage, Party
 

@@ -7,7 +7,7 @@ from fencepost.checkers.kafka.application.header import Pipeline
 from fencepost.checkers.kafka.application.pipelines.account import Account
 from fencepost.checkers.kafka.application.pipelines.sides import Sides, stored_in
 from fencepost.checkers.kafka.application.progress import ApplicationProgress
-from fencepost.checkers.kafka.application.requests import ApplicationReader
+from fencepost.checkers.kafka.application.queries import ApplicationReader
 from fencepost.checkers.kafka.guarantees.damage import reference
 from fencepost.histories.event import Event
 

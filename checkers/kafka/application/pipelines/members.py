@@ -11,7 +11,8 @@ from typing import NamedTuple
 
 from fencepost.checkers.core.outcomes import Outcome
 from fencepost.checkers.kafka.application.pipelines.account import Account
-from fencepost.checkers.kafka.application.requests import ApplicationReader, Group
+from fencepost.checkers.kafka.application.queries import ApplicationReader
+from fencepost.checkers.kafka.application.requests import Group
 from fencepost.checkers.kafka.guarantees.damage import Blame, Party
 from fencepost.histories import vocabulary as ev
 

@@ -13,7 +13,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 
 from fencepost.checkers.kafka.application.pipelines.account import Account, Entry
-from fencepost.checkers.kafka.application.requests import ApplicationReader
+from fencepost.checkers.kafka.application.queries import ApplicationReader
 from fencepost.checkers.kafka.application.share_outcomes import EXHAUSTED, SharedPartition
 from fencepost.checkers.kafka.guarantees.damage import Blame, Damage, Party
 from fencepost.checkers.kafka.guarantees.traffic import Stored

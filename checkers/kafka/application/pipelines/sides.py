@@ -4,7 +4,7 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 
 from fencepost.checkers.kafka.application.header import Pipeline
-from fencepost.checkers.kafka.application.requests import ApplicationReader
+from fencepost.checkers.kafka.application.queries import ApplicationReader
 from fencepost.checkers.kafka.guarantees.traffic import Stored
 from fencepost.histories.partition_names import topic_of
 from fencepost.histories.text import flags

@@ -6,7 +6,7 @@ import pytest
 from application_history import Run, consumer
 
 from fencepost.checkers.kafka.application.groups import standing_of
-from fencepost.checkers.kafka.application.requests import ApplicationReader
+from fencepost.checkers.kafka.application.queries import ApplicationReader
 from fencepost.checkers.policy.policy import Policy
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.event import FAIL, INFO

@@ -1,0 +1,194 @@
+"""Answers the checkers' questions about an application's requests, such as why a record was lost.
+
+`requests` has sorted the history by partition and by group. A *send* is one batch in a Produce request.
+"""
+
+import copy
+from collections.abc import Iterable, Sequence
+from dataclasses import replace
+from functools import cached_property
+
+from fencepost.checkers.core.observations import NEVER, weak_settings
+from fencepost.checkers.kafka.application.effects import FoundEffects, Severity
+from fencepost.checkers.kafka.application.process_ends import ProcessEnds
+from fencepost.checkers.kafka.application.requests import Contents, RequestReader
+from fencepost.checkers.kafka.guarantees.traffic import (
+    Partition,
+    Send,
+    Stored,
+)
+from fencepost.checkers.kafka.transactions.version_1 import flawed_batches
+from fencepost.checkers.policy.causes import NO_CAUSE, Cause
+from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.header import Header
+from fencepost.histories.partition_names import topic_of
+from fencepost.histories.vocabulary import ACKS_ALL
+
+
+class ApplicationReader(RequestReader):
+    """An application's writes, reads and commits, with the questions that several checks ask about them.
+
+    effects: where the input must arrive if no pipeline is declared, as runs without faults have shown.
+    has_tokens_as_ids: this is the view `by_tokens`.
+    """
+
+    def __init__(self, header: Header, state: SharedState) -> None:
+        super().__init__(header, state)
+        self.effects = FoundEffects.from_data(self.facts.effects or {})
+        self.has_tokens_as_ids = False
+        #: (output topic, number of known batches) -> id -> the input partitions that have it
+        self._origins: dict[tuple[str, int], dict[str | None, set[str]]] = {}
+
+    @cached_property
+    def by_tokens(self) -> "ApplicationReader":
+        """The same history, with tokens as ids and the found places as pipelines. Ask only at its end."""
+        effects = self.effects
+        found = [pipeline for pipeline in effects.pipelines if pipeline.missing != Severity.NOTE or pipeline.question]
+        view = copy.copy(self)
+        view.has_tokens_as_ids = True
+        view._origins = {}
+        view.facts = replace(
+            self.facts,
+            pipelines=[[pipeline.source, ",".join(pipeline.topics)] for pipeline in found],
+            owners={f"{pipeline.source}:{','.join(pipeline.topics)}": pipeline.service for pipeline in found},
+            expect="each",
+            baseline_ids=None,
+            accepted_ids=list(effects.accepted_us),
+            accepted_us=effects.accepted_us,
+            unsure_ids=effects.unsure,
+        )
+        view.contents = {}
+        for batch, owners in effects.owners.items():
+            ids = [names[0] if len(names) == 1 else None for names in owners]
+            view.contents[self._sends[batch]] = Contents(ids, effects.keys[batch], (), {})
+        return view
+
+    def is_output(self, topic: str) -> bool:
+        """Return whether a pipeline writes this topic, so that its records are compared with the inputs."""
+        return self._is_found_output(topic) or any(topic in pipeline.outputs for pipeline in self.facts.described)
+
+    def _is_found_output(self, topic: str) -> bool:
+        return topic in self._found_outputs
+
+    @cached_property
+    def _found_outputs(self) -> set[str]:
+        return {topic for found in self.effects.pipelines if found.extra != Severity.NOTE for topic in found.topics}
+
+    @property
+    def checked_inputs(self) -> set[str]:
+        """The topics of which it is checked what became of their records."""
+        return {topic for sources, _ in self.facts.topics for topic in sources}.union(self.effects.sources)
+
+    @property
+    def ends(self) -> ProcessEnds:
+        """The ends of its processes so far."""
+        return ProcessEnds(self.stops, self.facts.exits)
+
+    def is_same_process(self, earlier: Send, later: Send) -> bool:
+        has_ended = self.has_ended_since(earlier.owner, earlier.sent.index, later.sent.index)
+        return (earlier.owner, earlier.life) == (later.owner, later.life) and not has_ended
+
+    def refused_for_good(self) -> list[Send]:
+        """Return the application's batches that have got the error of a `sticky` fault, in their order."""
+        errors = {one.event.answers_with for one in self.faults.values() if one.event.sticky}
+        sends = (send for each in self.partitions.values() if errors for send in each.sends if send.owner is not None)
+        return sorted((one for one in sends if one.answer and one.answer.error in errors), key=lambda one: one.number)
+
+    def has_ended_since(self, instance: int | None, index: int, before: int = NEVER) -> bool:
+        """Whether a process of an instance has been stopped by a fault, or has exited, between these events."""
+        end = self.ends.after(instance, index)
+        return end is not None and end.event <= before
+
+    def keys_of(self, send: Send) -> Sequence[str | None]:
+        """Return the key of each record of a batch; nothing if they are not known."""
+        own = self.contents[send].keys if send in self.contents else ()
+        return (self.facts.batch_keys or {}).get(send.name or "", own)
+
+    def have_same_key(self, one: Stored, other: Stored) -> bool | None:
+        keys = self.keys_of(one.send)
+        other_keys = self.keys_of(other.send)
+        if not keys or not other_keys:
+            return None
+        return keys[one.place] is not None and keys[one.place] == other_keys[other.place]
+
+    def may_overtake(self, one: Stored, other: Stored, is_made_again: bool) -> bool:
+        """It may if they share no key, and come from overlapping HTTP requests or from different input partitions."""
+        if not self.has_tokens_as_ids and self._is_found_output(topic_of(str(one.send.sent.key))):
+            return self.by_tokens.may_overtake(one, other, is_made_again)
+        if self.facts.expect != "each" or one.send not in self.contents or other.send not in self.contents:
+            return False
+        first, second = self.contents[one.send], self.contents[other.send]
+        if self.have_same_key(one, other) or not (first.ids and second.ids):
+            return False
+        topic, accepted_us = topic_of(str(one.send.sent.key)), self.facts.accepted_us
+        origins, name = self._origins_of(topic), second.ids[other.place]
+        takes_requests = any(topic in sinks and not sources for sources, sinks in self.facts.topics)
+        if accepted_us is not None and takes_requests and name not in origins:
+            if name is None or name == first.ids[one.place]:
+                return False
+            return name not in accepted_us or accepted_us[name] > one.send.sent.time_us
+        own, others = origins.get(first.ids[one.place]), origins.get(name)
+        return is_made_again and own is not None and others is not None and own.isdisjoint(others)
+
+    def _origins_of(self, output: str) -> dict[str | None, set[str]]:
+        key = output, len(self.contents)
+        if key not in self._origins:
+            found = self._origins[key] = {}
+            inputs = [topic for sources, sinks in self.facts.topics if output in sinks for topic in sources]
+            for partition in self.of_topics(inputs):
+                for send in self.contents.keys() & partition.sends:
+                    for name in filter(None, self.contents[send].ids):
+                        found.setdefault(name, set()).add(partition.key)
+        return self._origins[key]
+
+    def of_topics(self, topics: list[str]) -> list[Partition]:
+        """Return the partitions of these topics. A deleted topic counts unless it was created and used again."""
+        used = {each.topic for each in self.partitions.values() if each.sends}
+        return [
+            each
+            for each in (*self._deleted, *self.partitions.values())
+            if each.topic in topics and each.sends and not (each.is_deleted and each.topic in used)
+        ]
+
+    def acknowledged_ids(self, topics: list[str]) -> set[str | None]:
+        """Return the ids of the records that these topics have promised to keep."""
+        sends = (send for partition in self.of_topics(topics) for send in partition.sends if send.promise is not None)
+        return {name for send in sends if send in self.contents for name in self.contents[send].ids}
+
+    def count_in(self, topics: list[str]) -> int:
+        """Return the number of committed records in these topics."""
+        return sum(
+            len(batch.records) for each in self.of_topics(topics) if each.log is not None for batch in each.log.batches
+        )
+
+    @cached_property
+    def flawed(self) -> dict[Send, Cause]:
+        """The sends whose transaction a known flaw of the protocol has ended. Ask only at the end of the history."""
+        return {self._sends[name]: cause for name, cause in flawed_batches(self.state.timeline).items()}
+
+    def flaw_behind(self, ids: Iterable[str]) -> Cause:
+        """Return the known flaw of the protocol if it has hit an output with each of these ids."""
+        sends = [send for send in self.flawed if send in self.contents]
+        hit = {name: self.flawed[send] for send in sends for name in self.contents[send].ids}
+        causes = [hit.get(name, NO_CAUSE) for name in ids]
+        return causes[0] if causes and NO_CAUSE not in causes else NO_CAUSE
+
+    def why_misplaced(self, partition: Partition, send: Send) -> Cause:
+        return self.flawed.get(send, NO_CAUSE)
+
+    def why_lost(self, partition: Partition, send: Send) -> tuple[Cause, ev.LeaderStart | None]:
+        """Return the setting or flaw behind the loss of a send, and the leader that started without it, if known."""
+        if send in self.flawed and (send.offset, send) in self.aborted.get(partition.key, ()):
+            return self.flawed[send], None
+        end_offset = NEVER if send.offset is None else send.offset + len(send.records)
+        later = (one for one in partition.leaders if isinstance(one, ev.LeaderStart) and one.index > send.sent.index)
+        leader = next((one for one in later if one.end_offset < end_offset), None)
+        # With acks=1, a deposed leader can acknowledge a record after its successor has started.
+        is_exposed = leader is not None or send.acks == 0 or (send.acks == 1 and len(partition.leaders) > 1)
+        setting = next(iter(weak_settings(self.header, send.acks)), None) if is_exposed else None
+        if leader is not None and send.acks == ACKS_ALL and len(leader.replicas) == 1:
+            setting = "replication.factor=1"
+        elif leader is not None and setting is None and leader.min_isr == 1:
+            setting = "min.insync.replicas=1"
+        return Cause(setting=setting), leader

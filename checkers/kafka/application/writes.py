@@ -1,0 +1,178 @@
+"""Checks that each acknowledged record of an application is in the log, once and in order.
+
+That is the check of any client, with the exceptions that applications need. All findings about an application pass
+through `found`, which applies `--allow` and names known bugs of client libraries.
+"""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+
+from fencepost.checkers.core.claims import APPLICATION, ClaimId, ClaimKind, Count
+from fencepost.checkers.core.gaps import GapKind
+from fencepost.checkers.core.notes import Note, NoteKind
+from fencepost.checkers.core.rule import Rule
+from fencepost.checkers.kafka.application import coverage, rules
+from fencepost.checkers.kafka.application.known_bugs import bug_behind
+from fencepost.checkers.kafka.application.pipelines.dead_letters import is_repeated_dead_letter
+from fencepost.checkers.kafka.application.queries import ApplicationReader
+from fencepost.checkers.kafka.application.rules import ALLOWANCES as ALLOWANCES
+from fencepost.checkers.kafka.application.story import story_of
+from fencepost.checkers.kafka.guarantees.checker import Guarantees
+from fencepost.checkers.kafka.guarantees.damage import Damage
+from fencepost.checkers.kafka.guarantees.losses import NOT_READ, Losses, promised_sends
+from fencepost.checkers.kafka.guarantees.order import find_reordered
+from fencepost.checkers.kafka.guarantees.traffic import Log, Partition, Send
+from fencepost.checkers.policy.causes import ALLOWED, NOT_OBSERVED, NOTHING_TO_COMPARE
+from fencepost.checkers.state.shared import SharedState
+from fencepost.histories.header import Header
+from fencepost.histories.partition_names import topic_of
+from fencepost.histories.text import flags
+from fencepost.histories.text.plurals import count
+
+
+class ApplicationWrites(Guarantees):
+    """The base of the application's checker: lost, duplicate and reordered writes, and how a finding is reported."""
+
+    lost_rule, duplicate_rule, order_rule = rules.LOST, rules.TWICE, rules.ORDER
+    reader: ApplicationReader
+
+    def __init__(self, header: Header, state: SharedState) -> None:
+        super().__init__(header, state, ApplicationReader(header, state))
+        self._facts = self.reader.facts
+
+    def _check_own_writes(self) -> dict[Partition, Losses]:
+        """Report lost, duplicate and reordered writes, and count what became of each acknowledged record.
+
+        A *send* is one batch in a Produce request, and a record is known by its send and its `place` in it. `Losses`
+        has the sends that were `compared` with the log, and the missing records: `lost`, or `unsure` if retention or
+        the like may have removed them. A *challenge* is a write that met a fault.
+        """
+        claim = self.turn_to(ClaimId(ClaimKind.ACKNOWLEDGED_RECORDS, APPLICATION))
+        losses = self.check_writes(self.reader.finish())
+        self._note_unchecked_writes(losses)
+        for partition, found in losses.items():
+            due = set(found.compared)
+            expired_below = 0 if partition.log is None else partition.log.expired_below
+            missing = {(one.send, one.place): Count.NOT_READ for one in found.unsure}
+            missing |= {
+                (one.send, one.place): Count.EXPECTED_LOSSES if self.lost[one.send.records[one.place]] else Count.LOST
+                for one in found.lost
+            }
+            for send in filter(self.is_own, promised_sends(partition.sends)):
+                claim.count(Count.ACKNOWLEDGED, len(send.records))
+                for place in range(len(send.records)):
+                    has_expired = send.offset is not None and send.offset + place < expired_below
+                    kept = Count.EXPIRED if has_expired else Count.READ_BACK
+                    claim.count(missing.get((send, place), kept) if send in due else Count.NOT_READ)
+        sends = (send for partition in losses for send in partition.sends)
+        claim.count(Count.CHALLENGES, sum(coverage.has_met_fault(self.reader, send) for send in sends))
+        claim.waive(NOT_OBSERVED.name, claim.counts[Count.NOT_READ])
+        claim.covers += coverage.covered_writes(losses)
+        if not claim.counts[Count.ACKNOWLEDGED]:
+            claim.waive(NOTHING_TO_COMPARE.name)
+        return losses
+
+    def is_own(self, send: Send) -> bool:
+        """The feed and the setup send records too."""
+        return send.owner is not None
+
+    def check_order(self, partition: Partition, log: Log) -> None:
+        """Readers rely on the order within a key, so a retry behind other keys is a violation only with `--strict`."""
+        if (damage := find_reordered(partition, log, self.reader)) is None:
+            return
+        within_key = find_reordered(partition, log, self.reader, within_keys=True)
+        if within_key is not None or not self.header.excuses:
+            self.found(rules.ORDER, within_key or damage)
+            return
+        what = f"a failed record of {partition.topic} was sent again after records of other keys; --strict forbids that"
+        if what not in self.notes:
+            self.notes.append(Note.of(NoteKind.OVERTAKEN, partition.topic, what))
+
+    def _checks_duplicates(self, topic: str) -> bool:
+        """A pipeline's own rules say what it may write again. A missing feature can be the cause of a restart."""
+        return not self._facts.lacks_feature and not self.reader.is_output(topic)
+
+    def counts_restarts(self, topic: str) -> bool:
+        """A new process may write a dead letter again, and its state to a compacted topic, which keeps one value."""
+        may_repeat = topic in self._facts.compacted or is_repeated_dead_letter(self.reader, topic)
+        return self._checks_duplicates(topic) and not may_repeat
+
+    def cannot_tell_duplicates(self, topic: str, records: int) -> None:
+        if self._checks_duplicates(topic) and not self._facts.allows(rules.TWICE, topic):
+            super().cannot_tell_duplicates(topic, records)
+
+    def _note_unchecked_writes(self, losses: Mapping[Partition, Losses]) -> None:
+        """Add a gap for writes that could not be checked, and a note for records that the producer gave up on."""
+        given_up: dict[str, set[str]] = {}
+        for partition, found in losses.items():
+            if found.unchecked[NOT_READ]:
+                self.gap(f"{partition.key} has no leader at the end, so its records were not checked")
+            if any(send not in self.reader.contents for send in found.compared):
+                self.gap(f"a batch for {partition.key} cannot be read, so its records were not checked")
+            if (
+                self.header.requested_faults
+                and not self._facts.allows(rules.LOST, partition.topic)
+                and any(send.acks == 0 and send.owner is not None for send in partition.sends)
+            ):
+                self.gap(
+                    f"{partition.key} was written with acks=0, and records that were sent into a broken "
+                    f"connection cannot be seen; set acks=all, or accept this with {flags.allow('losses')}"
+                )
+            given_up.setdefault(partition.topic, set()).update(
+                record
+                for send in partition.sends
+                if not send.is_acknowledged and not send.is_transactional
+                for record in send.records
+            )
+        for topic, records in given_up.items():
+            if records:
+                for partition in [each for each in losses if each.topic == topic]:
+                    records.difference_update(() if partition.log is None else partition.log.records())
+                    records.difference_update(*(send.records for send in partition.sends if send.is_acknowledged))
+            if records:
+                self.notes.append(
+                    Note.of(
+                        NoteKind.UNACKNOWLEDGED,
+                        topic,
+                        f"{topic} lacks {count(len(records), 'record')} for which the producer got no "
+                        "acknowledgement; the application must handle such errors",
+                    )
+                )
+
+    def found(
+        self,
+        rule: Rule,
+        damage: Damage | None,
+        topics: Sequence[str] = (),
+        is_unexplained: bool = False,
+        teller: ApplicationReader | None = None,
+    ) -> None:
+        """Report a finding, or note it if `--allow` accepts it.
+
+        topics: by default that of its partition.
+        is_unexplained: as in a pipeline's `PipelineDamage`.
+        teller: has the ids for its story, if those are tokens.
+        """
+        if damage is None:
+            return
+        if self._facts.allows(rule, *topics or [topic_of(str(damage.key))], is_unexplained=is_unexplained):
+            self.claim_of(rule).waive(ALLOWED.name)
+            self.notes.append(Note.of(NoteKind.ALLOWED, rule.name, f"allowed: {damage.what}"))
+        else:
+            known = len(self.violations)
+            self._attribute(rule, damage, [*topics, str(damage.key), topic_of(str(damage.key))])
+            self.violations[known:] = [
+                replace(one, story=story_of(teller or self.reader, damage)) for one in self.violations[known:]
+            ]
+
+    def _attribute(self, rule: Rule, damage: Damage, subjects: Sequence[str]) -> None:
+        """Report a finding, and name the known bug of a client library behind it. An accepted bug gives only a gap."""
+        bug = None if damage.cause.is_flaw else bug_behind(self._facts, rule, damage, subjects)
+        if bug is None:
+            super().found(rule, damage)
+        elif bug.name in self._facts.accepted:
+            self.gap(bug.set_aside, GapKind.ACCEPTED)
+        else:
+            known = len(self.violations)
+            super().found(rule, damage._replace(blame=bug.blame))
+            self.violations[known:] = [replace(one, client_bug=bug.name) for one in self.violations[known:]]
