@@ -72,10 +72,12 @@ def audit(header: Header, events: ByKind, claims: Claims) -> None:
             claim.leave_open(Gap(GapKind.UNSETTLED, words))
 
 
-def _audit_application(facts: ApplicationHeader, events: ByKind, claims: Claims) -> None:
+def _audit_application(app_header: ApplicationHeader, events: ByKind, claims: Claims) -> None:
     """Retries make the exact number a matter for the checker. It must have found some write, if there was any."""
     has_written = any(
-        event.type == OK and event.client_id != facts.own_client and facts.first_event <= event.index < facts.last_event
+        event.type == OK
+        and event.client_id != app_header.own_client
+        and app_header.first_event <= event.index < app_header.last_event
         for event in all_of(events, ev.AppProduce)
     )
     claim = claims.get(ClaimId(ClaimKind.ACKNOWLEDGED_RECORDS, APPLICATION))

@@ -86,9 +86,9 @@ def _of_program(header: Header) -> list[ClaimId]:
         return [ClaimId(ClaimKind.CLIENT_LIBRARY, role) for role in dict.fromkeys(ClientFacts.of(header).roles)]
     if header.application is None:
         return []
-    facts = ApplicationHeader.of(header)
+    app_header = ApplicationHeader.of(header)
     claims = [ClaimId(ClaimKind.ACKNOWLEDGED_RECORDS, APPLICATION), ClaimId(ClaimKind.RECOVERY, APPLICATION)]
-    claims += [ClaimId(ClaimKind.PIPELINE, ":".join(pipeline)) for pipeline in facts.pipelines]
-    if facts.has_verify:
+    claims += [ClaimId(ClaimKind.PIPELINE, ":".join(pipeline)) for pipeline in app_header.pipelines]
+    if app_header.has_verify:
         claims.append(ClaimId(ClaimKind.VERIFY))
     return claims

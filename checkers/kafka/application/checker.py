@@ -41,7 +41,7 @@ from fencepost.histories.text import flags
 
 
 class Application(ApplicationWrites):
-    """Adds progress, pipelines and `--verify` to the client guarantees. Memory grows with the number of records."""
+    """Checks an application's writes, progress, pipelines and `--verify`. Memory grows with the number of records."""
 
     name = "application"
     targets = (HistorySource.SIMULATION, HistorySource.RELAYED_KAFKA)
@@ -83,13 +83,13 @@ class Application(ApplicationWrites):
         self._end = event
 
     def finish(self) -> Result:
-        facts, end = self._facts, self._end
-        facts.leave_open(self.claims)
+        app_header, end = self._app_header, self._end
+        app_header.leave_open(self.claims)
         if end is None:
             self.gap("the run has no final logs")
             return super().finish()
         losses = self._check_own_writes()
-        if facts.lacks_feature:
+        if app_header.lacks_feature:
             # Its reads are unknown, and the feature's errors can explain any stall, missing output or failed check.
             return super().finish()
         progress = self._check_progress(end)
@@ -104,30 +104,30 @@ class Application(ApplicationWrites):
         whole.limits += coverage.not_covered(self.reader, losses, progress)
         if any(accepts_of(account).unchecked for account in accounts):
             whole.limits.append("whether each record was accepted only after its output was durable (NoEarlyAccept)")
-        has_read = any(one.advances for one in progress.group_lags) and facts.ended_us is not None
+        has_read = any(group_lag.advances for group_lag in progress.group_lags) and app_header.ended_us is not None
         has_checked = (
             coverage.own_records(losses)
             or has_read
             or accounts
             or self.reader.effects.states
-            or facts.verified is not None
+            or app_header.verified is not None
         )
         if not (has_checked or self.has_gaps or self.violations):
             self.gap(
                 "the application wrote no acknowledged record and consumed none in a group, so there was nothing "
                 f"to check; if its work is outside Kafka, give {flags.VERIFY}"
             )
-        topics = {each.topic for each in self.reader.finish()} | {
-            place for found in self.reader.effects.pipelines for place in found.places
+        topics = {partition.topic for partition in self.reader.finish()} | {
+            destination for pipeline in self.reader.effects.pipelines for destination in pipeline.places
         }
         self.notes += [
             f"{flags.allow(text)} has no effect, because there is no such topic"
-            for text in facts.allow
+            for text in app_header.allow
             if text.partition(":")[2] not in ("", *topics)
         ]
         return replace(
             super().finish(),
-            outcomes=[one for account in accounts for one in account.counts()],
+            outcomes=[outcome_count for account in accounts for outcome_count in account.counts()],
             routes={flow.name: flow.routes for flow in flows},
         )
 
@@ -137,50 +137,55 @@ class Application(ApplicationWrites):
             self.notes.append(Note.of(NoteKind.UNIQUE_KEYS, topic, what))
 
     def _note_expiry(self) -> None:
-        """Input that nobody could read is no progress. In a pipeline with an output for each input, it is a skip."""
+        """Report the records that retention deleted before the application had read them.
+
+        An expired input makes the verdict UNKNOWN, unless `--allow skips` accepts it. Any other record gives a note.
+        """
         self.turn_to(ClaimId(ClaimKind.RECOVERY, APPLICATION))
         for unread in expiry.unread_records(self.reader):
-            if unread.is_input and not self.violations and not self._facts.allows(rules.SKIPPED, unread.topic):
+            if unread.is_input and not self.violations and not self._app_header.allows(rules.SKIPPED, unread.topic):
                 self.gap(f"{unread}. {expiry.advice_for(unread.deletion)}, or accept this with {flags.allow('skips')}")
             else:
                 self.notes.append(Note.of(NoteKind.EXPIRED, unread.topic, str(unread)))
 
     def _check_exhausted(self, accounts: Sequence[Account]) -> None:
-        """Input that Fencepost has made unusual on purpose may be dropped."""
+        """Report the records that a share group has dropped at its limit of deliveries."""
         self.compared(rules.EXHAUSTED_INPUT, len(self.reader.shared))
         dropped = list(exhausted_inputs(self.reader, accounts))
-        if sum(records for _, records in dropped) <= len(self._facts.droppable):
+        # Input that Fencepost has made unusual on purpose may be dropped.
+        if sum(records for _, records in dropped) <= len(self._app_header.droppable):
             self.notes += [damage.what for damage, _ in dropped]
         else:
             for damage, _ in dropped:
                 self.found(rules.EXHAUSTED_INPUT, damage)
 
     def _check_verification(self, progress: ApplicationProgress, end: Event) -> None:
-        facts = self._facts
-        if facts.verified is None:
+        app_header = self._app_header
+        if app_header.verified is None:
             return
         claim = self.turn_to(ClaimId(ClaimKind.VERIFY))
-        claim.covers.append("the test's assertions" if facts.is_assertion else format(flags.VERIFY))
+        claim.covers.append("the test's assertions" if app_header.is_assertion else format(flags.VERIFY))
         self.compared(rules.VERIFIED)
-        if facts.verified == 0:
+        if app_header.verified == 0:
             return
-        failed = f"command of {flags.VERIFY} exited with code {facts.verified}"
-        has_work_left = any(one.left and one not in progress.unseen for one in progress.group_lags)
-        if facts.halted_by is not None:
+        failed = f"command of {flags.VERIFY} exited with code {app_header.verified}"
+        has_work_left = any(group_lag.left and group_lag not in progress.unseen for group_lag in progress.group_lags)
+        if app_header.halted_by is not None:
+            # It has rightly exited at a record that it cannot write, so the rest of its input has no output.
             claim.waive(NOT_OBSERVED.name)
-        elif facts.was_stopped and has_work_left:
+        elif app_header.was_stopped and has_work_left:
             why = f"the application was stopped before it had caught up; use {flags.UNTIL_CAUGHT_UP}"
             self.gap(f"the {failed}, but {why}", GapKind.UNFINISHED)
-        elif facts.environment_gap:
-            self.gap(f"the {failed}, but {facts.environment_gap}", GapKind.ENVIRONMENT)
+        elif app_header.environment_gap:
+            self.gap(f"the {failed}, but {app_header.environment_gap}", GapKind.ENVIRONMENT)
         else:
             self.report(
-                rules.VERIFIED, "An assertion of the test failed" if facts.is_assertion else f"The {failed}", end
+                rules.VERIFIED, "An assertion of the test failed" if app_header.is_assertion else f"The {failed}", end
             )
 
     def _check_flows(self, flows: Sequence[Flow], progress: ApplicationProgress, end: Event) -> None:
-        facts = self._facts
-        if not (self.reader.faults or facts.disturbed_us) or facts.halted_by is not None:
+        app_header = self._app_header
+        if not (self.reader.faults or app_header.disturbed_us) or app_header.halted_by is not None:
             return
         self.turn_to(ClaimId(ClaimKind.RECOVERY, APPLICATION))
         for flow in flows:
@@ -198,20 +203,20 @@ class Application(ApplicationWrites):
         `unseen` groups never commit, so their progress is not known.
         """
         claim = self.turn_to(ClaimId(ClaimKind.RECOVERY, APPLICATION))
-        progress = ApplicationProgress(self.reader, self._facts.ended_us or end.time_us)
+        progress = ApplicationProgress(self.reader, self._app_header.ended_us or end.time_us)
         claim.covers += coverage.covered_groups(progress)
         claim.count(Count.CHALLENGES, len(self.reader.faults))
-        if self._facts.halted_by is not None:
-            who = self._facts.name_of(self._facts.halted_by)
+        if self._app_header.halted_by is not None:
+            who = self._app_header.name_of(self._app_header.halted_by)
             what = f"{who} exited with an error at a record that is too large, which ended the run"
             self.notes.append(Note.of(NoteKind.HALTED, who, what))
-        if self._facts.ended_us is None or self._facts.halted_by is not None:
+        if self._app_header.ended_us is None or self._app_header.halted_by is not None:
             progress.stalls.clear()
             claim.waive(NOT_OBSERVED.name)
             return progress
-        writers = {send.owner for each in self.reader.finish() for send in each.sends if self.is_own(send)}
+        writers = {send.owner for partition in self.reader.finish() for send in partition.sends if self.is_own(send)}
         self.compared(rules.PRODUCER_PROGRESS, len(writers))
-        if self._facts.was_stopped:
+        if self._app_header.was_stopped:
             self.compared(rules.OUTPUT_ENDS, len(writers))
         self.compared(rules.CONSUMER_PROGRESS, len(coverage.checked_groups(progress)))
         if not self.reader.faults:  # a fault can shorten a log
@@ -225,29 +230,35 @@ class Application(ApplicationWrites):
 
     def _report_progress(self, progress: ApplicationProgress, end: Event) -> None:
         progress.stalls += stalls_before_stop(progress)
-        if self._facts.was_stalled and not progress.stalls:
+        if self._app_header.was_stalled and not progress.stalls:
             why = "the application made no progress within the time limit, and went on only when it was stopped"
             self.gap(why, GapKind.UNFINISHED)
         for rule, damage in progress.stalls:
-            if self._facts.environment_gap:
-                self.gap(f"the application made no progress, but {self._facts.environment_gap}", GapKind.ENVIRONMENT)
+            if self._app_header.environment_gap:
+                self.gap(
+                    f"the application made no progress, but {self._app_header.environment_gap}", GapKind.ENVIRONMENT
+                )
             else:
                 self.found(rule, damage._replace(event=end))
         for gap in progress.gaps:
             self.gap(gap, GapKind.UNFINISHED)
-        if self._facts.must_catch_up and progress.unread:
+        if self._app_header.must_catch_up and progress.unread:
             self.gap(
                 f"the application never read {', '.join(progress.unread)}, so it has not caught up; if that is no "
                 f"input, give it {flags.A_DURATION} instead of {flags.UNTIL_CAUGHT_UP}",
                 GapKind.UNFINISHED,
             )
-        read = {each.topic for each in self.reader.finish() if each.reads}
-        if (unread := [topic for topic in self._facts.fed if topic not in read]) and not self._facts.has_failed:
+        read = {partition.topic for partition in self.reader.finish() if partition.reads}
+        if (
+            unread := [topic for topic in self._app_header.fed if topic not in read]
+        ) and not self._app_header.has_failed:
             self.gap(f"the application never read {', '.join(unread)}; give --feed a topic that it consumes")
         self.notes += progress.notes
         inputs = self.reader.checked_inputs
         for group_lag in progress.unseen:
-            if self._facts.verified is None and not inputs.issuperset(each.topic for each in group_lag.partitions):
+            if self._app_header.verified is None and not inputs.issuperset(
+                partition.topic for partition in group_lag.partitions
+            ):
                 self.gap(
                     f"group {group_lag.group.name} fetched its records but committed no offset, so its progress is "
                     f"not known; commit offsets, or give {flags.PIPELINE} or {flags.VERIFY}"

@@ -1,4 +1,4 @@
-"""Words the lines `checked` and `not checked` of an application's result. It changes no verdict.
+"""Writes the lines `checked` and `not checked` of an application's result. It changes no verdict.
 
 VALID says little if the test has covered little. So each thing that the run says nothing about gets a phrase, with the
 option that would check it. Example: "what became of the records read from orders (--pipeline, --output-ids)".
@@ -32,8 +32,10 @@ _Limit = tuple[str, list[str]]
 def own_records(losses: Mapping[Partition, Losses]) -> Counter[str]:
     """Return how many acknowledged records of the application were compared with the log, by topic."""
     records = Counter[str]()
-    for partition, found in losses.items():
-        records[partition.topic] += sum(len(send.records) for send in found.compared if send.owner is not None)
+    for partition, partition_losses in losses.items():
+        records[partition.topic] += sum(
+            len(send.records) for send in partition_losses.compared if send.owner is not None
+        )
     return +records
 
 
@@ -44,14 +46,15 @@ def covered_writes(losses: Mapping[Partition, Losses]) -> list[str]:
 
 
 def checked_groups(progress: ApplicationProgress) -> list[GroupLag]:
-    """Return the groups whose progress can be seen."""
-    return [one for one in progress.group_lags if one.partitions and one not in progress.unseen]
+    """Return the consumer groups whose progress shows in their offset commits."""
+    return [group_lag for group_lag in progress.group_lags if group_lag.partitions and group_lag not in progress.unseen]
 
 
 def covered_groups(progress: ApplicationProgress) -> list[str]:
     """Return a phrase for the groups whose progress was checked, if there are any."""
     groups = [
-        f"{one.group.name} ({f'{one.left:,} left' if one.left else 'caught up'})" for one in checked_groups(progress)
+        f"{group_lag.group.name} ({f'{group_lag.left:,} left' if group_lag.left else 'caught up'})"
+        for group_lag in checked_groups(progress)
     ]
     return [f"progress of group {_few(groups)}"] if groups else []
 
@@ -59,25 +62,25 @@ def covered_groups(progress: ApplicationProgress) -> list[str]:
 def not_covered(
     reader: ApplicationReader, losses: Mapping[Partition, Losses], progress: ApplicationProgress
 ) -> list[str]:
-    """Return what the run says nothing about."""
-    facts = reader.facts
+    """Return a phrase for each thing that the run has not checked, for the result's line `not checked`."""
+    app_header = reader.app_header
     limits = chain(_unchecked_reads(reader), _unchecked_writes(reader, losses), _other_limits(reader, losses, progress))
-    found = [phrase.format(_few(list(dict.fromkeys(names)))) for phrase, names in limits if names]
-    found += [f"the output of {consumer}" for consumer in reader.effects.unchecked]
-    if facts.baseline is not None:
-        found.append(f"mistakes that the runs without faults make too ({flags.VERIFY})")
+    phrases = [phrase.format(_few(list(dict.fromkeys(names)))) for phrase, names in limits if names]
+    phrases += [f"the output of {consumer}" for consumer in reader.effects.unchecked]
+    if app_header.baseline is not None:
+        phrases.append(f"mistakes that the runs without faults make too ({flags.VERIFY})")
     if not reader.faults:
-        found.append(f"behaviour under faults{flags.SCHEDULE_HINT}")
-    if facts.verified is None and facts.output_ids is None and facts.input_ids is None:
-        beyond = ", the run's directory and its dependencies" if facts.effects else ""
-        found.append(f"effects outside Kafka{beyond} ({flags.VERIFY})")
-    return found
+        phrases.append(f"behaviour under faults{flags.SCHEDULE_HINT}")
+    if app_header.verified is None and app_header.output_ids is None and app_header.input_ids is None:
+        beyond = ", the run's directory and its dependencies" if app_header.effects else ""
+        phrases.append(f"effects outside Kafka{beyond} ({flags.VERIFY})")
+    return phrases
 
 
 def _unchecked_reads(reader: ApplicationReader) -> Iterator[_Limit]:
     partitions = reader.finish()
     read_topics = [partition.topic for partition in partitions if any(read.offsets for read in partition.reads)]
-    if reader.facts.verified is None:
+    if reader.app_header.verified is None:
         untraced = [topic for topic in read_topics if topic not in reader.checked_inputs]
         yield f"what became of the records read from {{}} ({flags.PIPELINE}, {flags.OUTPUT_IDS})", untraced
     unfetched = []
@@ -90,11 +93,15 @@ def _unchecked_reads(reader: ApplicationReader) -> Iterator[_Limit]:
 
 def _unchecked_writes(reader: ApplicationReader, losses: Mapping[Partition, Losses]) -> Iterator[_Limit]:
     written = own_records(losses)
-    if reader.facts.verified is None:
+    if reader.app_header.verified is None:
         without_input = [topic for topic in written if not reader.is_output(topic)]
         yield f"records for {{}} that were never sent ({flags.INPUT_IDS})", without_input
     if reader.faults:
-        hit = {each.topic for each in reader.finish() if any(has_met_fault(reader, send) for send in each.sends)}
+        hit = {
+            partition.topic
+            for partition in reader.finish()
+            if any(has_met_fault(reader, send) for send in partition.sends)
+        }
         spared = [topic for topic in written if topic not in hit]
         yield f"writes to {{}} under a fault ({flags.A_SCHEDULE} can wait for application:producing:TOPIC)", spared
 
@@ -107,10 +114,15 @@ def _other_limits(
     yield "failures of dependency {} (--schedule dependency-down)", never_failed
     if (first_expiry_us(reader.logins) or 0) > progress.now_us:
         yield f"the expiry of {{}} ({flags.TOKEN_LIFETIME})", ["a token"]
-    after_restart = [each.topic for each in reader.finish() if any(send.life for send in each.sends)]
-    rewritten = [topic for topic in after_restart if topic in reader.facts.compacted and not reader.is_output(topic)]
+    after_restart = [partition.topic for partition in reader.finish() if any(send.life for send in partition.sends)]
+    rewritten = [
+        topic for topic in after_restart if topic in reader.app_header.compacted and not reader.is_output(topic)
+    ]
     yield "what a new process wrote again to {}, which is compacted", rewritten
-    yield "records of {} that were deleted or compacted", [each.topic for each in losses if losses[each].unchecked]
+    yield (
+        "records of {} that were deleted or compacted",
+        [partition.topic for partition in losses if losses[partition].unchecked],
+    )
     yield "records of {} that retention deleted before their commit", list(reader.expired)
     yield "progress of group {}, which commits no offsets", [group_lag.group.name for group_lag in progress.unseen]
 

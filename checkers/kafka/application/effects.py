@@ -1,4 +1,8 @@
-"""What the harness has found by following the input of a service, as a history's header has it. Ids are hashes."""
+"""Where a service's input has arrived, if the user has declared no pipeline. The history's header stores this.
+
+A *place* is a topic, a table or a file. A *token* is a unique value in an input, by which it is recognised there. All
+ids are hashes.
+"""
 
 import json
 from collections.abc import Mapping, Sequence
@@ -7,7 +11,7 @@ from typing import Any, NamedTuple, Self
 
 
 class Severity(StrEnum):
-    """What a finding in a place means: INVALID, UNKNOWN, or nothing for the verdict."""
+    """What a finding in an undeclared output means for the verdict: INVALID, UNKNOWN, or only a note."""
 
     VIOLATION = "violation"
     QUESTION = "question"
@@ -15,7 +19,7 @@ class Severity(StrEnum):
 
 
 class FoundPipeline(NamedTuple):
-    """A place that the inputs of one consumer reach in runs without faults.
+    """A topic, table or file that one consumer's input reaches in runs without faults, and its content in this run.
 
     source: a topic, or nothing for the HTTP requests.
     topic: that of the place, if it is one.
@@ -57,11 +61,11 @@ class FoundPipeline(NamedTuple):
 
     @property
     def topics(self) -> list[str]:
-        return [place.removeprefix("topic:") for place in self.places if place.startswith("topic:")]
+        return [destination.removeprefix("topic:") for destination in self.places if destination.startswith("topic:")]
 
 
 class PartialRequest(NamedTuple):
-    """A failed request that has reached only some of the places of an accepted one.
+    """A failed HTTP request that has only some of the outputs of a successful one, such as an event without its row.
 
     is_violation: a required place has it, and another lacks it.
     doubtful: the places that nobody has required.
@@ -75,7 +79,7 @@ class PartialRequest(NamedTuple):
 
 
 class Difference(NamedTuple):
-    """Something else that differs from the runs without faults, with its `Severity`."""
+    """A difference from the runs without faults that belongs to no single input, such as another total."""
 
     severity: str
     what: str
@@ -83,7 +87,7 @@ class Difference(NamedTuple):
 
 
 class FoundEffects(NamedTuple):
-    """The effects of one run.
+    """Where the input of one run has arrived, for the consumers that have no declared pipeline.
 
     owners, keys: by batch, the inputs that each record belongs to, and its key.
     accepted_us: by input, when its request was answered with success.
@@ -107,13 +111,13 @@ class FoundEffects(NamedTuple):
     keepers: Sequence[str] = ()
 
     def to_data(self) -> dict[str, Any]:
-        """Return it as plain JSON data."""
+        """Return the found outputs as JSON data, for the header of a history."""
         data: dict[str, Any] = json.loads(json.dumps(self._asdict()))
         return data
 
     @classmethod
     def from_data(cls, data: Mapping[str, Any]) -> Self:
-        """The inverse of `to_data`."""
+        """Read the found outputs from the header of a history."""
         plain = cls(**data)
         return plain._replace(
             pipelines=[FoundPipeline(*fields) for fields in plain.pipelines],
@@ -122,11 +126,11 @@ class FoundEffects(NamedTuple):
         )
 
 
-def effects_line(place: str, demand: str) -> str:
-    """Return the line of `fencepost.toml` that says this about a place."""
-    return f'effects.{json.dumps(place, ensure_ascii=False)} = "{demand}"'
+def effects_line(destination: str, demand: str) -> str:
+    """Return the line of `fencepost.toml` that marks a topic, table or file as required, optional or ignored."""
+    return f'effects.{json.dumps(destination, ensure_ascii=False)} = "{demand}"'
 
 
-def both_answers(place: str, harmless: str = "optional") -> str:
-    """Return the end of a question about a place."""
-    return f'if that is harmless, add {effects_line(place, harmless)}; "required" makes it a violation'
+def both_answers(destination: str, harmless: str = "optional") -> str:
+    """Return the advice on how to declare a topic, table or file as either harmless or required."""
+    return f'if that is harmless, add {effects_line(destination, harmless)}; "required" makes it a violation'

@@ -4,7 +4,7 @@ The check of an application uses this to say that input was never read, which se
 
 `reader.finish()` returns the partitions as the cluster saw them. Each has the application's fetches (`reads`), and the
 events in which retention raised a replica's log start offset (`deletions`). Its `log` still lists the deleted batches,
-and `expired_below` is the leader's log start offset. `facts.fed` are the topics that Fencepost fills with input.
+and `expired_below` is the leader's log start offset. `app_header.fed` are the topics that Fencepost fills with input.
 """
 
 from collections.abc import Iterator
@@ -38,7 +38,7 @@ class Unread(NamedTuple):
 
 def deletion_of(partition: Partition, offset: int) -> ev.LogStart | None:
     """Return the first deletion by time or size that took this offset, on any replica."""
-    return next((one for one in partition.deletions if one.log_start_offset > offset), None)
+    return next((deletion for deletion in partition.deletions if deletion.log_start_offset > offset), None)
 
 
 def reason_of(deletion: ev.LogStart) -> str:
@@ -59,18 +59,21 @@ def advice_for(deletion: ev.LogStart) -> str:
 
 def unread_records(reader: ApplicationReader) -> list[Unread]:
     """Return what has expired unread, by topic."""
-    found: dict[str, Unread] = {}
-    inputs = {each.topic for each in reader.finish() if each.reads}.union(reader.facts.fed)
+    by_topic: dict[str, Unread] = {}
+    inputs = {partition.topic for partition in reader.finish() if partition.reads}.union(reader.app_header.fed)
     for partition in reader.finish():
         offsets = list(_unread_offsets(partition))
         if offsets and (deletion := deletion_of(partition, offsets[0])) is not None:
-            known = found.get(partition.topic) or Unread(partition.topic, 0, deletion, partition.topic in inputs)
-            found[partition.topic] = known._replace(records=known.records + len(offsets))
-    return list(found.values())
+            known = by_topic.get(partition.topic) or Unread(partition.topic, 0, deletion, partition.topic in inputs)
+            by_topic[partition.topic] = known._replace(records=known.records + len(offsets))
+    return list(by_topic.values())
 
 
 def _unread_offsets(partition: Partition) -> Iterator[int]:
-    """A record that only a follower has deleted is still there to be read, unless a consumer has gone past it."""
+    """Yield the offsets that retention has deleted before the application fetched them.
+
+    A record that only a follower has deleted is still there to be read, unless a consumer has gone past it.
+    """
     if partition.log is None or not partition.deletions:
         return
     passed = max([partition.log.expired_below, *(read.from_offset for read in partition.reads)])

@@ -12,7 +12,7 @@ waited since its arrival.
 
 A partition has the application's fetches (`reads`), the batches that were produced (`sends`), and the `commits` of each
 group. A send without an `owner` is not the application's. The feed is Fencepost's own producer of input for the
-topics `facts.fed`; `facts.topics` has the (input topics, output topics) of each pipeline.
+topics `app_header.fed`; `app_header.topics` has the (input topics, output topics) of each pipeline.
 """
 
 from bisect import bisect_right
@@ -35,7 +35,7 @@ _LOCK_US = 65_000_000
 
 
 class Advance(NamedTuple):
-    """A step forward.
+    """A commit or a fetch with which a consumer group has moved past a record.
 
     arrival_us: when the first record that it passed had become readable.
     is_of_input: the application has not written that record itself.
@@ -48,7 +48,7 @@ class Advance(NamedTuple):
 
 @dataclass(slots=True, eq=False)
 class GroupLag:
-    """A group's position at one time.
+    """The lag of a consumer group at one time, and how it has advanced until then.
 
     left: the number of records beyond its position.
     behind: the partitions that have them.
@@ -81,7 +81,7 @@ class GroupLag:
 
     @property
     def is_assigned(self) -> bool:
-        """Whether it has got partitions, or needs none because its consumers choose them."""
+        """Whether the group has got its partitions, or needs no assignment because its consumers choose them."""
         events = [event.f for event in self.group.membership]
         if self.left and (self.restarting or events[-1:] == ["app-join"]):
             return False  # a restarted instance waits until its old session has expired
@@ -89,16 +89,18 @@ class GroupLag:
 
     @property
     def arrival_us(self) -> int:
-        """When the oldest of the records that are left became readable."""
+        """When the oldest record that the group has yet to consume became readable."""
         return 0 if self.oldest is None else _arrival_us(Batch(0, (), self.oldest[1].send))
 
 
-def standing_of(reader: ApplicationReader, group: Group, now_us: int, faults_end_us: int) -> GroupLag:
-    """Return the group's position. Records that arrived after `now_us` do not count."""
+def lag_of(reader: ApplicationReader, group: Group, now_us: int, faults_end_us: int) -> GroupLag:
+    """Return the lag of a consumer group. Records that arrived after `now_us` do not count."""
     partitions = _partitions(reader, group)
     owed = _owed_topics(reader, group, partitions)
-    group_lag = GroupLag(group, [each for each in partitions if each.topic in owed])
-    group_lag.exempt = [each for each in partitions if each.topic not in owed and each.log and each.log.batches]
+    group_lag = GroupLag(group, [partition for partition in partitions if partition.topic in owed])
+    group_lag.exempt = [
+        partition for partition in partitions if partition.topic not in owed and partition.log and partition.log.batches
+    ]
     last = {event.instance: event for event in group.membership if event.time_us <= now_us}
     if last and all(event.f == "app-leave" for event in last.values()):
         group_lag.left_us = max(event.time_us for event in last.values())
@@ -115,13 +117,16 @@ def standing_of(reader: ApplicationReader, group: Group, now_us: int, faults_end
 
 
 def commit_beyond_end(reader: ApplicationReader, group_lag: GroupLag) -> Damage | None:
-    """Return a last commit of the application that is beyond a partition's end, and beyond all that it has fetched."""
+    """Return a finding if a group's last commit is beyond a partition's end, and beyond all that it has fetched."""
     name = group_lag.group.name
     for partition in group_lag.partitions:
         if partition.key not in group_lag.beyond_end or not (partition.log and partition.commits.get(name)):
             continue
         offset, event = partition.commits[name][-1]
-        is_own = any((one.key, one.offsets.get(partition.key)) == (name, offset) for one in reader.commit_attempts)
+        is_own = any(
+            (commit_attempt.key, commit_attempt.offsets.get(partition.key)) == (name, offset)
+            for commit_attempt in reader.commit_attempts
+        )
         if is_own and offset > max((fetch_position([read]) for read in partition.reads), default=offset):
             what = (
                 f"Group {name} committed offset {offset} of {partition.key}, which ends at {partition.log.next_offset}"
@@ -132,20 +137,28 @@ def commit_beyond_end(reader: ApplicationReader, group_lag: GroupLag) -> Damage 
 
 
 def unfetched(reader: ApplicationReader, group: Group, now_us: int) -> tuple[ev.AppAssignment, str] | None:
-    """Return an assignment that still holds, and a partition of it for whose first fetch the feed is waiting.
+    """Return a group's current assignment, with an input partition in it that was never fetched; else None.
 
     Other partitions of its topic must have been fetched, because a consumer may pause a whole topic on purpose.
     """
     partitions = reader.partitions.values()
-    topics = {each.topic for each in partitions if each.reads} - {each.topic for each in partitions if each.sends}
-    waiting = {
-        each.key for each in partitions if not each.reads and each.topic in topics.intersection(reader.facts.fed)
+    topics = {partition.topic for partition in partitions if partition.reads} - {
+        partition.topic for partition in partitions if partition.sends
     }
-    last_by_instance = {one.instance: one for one in group.membership if one.time_us <= now_us}
+    waiting = {
+        partition.key
+        for partition in partitions
+        if not partition.reads and partition.topic in topics.intersection(reader.app_header.fed)
+    }
+    last_by_instance = {event.instance: event for event in group.membership if event.time_us <= now_us}
     for event in last_by_instance.values():
         is_gone = any(stop.index > event.index for stop in reader.stops.get(event.instance, ()))
-        if isinstance(event, ev.AppAssignment) and not is_gone and (own := waiting.intersection(event.partitions)):
-            return event, min(own)
+        if (
+            isinstance(event, ev.AppAssignment)
+            and not is_gone
+            and (assigned_waiting := waiting.intersection(event.partitions))
+        ):
+            return event, min(assigned_waiting)
     return None
 
 
@@ -154,8 +167,8 @@ def crash_rounds(reader: ApplicationReader, group_lag: GroupLag, since_us: int, 
 
     It is 0 while they do not count: soon after a fault, or if the user has set the recovery timeout.
     """
-    facts = reader.facts
-    if group_lag.oldest is None or facts.recover_within_us is not None:
+    app_header = reader.app_header
+    if group_lag.oldest is None or app_header.recover_within_us is not None:
         return 0
     partition, record = group_lag.oldest
     ends = {}
@@ -170,29 +183,31 @@ def crash_rounds(reader: ApplicationReader, group_lag: GroupLag, since_us: int, 
 
 
 def _owed_topics(reader: ApplicationReader, group: Group, partitions: list[Partition]) -> set[str]:
-    """Return the declared inputs and the topics that it commits; all its topics if it has committed nothing.
+    """Return the topics in which a group must make progress.
+
+    Those are the declared inputs and the topics that it commits, or all its topics if it has committed nothing.
 
     A group may subscribe to a topic only to be assigned its partitions, as Quix Streams does with a changelog.
     """
-    committed = {each.topic for each in partitions if group.name in each.commits}
+    committed = {partition.topic for partition in partitions if group.name in partition.commits}
     if not committed:
-        return {each.topic for each in partitions}
+        return {partition.topic for partition in partitions}
     attempts = (commit for commit in reader.commit_attempts if commit.key == group.name)
     attempted = {topic_of(key) for commit in attempts for key in commit.offsets}
-    return committed.union(attempted, reader.facts.fed, *(sources for sources, _ in reader.facts.topics))
+    return committed.union(attempted, reader.app_header.fed, *(sources for sources, _ in reader.app_header.topics))
 
 
 def _partitions(reader: ApplicationReader, group: Group) -> list[Partition]:
-    """Return those that it has subscribed to; without a subscription, those that it was assigned or has committed.
+    """Return the partitions that a group has subscribed to; otherwise those that it was assigned or has committed.
 
     A client may take minutes to notice a topic that is created after it has subscribed. A partition of a
     pipeline's input that nobody reads counts too.
     """
-    joins = {(one.instance, one.client_id): one for one in group.membership if isinstance(one, ev.AppJoin)}
-    subscribed = {topic: one.index for one in joins.values() for topic in one.topics}
-    assigned = {key for one in group.membership if isinstance(one, ev.AppAssignment) for key in one.partitions}
-    committed = {each.topic for each in reader.partitions.values() if group.name in each.commits}
-    inputs = committed.intersection(topic for sources, _ in reader.facts.topics for topic in sources)
+    joins = {(event.instance, event.client_id): event for event in group.membership if isinstance(event, ev.AppJoin)}
+    subscribed = {topic: join.index for join in joins.values() for topic in join.topics}
+    assigned = {key for event in group.membership if isinstance(event, ev.AppAssignment) for key in event.partitions}
+    committed = {partition.topic for partition in reader.partitions.values() if group.name in partition.commits}
+    inputs = committed.intersection(topic for sources, _ in reader.app_header.topics for topic in sources)
 
     def belongs_to_group(partition: Partition) -> bool:
         if partition.log is None or partition.is_deleted or (subscribed and partition.topic not in subscribed):
@@ -205,7 +220,7 @@ def _partitions(reader: ApplicationReader, group: Group) -> list[Partition]:
 
 
 def _add_partition(group_lag: GroupLag, partition: Partition, now_us: int, faults_end_us: int, expired: int) -> None:
-    """Add one partition to the standing: the steps forward in it, and the records that are left.
+    """Add one partition to a group's lag: its advances there, and the records that are left.
 
     expired: the offset below which retention has deleted its records.
     """
@@ -227,14 +242,14 @@ def _add_partition(group_lag: GroupLag, partition: Partition, now_us: int, fault
     position = max(committed, expired, partition.log.expired_below)
     if position > partition.log.next_offset:
         group_lag.beyond_end.append(partition.key)
-    waiting = [batch for batch in batches[_place_of(position, batches) :] if _arrival_us(batch) <= now_us]
+    waiting = [batch for batch in batches[_index_of(position, batches) :] if _arrival_us(batch) <= now_us]
     if not waiting or waiting[0].send is None:
         return
-    place = max(0, position - waiting[0].offset)
+    position_in_batch = max(0, position - waiting[0].offset)
     group_lag.behind.append(partition.key)
-    group_lag.left += sum(len(batch.records) for batch in waiting) - place
+    group_lag.left += sum(len(batch.records) for batch in waiting) - position_in_batch
     if group_lag.oldest is None or _arrival_us(waiting[0]) < group_lag.arrival_us:
-        group_lag.oldest = partition, Stored(waiting[0].offset + place, waiting[0].send, place)
+        group_lag.oldest = partition, Stored(waiting[0].offset + position_in_batch, waiting[0].send, position_in_batch)
     delivered = max((read.offsets[-1] for read in reads if read.offsets), default=-1)
     group_lag.is_delivered &= max(delivered, fetch_position(reads) - 1) >= waiting[-1].offset
     group_lag.has_jumped |= _has_jumped(reads, waiting)
@@ -247,35 +262,38 @@ def fetch_position(reads: Sequence[Read]) -> int:
 
 
 def _has_jumped(reads: Sequence[Read], waiting: Sequence[Batch]) -> bool:
-    """Whether a later fetch began behind one of these batches, and none has had it."""
+    """Whether the consumers have jumped over one of these batches without ever fetching it."""
     fetched_to = waiting[0].offset
     for read in sorted(reads, key=lambda read: read.from_offset):
-        if read.from_offset > fetched_to and _place_of(fetched_to, waiting) < _place_of(read.from_offset, waiting):
+        if read.from_offset > fetched_to and _index_of(fetched_to, waiting) < _index_of(read.from_offset, waiting):
             return fetched_to < fetch_position(reads)
         fetched_to = max(fetched_to, fetch_position([read]))
     return False
 
 
 def _advances(batches: Sequence[Batch], start: int, steps: list[tuple[int, int]]) -> Iterator[Advance]:
-    """Yield the steps, each an offset and a time, that went beyond all earlier ones while records were left."""
+    """Yield each (offset, time) that went beyond all earlier ones while records were left, as an `Advance`."""
     reached = start
     for offset, time_us in steps:
         if offset <= reached:
             continue
-        place = _place_of(reached, batches)
-        if place < len(batches):
-            send = batches[place].send
-            yield Advance(time_us, _arrival_us(batches[place]), is_of_input=send is not None and send.owner is None)
+        index = _index_of(reached, batches)
+        if index < len(batches):
+            send = batches[index].send
+            yield Advance(time_us, _arrival_us(batches[index]), is_of_input=send is not None and send.owner is None)
         reached = offset
 
 
-def _place_of(offset: int, batches: Sequence[Batch]) -> int:
-    """Return the place of the first batch that has a record at or above this offset."""
+def _index_of(offset: int, batches: Sequence[Batch]) -> int:
+    """Return the index of the first batch that has a record at or above this offset."""
     return bisect_right(batches, offset, key=lambda batch: batch.offset + len(batch.records))
 
 
 def _committed(commits: list[Commit], reads: list[Read], end_offset: int) -> int:
-    """Return how far the group has come. A late commit undoes no work, unless a consumer goes back to its offset."""
+    """Return a group's position in a partition.
+
+    A late commit of a lower offset undoes no work, unless a consumer really goes back to that offset.
+    """
     last = commits[-1]
     highest = max([last.offset, *(commit.offset for commit in commits if commit.offset <= end_offset)])
     has_gone_back = any(read.answer.index > last.event.index and read.from_offset < highest for read in reads)

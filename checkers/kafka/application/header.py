@@ -23,7 +23,7 @@ LONGEST_LEASE_US = 3_600_000_000
 
 
 class Pipeline(NamedTuple):
-    """The two sides of a pipeline.
+    """The input topics (sources) and the output topics (sinks) of one processing step of an application.
 
     dead_letters: the topics for the input that it cannot process. They may be among the sinks.
     service, instances: whose work it is; nothing if that is not known.
@@ -39,18 +39,20 @@ class Pipeline(NamedTuple):
 
     @property
     def name(self) -> str:
-        """Such as `orders:invoices`."""
+        """The pipeline's name, such as `orders:invoices`."""
         return f"{','.join(self.sources)}:{','.join(self.sinks) or self.place}"
 
     @property
     def outputs(self) -> list[str]:
-        """All topics that it writes."""
+        """All topics that the pipeline writes, including those for dead letters."""
         return list(dict.fromkeys([*self.sinks, *self.dead_letters]))
 
 
 @dataclass(frozen=True, slots=True)
 class ApplicationHeader:
-    """Ids, keys and values are keyed hashes, as in `app-records`.
+    """What the user expects of an application, and how its processes and checking commands have ended.
+
+    Ids, keys and values are keyed hashes, as in `app-records`. Below, "it" is the application.
 
     pipelines: [inputs, outputs]; each is topics with commas, or "" for `input_ids` or `output_ids`.
     gaps: what the harness knows against VALID, such as a command that failed.
@@ -174,12 +176,12 @@ class ApplicationHeader:
     @property
     def described(self) -> list[Pipeline]:
         """The pipelines, with their dead letters and their services."""
-        found = []
+        pipelines = []
         for name, (sources, sinks) in zip(map(":".join, self.pipelines), self.topics, strict=True):
             service = (self.owners or {}).get(name, "")
-            instances = [number for number, own in enumerate(self.services) if own == service]
-            found.append(Pipeline(sources, sinks, (self.dead_letters or {}).get(name, ()), service, instances))
-        return found
+            instances = [number for number, instance_service in enumerate(self.services) if instance_service == service]
+            pipelines.append(Pipeline(sources, sinks, (self.dead_letters or {}).get(name, ()), service, instances))
+        return pipelines
 
     @property
     def lease_us(self) -> int:
@@ -192,7 +194,7 @@ class ApplicationHeader:
         return GapKind.MISSING_FEATURE in self.gap_kinds.values()
 
     def leave_open(self, claims: Claims) -> None:
-        """Leave open the claims that the harness knows a gap of: that about the faults, or about the whole run."""
+        """Add the harness's reasons against VALID, such as a missed fault, to the claims that they leave unproven."""
         for message in self.gaps:
             kind = GapKind(self.gap_kinds.get(message, GapKind.NOT_CHECKED))
             about = ClaimKind.FAULT if kind.reported == GapKind.FAULT_MISSED else ClaimKind.COMPLETE_RUN

@@ -16,8 +16,8 @@ from fencepost.histories import vocabulary as ev
 
 
 def shared_transactional_ids(reader: ApplicationReader) -> Iterator[tuple[list[int], Damage]]:
-    """Yield a finding for each id that several services have initialised, with the instances that did."""
-    services = reader.facts.services
+    """Yield a finding for each transactional id that several services have initialised, with their instances."""
+    services = reader.app_header.services
     by_id: dict[str, list[ev.AppInitProducer]] = {}
     for init in reader.producer_inits:
         if init.key and services:
@@ -35,7 +35,7 @@ def shared_transactional_ids(reader: ApplicationReader) -> Iterator[tuple[list[i
 
 
 class GroupChange(NamedTuple):
-    """The last join of a group that is never used again, and the first of the group that has replaced it."""
+    """A change of `group.id` at a restart: the last join of the old group, and the first join of the new one."""
 
     old: ev.AppJoin
     new: ev.AppJoin
@@ -51,12 +51,12 @@ class GroupChange(NamedTuple):
 def group_changes(reader: ApplicationReader) -> list[GroupChange]:
     """Return the groups that a later process of the same instance has replaced."""
     joins = [[event for event in group.membership if isinstance(event, ev.AppJoin)] for group in reader.groups.values()]
-    of_one_instance = [own for own in joins if len({join.instance for join in own}) == 1]
+    of_one_instance = [group_joins for group_joins in joins if len({join.instance for join in group_joins}) == 1]
     changes = []
     for *_, old in of_one_instance:
         for new, *_ in of_one_instance:
             is_alike = (old.instance, sorted(old.topics)) == (new.instance, sorted(new.topics))
-            is_new = new.key not in reader.facts.committing
+            is_new = new.key not in reader.app_header.committing
             if is_alike and is_new and reader.has_ended_since(old.instance, old.index, new.index):
                 changes.append(GroupChange(old, new))
                 break
@@ -64,6 +64,6 @@ def group_changes(reader: ApplicationReader) -> list[GroupChange]:
 
 
 def change_of_group(reader: ApplicationReader, topic: str, instances: Sequence[int] = ()) -> GroupChange | None:
-    """Return the first change among the readers of a topic: among these instances, or else among all."""
+    """Return the first change of `group.id` among a topic's consumers: on these instances, or else on any."""
     changes = (change for change in group_changes(reader) if topic in change.new.topics)
     return next((change for change in changes if not instances or change.new.instance in instances), None)

@@ -13,7 +13,7 @@ from fencepost.checkers.kafka.guarantees.damage import Blame, Damage, Party
 
 
 class Suspect(NamedTuple):
-    """A known bug whose signs a run has.
+    """A known bug of a client library whose symptoms show in a run's requests.
 
     name: the id that `--accept` takes.
     symptom, workaround: for the message.
@@ -33,7 +33,7 @@ class Suspect(NamedTuple):
     needs_proof: bool = False
 
     def explains(self, rule: Rule, damage: Damage, subjects: Iterable[str]) -> bool:
-        """Return whether it accounts for all of a finding about these groups or topics."""
+        """Return whether this client bug fully explains a finding about these groups or topics."""
         parties = [Party.LIBRARY] if self.needs_proof else [Party.LIBRARY, Party.APPLICATION_OR_LIBRARY]
         return (
             rule.name in self.rules
@@ -44,19 +44,19 @@ class Suspect(NamedTuple):
 
     @property
     def set_aside(self) -> str:
-        """The gap that stands for a finding if the bug is accepted."""
+        """The reason for UNKNOWN that replaces a violation if `--accept` names this bug."""
         return f"set aside by --accept {self.name}: {self.library} {self.symptom}"
 
     @property
     def blame(self) -> Blame:
-        """The sentences that name it."""
+        """The sentences that name this client bug and its workaround."""
         return Party.LIBRARY.blamed(
             f"this is a known bug of {self.library}, which {self.symptom}",
             f"{self.workaround}, or set such runs aside with --accept {self.name}",
         )
 
 
-def bug_behind(facts: ApplicationHeader, rule: Rule, damage: Damage, subjects: Sequence[str]) -> Suspect | None:
-    """Return the suspect of a run that explains a finding about these groups or topics, or None."""
-    suspects = (Suspect(*fields) for fields in facts.suspects)
-    return next((one for one in suspects if one.explains(rule, damage, subjects)), None)
+def bug_behind(app_header: ApplicationHeader, rule: Rule, damage: Damage, subjects: Sequence[str]) -> Suspect | None:
+    """Return the known client bug that explains a finding about these groups or topics, or None."""
+    suspects = (Suspect(*fields) for fields in app_header.suspects)
+    return next((suspect for suspect in suspects if suspect.explains(rule, damage, subjects)), None)

@@ -30,7 +30,7 @@ def open_refusals(reader: ApplicationReader, instances: Collection[int]) -> list
 
 
 def blame_of(refusal: AppLogin) -> Blame:
-    """Return why an instance is locked out after this refusal."""
+    """Return who is at fault for a refused OAuth login, and what to change."""
     if refusal.error == LoginError.EXPIRED:
         why = (
             f"at {seconds(refusal.time_us)} it logged in with a token that had expired at {seconds(expiry_us(refusal))}"

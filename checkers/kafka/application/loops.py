@@ -53,7 +53,7 @@ class Loop:
     is_copy: bool
 
     def is_endless(self, limit_us: int, is_users_limit: bool) -> bool:
-        """Return whether it has gone on for too long.
+        """Return whether the record has been written again for so long, or so often, that the loop counts as endless.
 
         limit_us: the recovery timeout.
         """
@@ -63,7 +63,7 @@ class Loop:
 
     @property
     def damage(self) -> Damage:
-        """The finding, if it is endless."""
+        """The finding that reports this loop as endless output."""
         send = self.first.send
         written = (
             f"one record was written {count(self.copies, 'time')}"
@@ -95,7 +95,9 @@ class LateOutput:
         self._now_us = now_us
         partitions = reader.finish()
         self._read = {partition.topic for partition in partitions if partition.reads}
-        self._sinks = {topic for _, sinks in reader.facts.topics for topic in sinks if reader.facts.expect == "each"}
+        self._sinks = {
+            topic for _, sinks in reader.app_header.topics for topic in sinks if reader.app_header.expect == "each"
+        }
         readable = (send for partition in partitions if partition.topic in self._read for send in partition.sends)
         #: A send without an owner comes from the setup or a feed, and not from the application.
         self._inputs = [send for send in readable if send.owner is None and send.sent.time_us <= now_us]
@@ -123,7 +125,7 @@ class LateOutput:
         return late
 
     def loops(self) -> list[Loop]:
-        """Return the loop with the most copies of each topic that has one."""
+        """Return for each topic the record that the application has written again most often since its input ended."""
         if not self.batches:
             return []
         inputs = Counter(name for send in self._inputs for name in self._ids(send))
@@ -134,10 +136,10 @@ class LateOutput:
         """Group a topic's late records by their input's id, or None without one. `inputs` counts those ids."""
         by_id: dict[str | None, dict[Send, Stored]] = {}
         for offset, send, _ in sorted(self.batches[topic], key=lambda first: first.send.number):
-            for place, name in enumerate(self._ids(send)):
+            for position, name in enumerate(self._ids(send)):
                 if name in inputs or topic in self._sinks:
                     copies = by_id.setdefault(name if name in inputs else None, {})
-                    copies.setdefault(send, Stored(offset + place, send, place))
+                    copies.setdefault(send, Stored(offset + position, send, position))
         loops = []
         for own_id, copies in by_id.items():
             number = len(copies) // max(1, inputs.total() if own_id is None else inputs[own_id])
@@ -153,7 +155,7 @@ class LateOutput:
         return self._now_us - times_us[-1] <= max(_LEAST_PAUSE_US, _PAUSES * pause_us)
 
     def _ids(self, send: Send) -> list[str]:
-        """A record without an id is known by its whole content."""
+        """Return the id of each record in a batch. A record without an id is known by the hash of its content."""
         if (contents := self._reader.contents.get(send)) is None:
             return []
         return [name or record for name, record in zip(contents.ids or send.records, send.records, strict=True)]

@@ -37,12 +37,12 @@ class OutputCheck:
     def __init__(self, checker: ApplicationWrites) -> None:
         self._checker = checker
         self._reader = checker.reader
-        self._facts = checker.reader.facts
+        self._app_header = checker.reader.app_header
         self._mixed_groups: list[MixedGroup] = []
 
     def run(self, progress: ApplicationProgress, end: Event) -> list[Account]:
         """Report skipped, repeated and reordered inputs, and return what became of the input of each pipeline."""
-        accounts = [Account(Sides(self._reader, pipeline), progress, end) for pipeline in self._facts.described]
+        accounts = [Account(Sides(self._reader, pipeline), progress, end) for pipeline in self._app_header.described]
         undeclared = found_accounts(progress, end)
         self._check_identities([*accounts, *(account for _, account in undeclared)])
         for account in accounts:
@@ -53,19 +53,20 @@ class OutputCheck:
 
     def _check_identities(self, accounts: Sequence[Account]) -> None:
         self._checker.compared(
-            rules.OWN_TRANSACTIONAL_ID, len(self._reader.producer_inits) if self._facts.services[1:] else 0
+            rules.OWN_TRANSACTIONAL_ID, len(self._reader.producer_inits) if self._app_header.services[1:] else 0
         )
         for _, damage in shared_transactional_ids(self._reader):
             self._checker.found(rules.OWN_TRANSACTIONAL_ID, damage)
         self._mixed_groups = list(mixed_groups(self._reader, accounts))
         self._checker.notes += map(str, self._mixed_groups)
         self._checker.notes += dict.fromkeys(
-            f"{self._facts.name_of(change.new.instance)} joined another group after its restart, so it kept no offsets"
+            f"{self._app_header.name_of(change.new.instance)} joined another group after its restart, "
+            "so it kept no offsets"
             for change in group_changes(self._reader)
         )
 
     def _check_pipeline(self, account: Account) -> None:
-        sides, pipeline, expect = account.sides, account.sides.pipeline, self._facts.expect
+        sides, pipeline, expect = account.sides, account.sides.pipeline, self._app_header.expect
         claim = self._checker.turn_to(ClaimId(ClaimKind.PIPELINE, pipeline.name))
         findings, gaps = [*findings_in(account, self._mixed_groups), *order.reordered(account)], list(account.gaps)
         if expect == "each":
@@ -74,15 +75,17 @@ class OutputCheck:
         else:
             comparison = Comparison(account)
             # An outcome names the input, so it says more than the same difference from the baseline.
-            known = {(one.rule, topic) for one in findings for topic in one.topics}
-            findings += [one for one in comparison.findings() if (one.rule, one.topics[-1]) not in known]
+            known = {(finding.rule, topic) for finding in findings for topic in finding.topics}
+            findings += [
+                finding for finding in comparison.findings() if (finding.rule, finding.topics[-1]) not in known
+            ]
             compared, gaps = comparison.compared, gaps + comparison.gaps
             self._note_undecoded(pipeline.sources + pipeline.sinks if pipeline.sources and pipeline.sinks else [])
         for finding in findings:
             self._checker.found(*finding)
         if not gaps and not claim.violations and (why := sides.why_first_output_is_untested()):
             gaps.append(why)
-        if self._facts.halted_by is not None:  # only the input that it has passed is checked
+        if self._app_header.halted_by is not None:  # only the input that it has passed is checked
             gaps.clear()
             claim.waive(NOT_OBSERVED.name, len(account.having(Outcome.PENDING)) or 1)
         causes = [str(group) for group in self._mixed_groups if group.explains(account)]
@@ -97,43 +100,50 @@ class OutputCheck:
             claim.covers.append(f"{claim.title} ({count(compared, 'record')}, {flags.expect(expect)})")
 
     def _note_undecoded(self, topics: list[str]) -> None:
-        """The comparison with a baseline takes the bytes. Only that of the order needs ids."""
+        """Note the records whose id could not be decoded, so that their order was not checked.
+
+        They are still compared with the run without faults, which needs only their bytes.
+        """
         records = [
-            one for one in stored_in(self._reader, topics) if one.place in self._reader.contents[one.send].undecoded
+            record
+            for record in stored_in(self._reader, topics)
+            if record.place in self._reader.contents[record.send].undecoded
         ]
         self._checker.notes += [
-            f"{words}; their order was not checked" for words in without_id_words(self._reader, records)
+            f"{sentence}; their order was not checked" for sentence in without_id_words(self._reader, records)
         ]
 
     def _check_effects(
         self, undeclared: Sequence[tuple[FoundPipeline, Account]], progress: ApplicationProgress, end: Event
     ) -> list[Account]:
-        """Check the places that the harness has found, and return the accounts of those that count."""
+        """Check the topics, tables and files that no pipeline declares. Return the accounts of those that count."""
         effects = self._reader.effects
         accounts = []
         explained: dict[str, str] = {}
-        for found, account in undeclared:
-            if found.missing != Severity.NOTE:
+        for pipeline, account in undeclared:
+            if pipeline.missing != Severity.NOTE:
                 accounts.append(account)
                 self._count_found(account)
             for finding in (*findings_in(account, self._mixed_groups), *order.reordered(account)):
-                if not found.question:
-                    self._weigh(finding, found, account)
+                if not pipeline.question:
+                    self._weigh(finding, pipeline, account)
                 elif finding.rule is rules.SKIPPED:
-                    explained[found.question] = as_question(finding, found, account)
+                    explained[pipeline.question] = as_question(finding, pipeline, account)
         self._checker.compared(rules.PARTIAL, len(effects.unsure) if effects.pipelines[1:] else 0)
         for partial in partial_requests(progress, end):
             if isinstance(partial, PipelineDamage):
                 self._checker.found(*partial, self._reader.by_tokens)
             elif not self._checker.violations:
                 self._ask(partial)
-        for source, place in effects.states:
-            claim = self._checker.turn_to(ClaimId(ClaimKind.PIPELINE, f"{source}:{place}"))
+        for source, destination in effects.states:
+            claim = self._checker.turn_to(ClaimId(ClaimKind.PIPELINE, f"{source}:{destination}"))
             self._checker.compared(rules.SAME_OUTPUT)
             claim.count(Count.RECORDS, self._reader.count_in([source]) if source else len(effects.accepted_us))
             claim.count(Count.CHALLENGES, len(self._reader.faults))
-            claim.covers.append(f"the final state of {place}")
-        is_unfinished = self._facts.has_failed or any(group_lag.left for group_lag in coverage.checked_groups(progress))
+            claim.covers.append(f"the final state of {destination}")
+        is_unfinished = self._app_header.has_failed or any(
+            group_lag.left for group_lag in coverage.checked_groups(progress)
+        )
         for severity, what, advice in effects.differences:
             if severity == Severity.VIOLATION and not is_unfinished:
                 self._checker.report(rules.SAME_OUTPUT, f"The place {what}", end)
@@ -141,7 +151,7 @@ class OutputCheck:
                 self._checker.notes.append(what)
             elif not self._checker.violations:
                 self._ask("; ".join(filter(None, (explained.get(what, what), advice))))
-        if effects.unchecked and not self._facts.has_verify:
+        if effects.unchecked and not self._app_header.has_verify:
             self._checker.turn_to(ClaimId(ClaimKind.COMPLETE_RUN)).count(
                 Count.UNCHECKED_CONSUMERS, len(effects.unchecked)
             )
@@ -151,7 +161,7 @@ class OutputCheck:
         sides = account.sides
         claim = self._checker.turn_to(ClaimId(ClaimKind.PIPELINE, sides.pipeline.name))
         compared = len(sides.inputs.keys() - sides.exempt)
-        if self._facts.halted_by is not None:  # only the input that it has passed is checked
+        if self._app_header.halted_by is not None:  # only the input that it has passed is checked
             claim.waive(NOT_OBSERVED.name, len(account.having(Outcome.PENDING)) or 1)
         else:
             for gap in account.gaps if compared else [f"{sides.source} had no input, so {sides.sink} was not checked"]:
@@ -160,25 +170,30 @@ class OutputCheck:
         self._checker.compared(rules.EARLY_ACCEPT, accepts_of(account).compared)
         claim.count(Count.RECORDS, compared)
         claim.count(Count.CHALLENGES, len(self._reader.faults))
-        place = sides.sink if sides.alternatives else sides.pipeline.place
-        claim.covers.append(f"{sides.source} to {place} ({count(compared, 'record')})")
+        destination = sides.sink if sides.alternatives else sides.pipeline.place
+        claim.covers.append(f"{sides.source} to {destination} ({count(compared, 'record')})")
 
-    def _weigh(self, finding: PipelineDamage, found: FoundPipeline, account: Account) -> None:
-        """Report a finding in a place that nobody has declared."""
+    def _weigh(self, finding: PipelineDamage, pipeline: FoundPipeline, account: Account) -> None:
+        """Report a finding in an undeclared output: as a violation, as a question for the user, or as a note."""
         rule, damage, topics, is_unexplained = finding
-        topics = [*topics, *found.places]
+        topics = [*topics, *pipeline.places]
         is_missing = rule in (rules.SKIPPED, rules.CONSUMER_PROGRESS, rules.PRODUCER_PROGRESS)
-        severity = found.missing if is_missing else found.extra
+        severity = pipeline.missing if is_missing else pipeline.extra
         if severity == Severity.NOTE:
-            self._checker.notes.append(Note.of(NoteKind.OPTIONAL_EFFECT, found.place, f"not required: {damage.what}"))
-        elif severity == Severity.VIOLATION or self._facts.allows(rule, *topics, is_unexplained=is_unexplained):
-            self._checker.found(rule, as_violation(finding, found), topics, is_unexplained, self._reader.by_tokens)
+            self._checker.notes.append(
+                Note.of(NoteKind.OPTIONAL_EFFECT, pipeline.place, f"not required: {damage.what}")
+            )
+        elif severity == Severity.VIOLATION or self._app_header.allows(rule, *topics, is_unexplained=is_unexplained):
+            self._checker.found(rule, as_violation(finding, pipeline), topics, is_unexplained, self._reader.by_tokens)
         else:
-            self._ask(as_question(finding, found, account))
+            self._ask(as_question(finding, pipeline, account))
 
     def _ask(self, question: str) -> None:
-        """A user who has given `--verify` has said what matters."""
-        if self._facts.has_verify:
+        """Make the verdict UNKNOWN with a question for the user.
+
+        With `--verify` it is only a note, because that command already says what matters.
+        """
+        if self._app_header.has_verify:
             self._checker.notes.append(question)
         else:
             self._checker.gap(question)
@@ -186,7 +201,7 @@ class OutputCheck:
     def _check_dead_letter(self, accounts: Sequence[Account]) -> None:
         self._checker.notes += [
             f"a dead letter in {topic} was written again after a restart; only a transaction prevents that"
-            for topic in self._facts.dead_letter[1:]
+            for topic in self._app_header.dead_letter[1:]
             if is_repeated_dead_letter(self._reader, topic)
         ]
         missing = missing_dead_letter(self._reader, accounts)

@@ -20,7 +20,7 @@ class ProcessEnd(NamedTuple):
 
 
 class ProcessEnds:
-    """All ends of a run, in their order. Each explanation reads them from here, so that an exit counts as a crash."""
+    """The kills and exits of an application's processes, in their order. Explanations treat both as crashes."""
 
     def __init__(self, stops: Mapping[int, Sequence[Event]], exits: Sequence[Sequence[int]]) -> None:
         by_faults = [ProcessEnd(stop.index, instance, False) for instance in stops for stop in stops[instance]]
@@ -41,9 +41,9 @@ class ProcessEnds:
         return next((end for end in self._ends if end.instance == instance and end.event > event), None)
 
     def lifetime(self, instance: int | None, event: int) -> range:
-        """Return the events during the life of that process."""
-        own = [end.event for end in self._ends if end.instance == instance]
+        """Return the range of events in the life of the process that an instance had at this event."""
+        end_events = [end.event for end in self._ends if end.instance == instance]
         return range(
-            max((end for end in own if end <= event), default=0),
-            min((end for end in own if end > event), default=NEVER),
+            max((end for end in end_events if end <= event), default=0),
+            min((end for end in end_events if end > event), default=NEVER),
         )

@@ -1,7 +1,7 @@
 """Checks that an application goes on after the faults.
 
 A send's `owner` is the application's instance, and its `life` counts the earlier stops of that instance. Of the run's
-`facts`, `was_stopped` means that Fencepost ended the application, `must_catch_up` is `--until-caught-up`, and
+`app_header`, `was_stopped` means that Fencepost ended the application, `must_catch_up` is `--until-caught-up`, and
 `has_failed` is an exit with an error.
 
 *ConsumerProgress.* Example: a consumer leaves its loop at the first failed delivery, and its process stays alive. Its
@@ -30,7 +30,7 @@ from statistics import median
 from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.notes import Note, NoteKind
 from fencepost.checkers.core.rule import Rule
-from fencepost.checkers.kafka.application.groups import GroupLag, crash_rounds, standing_of, unfetched
+from fencepost.checkers.kafka.application.groups import GroupLag, crash_rounds, lag_of, unfetched
 from fencepost.checkers.kafka.application.identities import group_changes
 from fencepost.checkers.kafka.application.logins import blame_of, open_refusals
 from fencepost.checkers.kafka.application.loops import LateOutput, Loop
@@ -80,7 +80,7 @@ _FINAL_ERRORS = frozenset(
 class ApplicationProgress:
     """What is known about the application's progress at `now_us`.
 
-    reader: has the application's requests, and the `facts` about how it was run and how it ended.
+    reader: has the application's requests, and the `app_header` about how it was run and how it ended.
     group_lags: for each consumer group, how many records it has `left`, and its `advances`: the steps past records.
     has_ended: it is not running any more.
     stalls: the violations.
@@ -115,15 +115,15 @@ class ApplicationProgress:
     replaced: list[str] = field(default_factory=list)
 
     def __post_init__(self) -> None:
-        windows = [one for one in self.reader.faults.values() if one.event.time_us <= self.now_us]
-        self.began_us = max((one.event.time_us for one in windows), default=0)
-        self.healed_us = max((end_of(one, self.reader) for one in windows), default=0)
+        windows = [fault for fault in self.reader.faults.values() if fault.event.time_us <= self.now_us]
+        self.began_us = max((window.event.time_us for window in windows), default=0)
+        self.healed_us = max((end_of(window, self.reader) for window in windows), default=0)
         self.limit_us = limit_us(self.reader)
         self.replaced = [change.old.key for change in group_changes(self.reader)]
         for group in self.reader.groups.values():
             if group.name in self.replaced:
                 continue
-            group_lag = standing_of(self.reader, group, self.now_us, self.healed_us)
+            group_lag = lag_of(self.reader, group, self.now_us, self.healed_us)
             self.group_lags.append(group_lag)
             if group_lag.left:
                 self._check_group(group_lag)
@@ -135,14 +135,14 @@ class ApplicationProgress:
                 "its progress"
                 for key in group_lag.beyond_end
             ]
-        if self.healed_us and (self.reader.facts.is_service or self.reader.facts.must_catch_up):
+        if self.healed_us and (self.reader.app_header.is_service or self.reader.app_header.must_catch_up):
             self._check_readers()
-        for instance in range(len(self.reader.facts.hosts)):
+        for instance in range(len(self.reader.app_header.hosts)):
             self._check_producers(instance)
             if self.has_ended and not self.stalls:
                 self._check_locked_out(instance)
         self._check_refused_record()
-        if not self.stalls and (self.reader.facts.was_stopped or not self.has_ended):
+        if not self.stalls and (self.reader.app_header.was_stopped or not self.has_ended):
             self._check_loops()
 
     def _check_loops(self) -> None:
@@ -150,7 +150,7 @@ class ApplicationProgress:
         self.has_late_output = bool(output.batches)
         self.loops = output.loops()
         for loop in self.loops:
-            if loop.is_endless(self.limit_us, is_users_limit=self.reader.facts.recover_within_us is not None):
+            if loop.is_endless(self.limit_us, is_users_limit=self.reader.app_header.recover_within_us is not None):
                 self.stalls.append((OUTPUT_ENDS, loop.damage))
             else:
                 self.gaps.append(
@@ -162,27 +162,38 @@ class ApplicationProgress:
     def unread(self) -> list[str]:
         """The topics that the setup has filled, if the application has not begun to read any topic."""
         partitions = self.reader.finish()
-        if self.group_lags or any(each.reads for each in partitions):
+        if self.group_lags or any(partition.reads for partition in partitions):
             return []
-        filled = [each for each in partitions if each.sends and all(send.owner is None for send in each.sends)]
-        return list(dict.fromkeys(each.topic for each in filled))
+        filled = [
+            partition
+            for partition in partitions
+            if partition.sends and all(send.owner is None for send in partition.sends)
+        ]
+        return list(dict.fromkeys(partition.topic for partition in filled))
 
     @property
     def calm_us(self) -> int:
         """The time since the end of the faults and of the input."""
-        fed_us = [send.sent.time_us for each in self.reader.finish() for send in each.sends if send.owner is None]
-        requested_us: list[int] = [time_us for time_us, _ in self.reader.facts.requests]
+        fed_us = [
+            send.sent.time_us for partition in self.reader.finish() for send in partition.sends if send.owner is None
+        ]
+        requested_us: list[int] = [time_us for time_us, _ in self.reader.app_header.requests]
         return self.now_us - max([self.healed_us, *fed_us, *requested_us])
 
     @property
     def may_hold_input(self) -> bool:
         """Whether a running service has an outbox whose rows may still be claimed."""
-        facts = self.reader.facts
-        return bool(facts.held_ids) and facts.was_stopped and not facts.has_failed and self.calm_us < facts.lease_us
+        app_header = self.reader.app_header
+        return (
+            bool(app_header.held_ids)
+            and app_header.was_stopped
+            and not app_header.has_failed
+            and self.calm_us < app_header.lease_us
+        )
 
     def _waited(self, since_us: int) -> str:
         after = f", although all faults had ended at {seconds(self.healed_us)}" if self.healed_us else ""
-        origin = flags.RECOVER_WITHIN if self.reader.facts.recover_within_us else "from the clients' timeouts"
+        origin = flags.RECOVER_WITHIN if self.reader.app_header.recover_within_us else "from the clients' timeouts"
         return (
             f"for {rough_duration(self.now_us - since_us)}{after} (the limit is {rough_duration(self.limit_us)}, "
             f"{origin})"
@@ -192,7 +203,7 @@ class ApplicationProgress:
 
     def _note_exceptions(self, group_lag: GroupLag) -> None:
         group = f"group {group_lag.group.name}"
-        if topics := ", ".join(dict.fromkeys(each.topic for each in group_lag.exempt)):
+        if topics := ", ".join(dict.fromkeys(partition.topic for partition in group_lag.exempt)):
             self.notes.append(
                 f"{group} never committed {topics}, so no progress was demanded there; "
                 f"name an input in {flags.PIPELINE}"
@@ -204,16 +215,19 @@ class ApplicationProgress:
             )
 
     def _check_start(self, group_lag: GroupLag) -> None:
-        """The feed waits for the consumers, so no record would show that one is stuck."""
+        """Report a group that never fetches an assigned partition.
+
+        Its lag would not show that stall, because the test input waits for the first fetch.
+        """
         group = group_lag.group
-        if (found := unfetched(self.reader, group, self.now_us)) is None:
+        if (overdue := unfetched(self.reader, group, self.now_us)) is None:
             return
-        assignment, partition = found
+        assignment, partition = overdue
         since_us = max(self.healed_us, assignment.time_us)
         if self.now_us - since_us < self.limit_us:
             self.is_starting = True
             return
-        who = f"Group {group.name}{self.reader.facts.of_services(group.instances)}"
+        who = f"Group {group.name}{self.reader.app_header.of_services(group.instances)}"
         blame = Party.APPLICATION_OR_LIBRARY.blamed(
             f"{partition} was assigned to it, but was never fetched", "After an error at the start, try again or exit"
         )
@@ -229,7 +243,10 @@ class ApplicationProgress:
         self.stalls.append((CONSUMER_PROGRESS, damage))
 
     def _check_readers(self) -> None:
-        """Without a group only fetches show progress. A consumer may pause them while it works off its buffer."""
+        """Check the progress of the consumers that have no group.
+
+        Without a group only fetches show progress. A consumer may pause them while it works off its buffer.
+        """
         if not (waiting := list(unread_outside_groups(self.reader, self.group_lags))):
             return
         record = min(waiting, key=lambda record: record.send.number)
@@ -252,8 +269,8 @@ class ApplicationProgress:
         self.stalls.append((CONSUMER_PROGRESS, damage))
 
     def _check_group(self, group_lag: GroupLag) -> None:
-        """Decide what it means that a group has records left: nothing certain, a note, a violation or a gap."""
-        facts, group = self.reader.facts, group_lag.group
+        """Decide whether a group's remaining lag is harmless, a stall, or too recent to tell."""
+        app_header, group = self.reader.app_header, group_lag.group
         left = f"group {group.name} had {count(group_lag.left, 'record')} left"
         has_quit = group_lag.left_us is not None
         was_gone_before_fault = (group_lag.left_us or self.now_us) < self.began_us
@@ -264,7 +281,7 @@ class ApplicationProgress:
         if self._has_closed_on_purpose(group_lag):
             is_unseen = False
             has_ended_on_purpose = True
-        elif facts.was_stopped or facts.must_catch_up or facts.is_service:
+        elif app_header.was_stopped or app_header.must_catch_up or app_header.is_service:
             # A service must keep its consumers, and read all records.
             is_unseen = may_be_done and not has_quit
             has_ended_on_purpose = False
@@ -272,7 +289,7 @@ class ApplicationProgress:
             # A test may read a few records after the fault, and then end.
             is_unseen = may_be_done and not has_gone_on
             has_ended_on_purpose = has_gone_on and not group_lag.is_looping and (has_quit or may_be_done or not is_late)
-        has_exited_cleanly = self.has_ended and not facts.was_stopped and not facts.has_failed
+        has_exited_cleanly = self.has_ended and not app_header.was_stopped and not app_header.has_failed
         if is_unseen:
             self.unseen.append(group_lag)
         elif has_ended_on_purpose:
@@ -280,23 +297,25 @@ class ApplicationProgress:
         elif is_late:
             self._stall(group_lag, f"made no progress {self._waited(since_us)}")
         elif (rounds := crash_rounds(self.reader, group_lag, since_us, self.healed_us)) >= CRASH_ROUNDS:
+            # A poison pill: each new process fetches the same record and exits, so more waiting would not help.
             self._stall(group_lag, f"exited {rounds} times at one record ({flags.RECOVER_WITHIN} allows more attempts)")
-        elif facts.must_catch_up and has_exited_cleanly and not may_be_done:
+        elif app_header.must_catch_up and has_exited_cleanly and not may_be_done:
             self._stall(group_lag, "had not caught up when the application exited")
-        elif facts.was_stopped and not facts.must_catch_up and self._is_working(group_lag):
+        elif app_header.was_stopped and not app_header.must_catch_up and self._is_working(group_lag):
+            # `--duration` has ended a service that is only slow, and nobody has demanded that it catches up.
             note = f"{left}, and was still working when the application was stopped"
             self.notes.append(Note.of(NoteKind.WORK_LEFT, group.name, note))
         else:
             idle = "" if has_gone_on else ", and had made no progress since the last fault"
             limit = rough_duration(self.limit_us)
             wait = f"; use {flags.UNTIL_CAUGHT_UP}, which waits for progress for {limit} ({flags.RECOVER_WITHIN})"
-            self.gaps.append(f"{left} when the run ended{idle}{'' if facts.has_failed else wait}")
+            self.gaps.append(f"{left} when the run ended{idle}{'' if app_header.has_failed else wait}")
 
     def _has_closed_on_purpose(self, group_lag: GroupLag) -> bool:
         """Whether a test closed its consumers while they worked. With `assign` or a static id they send no leave."""
-        facts = self.reader.facts
-        closed_us = (facts.closed_us or {}).get(group_lag.group.name)
-        if closed_us is None or facts.must_catch_up or facts.is_service or group_lag.is_looping:
+        app_header = self.reader.app_header
+        closed_us = (app_header.closed_us or {}).get(group_lag.group.name)
+        if closed_us is None or app_header.must_catch_up or app_header.is_service or group_lag.is_looping:
             return False
         # The faults that began after the close say nothing about it.
         faults = [fault for fault in self.reader.faults.values() if fault.event.time_us <= closed_us]
@@ -313,21 +332,22 @@ class ApplicationProgress:
 
     def lacks_output(self, group_lag: GroupLag) -> bool:
         """Whether a pipeline has fewer outputs than inputs. That shows unfinished work where no commit does."""
-        reader, topics = self.reader, {each.topic for each in group_lag.partitions}
+        reader, topics = self.reader, {partition.topic for partition in group_lag.partitions}
         batches = (send.sent for send in reader.refused_for_good())
         refused = max((batch.count_ for batch in batches if isinstance(batch, AppProduce)), default=0)
-        return reader.facts.expect == "each" and any(
-            one.sinks
-            and topics.intersection(one.sources)
-            and reader.count_in(one.outputs) + len(reader.facts.droppable) + refused < reader.count_in(one.sources)
-            for one in reader.facts.described
+        return reader.app_header.expect == "each" and any(
+            pipeline.sinks
+            and topics.intersection(pipeline.sources)
+            and reader.count_in(pipeline.outputs) + len(reader.app_header.droppable) + refused
+            < reader.count_in(pipeline.sources)
+            for pipeline in reader.app_header.described
         )
 
     def _has_gone_on(self, group_lag: GroupLag) -> bool:
-        """Whether it has made progress since the last fault began."""
+        """Whether a group has made progress since the last fault began."""
         return not self.began_us or any(
             time_us > self.began_us
-            for time_us in (*(one.time_us for one in group_lag.advances), *self._writes_us(group_lag))
+            for time_us in (*(advance.time_us for advance in group_lag.advances), *self._writes_us(group_lag))
         )
 
     def _writes_us(self, group_lag: GroupLag) -> list[int]:
@@ -342,16 +362,21 @@ class ApplicationProgress:
         ]
 
     def _stalled_since_us(self, group_lag: GroupLag) -> int:
-        """A step counts only if it passes old records, so that new ones cannot hide a partition that is stuck."""
+        """Return since when a group has made no progress.
+
+        A commit counts only if it passes old records, so that new ones cannot hide a partition that is stuck.
+        """
         joined_us = group_lag.group.membership[0].time_us if group_lag.group.membership else 0
         due_us = max(self.healed_us, group_lag.arrival_us, joined_us)
-        steps_us = [one.time_us for one in group_lag.advances if one.arrival_us <= due_us]
+        steps_us = [advance.time_us for advance in group_lag.advances if advance.arrival_us <= due_us]
         if group_lag.left_us is None:
             steps_us += self._writes_us(group_lag)
         return max([due_us, *steps_us])
 
     def _is_working(self, group_lag: GroupLag) -> bool:
-        times_us = sorted({one.time_us for one in group_lag.advances if self.healed_us < one.time_us <= self.now_us})
+        times_us = sorted(
+            {advance.time_us for advance in group_lag.advances if self.healed_us < advance.time_us <= self.now_us}
+        )
         if len(times_us) < 2 or group_lag.left_us is not None:
             return False
         usual_us = median(after - before for before, after in pairwise(times_us))
@@ -361,7 +386,7 @@ class ApplicationProgress:
         assert group_lag.oldest is not None
         (partition, record), membership = group_lag.oldest, group_lag.group.membership
         assert partition.log is not None
-        service = self.reader.facts.of_services(group_lag.group.instances)
+        service = self.reader.app_header.of_services(group_lag.group.instances)
         damage = Damage(
             f"Group {group_lag.group.name}{service} {what}. It has {count(group_lag.left, 'record')} left, "
             f"the first at offset {record.offset} of {partition.key}",
@@ -381,9 +406,9 @@ class ApplicationProgress:
         life = len([stop for stop in self.reader.stops.get(instance, ()) if stop.time_us <= self.now_us])
         sends = (
             send
-            for each in self.reader.partitions.values()
-            for send in each.sends
-            if send.owner == instance and send.life == life and not each.is_deleted
+            for partition in self.reader.partitions.values()
+            for send in partition.sends
+            if send.owner == instance and send.life == life and not partition.is_deleted
         )
         return sorted(sends, key=lambda send: send.number)
 
@@ -406,16 +431,19 @@ class ApplicationProgress:
                     f"the cluster had recovered, but the last attempt got {error}",
                 )
                 return
-        groups = [one for one in self.group_lags if instance in one.group.instances]
+        groups = [group_lag for group_lag in self.group_lags if instance in group_lag.group.instances]
         unfinished = next(iter(_unacknowledged_tail(sends)), self.reader.open_transactions.get(instance))
-        if unfinished is not None and (not groups or any(one.left for one in groups)):
+        if unfinished is not None and (not groups or any(group.left for group in groups)):
             self._check_unfinished(unfinished, sends)
 
     def _check_locked_out(self, instance: int) -> None:
-        """A producer that cannot log in sends nothing. Unless it has a known input, only its logins show that."""
-        facts = self.reader.facts
+        """Report a producer whose logins keep being refused.
+
+        A producer that cannot log in sends nothing. Unless it has a known input, only its logins show that.
+        """
+        app_header = self.reader.app_header
         is_consumer = any(instance in group_lag.group.instances for group_lag in self.group_lags)
-        if is_consumer or facts.requests or not (sends := self._sends_of(instance)):
+        if is_consumer or app_header.requests or not (sends := self._sends_of(instance)):
             return
         written_us = max((send.sent.time_us for send in sends if send.is_acknowledged), default=0)
         refusals = [login for login in open_refusals(self.reader, [instance]) if login.time_us > written_us]
@@ -430,9 +458,11 @@ class ApplicationProgress:
 
     def _check_refused_record(self) -> None:
         """Report a record that is retried for ever. The time counts from the last input, which may resemble it."""
-        fed_us = [send.sent.time_us for each in self.reader.finish() for send in each.sends if send.owner is None]
+        fed_us = [
+            send.sent.time_us for partition in self.reader.finish() for send in partition.sends if send.owner is None
+        ]
         since_us = max([self.healed_us, *fed_us])
-        retries = [one for one in self.reader.refused_for_good() if since_us < one.sent.time_us <= self.now_us]
+        retries = [send for send in self.reader.refused_for_good() if since_us < send.sent.time_us <= self.now_us]
         if retries and not self.stalls and retries[-1].sent.time_us - since_us >= self.limit_us:
             what = f"kept sending a record that {retries[-1].sent.key} refuses {self._waited(since_us)}"
             self._hang(retries[-1], what, "the error is final, so it must give the record up, or exit", advice="")
@@ -443,9 +473,11 @@ class ApplicationProgress:
         """Check a producer that has had no success since it began a write or left a transaction open."""
         what = "left a transaction open" if send.is_acknowledged else f"got no acknowledgement from {send.sent.key}"
         since_us = max(self.healed_us, send.sent.time_us)
-        facts = self.reader.facts
-        attempts = sum(one.sent.time_us > self.healed_us for one in sends if one.number >= send.number)
-        has_succeeded = any(one.promise is not None and one.promise.time_us > self.healed_us for one in sends)
+        app_header = self.reader.app_header
+        attempts = sum(attempt.sent.time_us > self.healed_us for attempt in sends if attempt.number >= send.number)
+        has_succeeded = any(
+            attempt.promise is not None and attempt.promise.time_us > self.healed_us for attempt in sends
+        )
         is_overdue = self.now_us - since_us >= self.limit_us
         if is_overdue and self.may_hold_input and not send.is_acknowledged:
             self.gaps.append(
@@ -458,7 +490,7 @@ class ApplicationProgress:
                 f"{what} at {seconds(send.sent.time_us)}, and wrote nothing {self._waited(since_us)}",
                 "it hangs, or has given up",
             )
-        elif not has_succeeded and (facts.was_stopped or not self.has_ended or attempts > 1):
+        elif not has_succeeded and (app_header.was_stopped or not self.has_ended or attempts > 1):
             self.is_writing = True
             self.gaps.append(
                 f"the {send.producer} {what}, and had not succeeded again when the run ended; use "
@@ -476,7 +508,7 @@ class ApplicationProgress:
 
 def end_of(window: Window, reader: ApplicationReader) -> int:
     """Return when a fault ends: by itself, or because the user has ended all faults."""
-    heals_us = [time_us for time_us in reader.facts.healed_us if time_us >= window.event.time_us]
+    heals_us = [time_us for time_us in reader.app_header.healed_us if time_us >= window.event.time_us]
     return max(window.held_us, min([window.end_us, *heals_us]))
 
 
@@ -486,7 +518,7 @@ def _unacknowledged_tail(sends: list[Send]) -> list[Send]:
 
 def limit_us(reader: ApplicationReader) -> int:
     """Return the time within which the clients must make progress."""
-    return reader.facts.recover_within_us or 1000 * _limit_ms(reader)
+    return reader.app_header.recover_within_us or 1000 * _limit_ms(reader)
 
 
 def _limit_ms(reader: ApplicationReader) -> int:
@@ -495,5 +527,5 @@ def _limit_ms(reader: ApplicationReader) -> int:
     if reader.groups and not timeouts_ms.get("session"):
         names.append("group.consumer.session.timeout.ms")  # with KIP-848 the broker sets it
     cluster_ms = sum(int(header.properties.get(name) or 0) for name in names)
-    is_silent = any(one.event.f == "power-loss" for one in reader.faults.values())
+    is_silent = any(fault.event.f == "power-loss" for fault in reader.faults.values())
     return sum(timeouts_ms.values()) + cluster_ms + _MARGIN_MS + (_SOCKET_TIMEOUT_MS if is_silent else 0)

@@ -35,23 +35,26 @@ class ApplicationReader(RequestReader):
 
     def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
-        self.effects = FoundEffects.from_data(self.facts.effects or {})
+        self.effects = FoundEffects.from_data(self.app_header.effects or {})
         self.has_tokens_as_ids = False
         #: (output topic, number of known batches) -> id -> the input partitions that have it
         self._origins: dict[tuple[str, int], dict[str | None, set[str]]] = {}
 
     @cached_property
     def by_tokens(self) -> "ApplicationReader":
-        """The same history, with tokens as ids and the found places as pipelines. Ask only at its end."""
+        """A view of the history in which the undeclared outputs are pipelines. Use it only at the end.
+
+        A record's id there is that of the input whose unique values (tokens) it contains.
+        """
         effects = self.effects
-        found = [pipeline for pipeline in effects.pipelines if pipeline.missing != Severity.NOTE or pipeline.question]
+        checked = [pipeline for pipeline in effects.pipelines if pipeline.missing != Severity.NOTE or pipeline.question]
         view = copy.copy(self)
         view.has_tokens_as_ids = True
         view._origins = {}
-        view.facts = replace(
-            self.facts,
-            pipelines=[[pipeline.source, ",".join(pipeline.topics)] for pipeline in found],
-            owners={f"{pipeline.source}:{','.join(pipeline.topics)}": pipeline.service for pipeline in found},
+        view.app_header = replace(
+            self.app_header,
+            pipelines=[[pipeline.source, ",".join(pipeline.topics)] for pipeline in checked],
+            owners={f"{pipeline.source}:{','.join(pipeline.topics)}": pipeline.service for pipeline in checked},
             expect="each",
             baseline_ids=None,
             accepted_ids=list(effects.accepted_us),
@@ -66,34 +69,44 @@ class ApplicationReader(RequestReader):
 
     def is_output(self, topic: str) -> bool:
         """Return whether a pipeline writes this topic, so that its records are compared with the inputs."""
-        return self._is_found_output(topic) or any(topic in pipeline.outputs for pipeline in self.facts.described)
+        return self._is_found_output(topic) or any(topic in pipeline.outputs for pipeline in self.app_header.described)
 
     def _is_found_output(self, topic: str) -> bool:
         return topic in self._found_outputs
 
     @cached_property
     def _found_outputs(self) -> set[str]:
-        return {topic for found in self.effects.pipelines if found.extra != Severity.NOTE for topic in found.topics}
+        return {
+            topic for pipeline in self.effects.pipelines if pipeline.extra != Severity.NOTE for topic in pipeline.topics
+        }
 
     @property
     def checked_inputs(self) -> set[str]:
-        """The topics of which it is checked what became of their records."""
-        return {topic for sources, _ in self.facts.topics for topic in sources}.union(self.effects.sources)
+        """The input topics whose records are compared with the application's outputs."""
+        return {topic for sources, _ in self.app_header.topics for topic in sources}.union(self.effects.sources)
 
     @property
     def ends(self) -> ProcessEnds:
-        """The ends of its processes so far."""
-        return ProcessEnds(self.stops, self.facts.exits)
+        """The kills and exits of the application's processes so far."""
+        return ProcessEnds(self.stops, self.app_header.exits)
 
     def is_same_process(self, earlier: Send, later: Send) -> bool:
         has_ended = self.has_ended_since(earlier.owner, earlier.sent.index, later.sent.index)
         return (earlier.owner, earlier.life) == (later.owner, later.life) and not has_ended
 
     def refused_for_good(self) -> list[Send]:
-        """Return the application's batches that have got the error of a `sticky` fault, in their order."""
-        errors = {one.event.answers_with for one in self.faults.values() if one.event.sticky}
-        sends = (send for each in self.partitions.values() if errors for send in each.sends if send.owner is not None)
-        return sorted((one for one in sends if one.answer and one.answer.error in errors), key=lambda one: one.number)
+        """Return the application's batches that a fault makes the brokers refuse for ever, in their order."""
+        errors = {fault.event.answers_with for fault in self.faults.values() if fault.event.sticky}
+        sends = (
+            send
+            for partition in self.partitions.values()
+            if errors
+            for send in partition.sends
+            if send.owner is not None
+        )
+        return sorted(
+            (send for send in sends if send.answer and send.answer.error in errors), key=lambda send: send.number
+        )
 
     def has_ended_since(self, instance: int | None, index: int, before: int = NEVER) -> bool:
         """Whether a process of an instance has been stopped by a fault, or has exited, between these events."""
@@ -102,64 +115,70 @@ class ApplicationReader(RequestReader):
 
     def keys_of(self, send: Send) -> Sequence[str | None]:
         """Return the key of each record of a batch; nothing if they are not known."""
-        own = self.contents[send].keys if send in self.contents else ()
-        return (self.facts.batch_keys or {}).get(send.name or "", own)
+        recorded_keys = self.contents[send].keys if send in self.contents else ()
+        return (self.app_header.batch_keys or {}).get(send.name or "", recorded_keys)
 
-    def have_same_key(self, one: Stored, other: Stored) -> bool | None:
-        keys = self.keys_of(one.send)
+    def have_same_key(self, record: Stored, other: Stored) -> bool | None:
+        keys = self.keys_of(record.send)
         other_keys = self.keys_of(other.send)
         if not keys or not other_keys:
             return None
-        return keys[one.place] is not None and keys[one.place] == other_keys[other.place]
+        return keys[record.place] is not None and keys[record.place] == other_keys[other.place]
 
-    def may_overtake(self, one: Stored, other: Stored, is_made_again: bool) -> bool:
-        """It may if they share no key, and come from overlapping HTTP requests or from different input partitions."""
-        if not self.has_tokens_as_ids and self._is_found_output(topic_of(str(one.send.sent.key))):
-            return self.by_tokens.may_overtake(one, other, is_made_again)
-        if self.facts.expect != "each" or one.send not in self.contents or other.send not in self.contents:
+    def may_overtake(self, record: Stored, other: Stored, is_made_again: bool) -> bool:
+        """Return whether two output records may be in either order.
+
+        They may if they share no key, and come from overlapping HTTP requests or from different input partitions.
+        """
+        if not self.has_tokens_as_ids and self._is_found_output(topic_of(str(record.send.sent.key))):
+            return self.by_tokens.may_overtake(record, other, is_made_again)
+        if self.app_header.expect != "each" or record.send not in self.contents or other.send not in self.contents:
             return False
-        first, second = self.contents[one.send], self.contents[other.send]
-        if self.have_same_key(one, other) or not (first.ids and second.ids):
+        first, second = self.contents[record.send], self.contents[other.send]
+        if self.have_same_key(record, other) or not (first.ids and second.ids):
             return False
-        topic, accepted_us = topic_of(str(one.send.sent.key)), self.facts.accepted_us
+        topic, accepted_us = topic_of(str(record.send.sent.key)), self.app_header.accepted_us
         origins, name = self._origins_of(topic), second.ids[other.place]
-        takes_requests = any(topic in sinks and not sources for sources, sinks in self.facts.topics)
+        takes_requests = any(topic in sinks and not sources for sources, sinks in self.app_header.topics)
         if accepted_us is not None and takes_requests and name not in origins:
-            if name is None or name == first.ids[one.place]:
+            if name is None or name == first.ids[record.place]:
                 return False
-            return name not in accepted_us or accepted_us[name] > one.send.sent.time_us
-        own, others = origins.get(first.ids[one.place]), origins.get(name)
-        return is_made_again and own is not None and others is not None and own.isdisjoint(others)
+            return name not in accepted_us or accepted_us[name] > record.send.sent.time_us
+        first_origins, others = origins.get(first.ids[record.place]), origins.get(name)
+        return is_made_again and first_origins is not None and others is not None and first_origins.isdisjoint(others)
 
     def _origins_of(self, output: str) -> dict[str | None, set[str]]:
         key = output, len(self.contents)
         if key not in self._origins:
-            found = self._origins[key] = {}
-            inputs = [topic for sources, sinks in self.facts.topics if output in sinks for topic in sources]
+            partitions_by_id = self._origins[key] = {}
+            inputs = [topic for sources, sinks in self.app_header.topics if output in sinks for topic in sources]
             for partition in self.of_topics(inputs):
                 for send in self.contents.keys() & partition.sends:
                     for name in filter(None, self.contents[send].ids):
-                        found.setdefault(name, set()).add(partition.key)
+                        partitions_by_id.setdefault(name, set()).add(partition.key)
         return self._origins[key]
 
     def of_topics(self, topics: list[str]) -> list[Partition]:
         """Return the partitions of these topics. A deleted topic counts unless it was created and used again."""
-        used = {each.topic for each in self.partitions.values() if each.sends}
+        used = {partition.topic for partition in self.partitions.values() if partition.sends}
         return [
-            each
-            for each in (*self._deleted, *self.partitions.values())
-            if each.topic in topics and each.sends and not (each.is_deleted and each.topic in used)
+            partition
+            for partition in (*self._deleted, *self.partitions.values())
+            if partition.topic in topics and partition.sends and not (partition.is_deleted and partition.topic in used)
         ]
 
     def acknowledged_ids(self, topics: list[str]) -> set[str | None]:
-        """Return the ids of the records that these topics have promised to keep."""
+        """Return the ids of the records in these topics that were acknowledged, or committed in a transaction."""
         sends = (send for partition in self.of_topics(topics) for send in partition.sends if send.promise is not None)
         return {name for send in sends if send in self.contents for name in self.contents[send].ids}
 
     def count_in(self, topics: list[str]) -> int:
         """Return the number of committed records in these topics."""
         return sum(
-            len(batch.records) for each in self.of_topics(topics) if each.log is not None for batch in each.log.batches
+            len(batch.records)
+            for partition in self.of_topics(topics)
+            if partition.log is not None
+            for batch in partition.log.batches
         )
 
     @cached_property
@@ -182,8 +201,12 @@ class ApplicationReader(RequestReader):
         if send in self.flawed and (send.offset, send) in self.aborted.get(partition.key, ()):
             return self.flawed[send], None
         end_offset = NEVER if send.offset is None else send.offset + len(send.records)
-        later = (one for one in partition.leaders if isinstance(one, ev.LeaderStart) and one.index > send.sent.index)
-        leader = next((one for one in later if one.end_offset < end_offset), None)
+        later = (
+            leader
+            for leader in partition.leaders
+            if isinstance(leader, ev.LeaderStart) and leader.index > send.sent.index
+        )
+        leader = next((start for start in later if start.end_offset < end_offset), None)
         # With acks=1, a deposed leader can acknowledge a record after its successor has started.
         is_exposed = leader is not None or send.acks == 0 or (send.acks == 1 and len(partition.leaders) > 1)
         setting = next(iter(weak_settings(self.header, send.acks)), None) if is_exposed else None

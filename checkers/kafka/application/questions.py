@@ -1,4 +1,4 @@
-"""Words the findings in places that nobody has declared: as violations, or as questions with both answers.
+"""Writes the messages about outputs that the user has not declared: violations, or questions with both answers.
 
 *NoPartialRequest.* Example: a service sends an event, and is killed before it commits the row. Its caller has seen no
 success, so both may exist or neither. One alone is a violation if both places are required, and otherwise a question.
@@ -20,39 +20,42 @@ from fencepost.histories.text import flags
 from fencepost.histories.text.plurals import count
 
 
-def as_violation(finding: PipelineDamage, found: FoundPipeline) -> Damage:
-    """Return a finding's damage. It offers to accept a loss only where no required or only output has it."""
+def as_violation(finding: PipelineDamage, pipeline: FoundPipeline) -> Damage:
+    """Return the violation for a finding in an undeclared output.
+
+    Its advice offers to make that output optional only if another output has the input, and nobody has required it.
+    """
     blame = finding.damage.blame
-    if finding.rule is SKIPPED and found.may_be_optional:
+    if finding.rule is SKIPPED and pipeline.may_be_optional:
         offer = (
-            f"Another place has that input; if this one does not matter, add {effects_line(found.place, 'optional')}"
+            f"Another place has that input; if this one does not matter, add {effects_line(pipeline.place, 'optional')}"
         )
         blame = blame._replace(advice=". ".join(filter(None, (blame.advice, offer))))
-    if finding.rule is SKIPPED and found.doubt:
-        blame = blame._replace(lead=f"That place is required, although {found.doubt}")
+    if finding.rule is SKIPPED and pipeline.doubt:
+        blame = blame._replace(lead=f"That place is required, although {pipeline.doubt}")
     return finding.damage._replace(blame=blame)
 
 
-def as_question(finding: PipelineDamage, found: FoundPipeline, account: Account) -> str:
-    """Return the question about a finding, with the counts and the story of its first input."""
+def as_question(finding: PipelineDamage, pipeline: FoundPipeline, account: Account) -> str:
+    """Return a finding in an undeclared output as a question, with the counts and what happened to its first input."""
     damage, sides = finding.damage, account.sides
     parts = [damage.what]
     if finding.rule is SKIPPED:
-        has = len(sides.inputs.keys() & found.outputs)
-        parts += [f"it has {has:,} of {count(len(sides.inputs), 'input')}", found.doubt]
-    question = found.question or "; ".join(filter(None, (*parts, both_answers(found.place))))
+        has = len(sides.inputs.keys() & pipeline.outputs)
+        parts += [f"it has {has:,} of {count(len(sides.inputs), 'input')}", pipeline.doubt]
+    question = pipeline.question or "; ".join(filter(None, (*parts, both_answers(pipeline.place))))
     cause = f"The cause may be that {damage.blame.evidence}" if damage.blame.party is Party.SETTING else ""
     return with_story(". ".join(filter(None, (question, cause))), sides.reader, damage)
 
 
 def with_story(question: str, reader: ApplicationReader, damage: Damage | None) -> str:
-    """Return a question with the steps of the first input that it is about."""
+    """Append to a question what happened to the first input that it is about, step by step."""
     steps = "; ".join(step.words for step in story_of(reader, damage)) if damage else ""
     return f"{question}. The first such input: {steps}" if steps else question
 
 
 def partial_requests(progress: ApplicationProgress, end: Event) -> Iterator[PipelineDamage | str]:
-    """Yield a finding or a question for the failed requests that have reached the same places."""
+    """Yield a finding or a question for each kind of failed HTTP request that has only some of its outputs."""
     reader = progress.reader
     # A service that cannot write one output of an input may keep or give up its others.
     refused = {
@@ -75,18 +78,20 @@ def partial_requests(progress: ApplicationProgress, end: Event) -> Iterator[Pipe
             "Only a table that just records attempts need not agree",
         )
         damage = Damage(what, blame, end, records=names[:NAMED_RECORDS])
-        topics = [*first.missing, *(place.removeprefix("topic:") for place in first.missing)]
-        if progress.may_hold_input and set(names) <= set(reader.facts.held_ids):
+        topics = [*first.missing, *(destination.removeprefix("topic:") for destination in first.missing)]
+        if progress.may_hold_input and set(names) <= set(reader.app_header.held_ids):
             yield (
                 f"{what}, and the outbox still holds them; give {flags.RECOVER_WITHIN} the time after which the relay "
                 "takes a row again"
             )
-        elif reader.facts.has_failed or reader.facts.halted_by is not None:
+        elif reader.app_header.has_failed or reader.app_header.halted_by is not None:
             continue  # its next process might have finished them
-        elif first.is_violation or reader.facts.allows(PARTIAL, *topics):
+        elif first.is_violation or reader.app_header.allows(PARTIAL, *topics):
             yield PipelineDamage(PARTIAL, damage, topics)
         else:
-            line = effects_line(min(first.doubtful, key=lambda place: place not in first.reached), "optional")
+            line = effects_line(
+                min(first.doubtful, key=lambda destination: destination not in first.reached), "optional"
+            )
             question = (
                 f'{what}; if they must agree, make both "required", and use an outbox; if not, add {line}, as for a '
                 "table that only records attempts"

@@ -12,8 +12,8 @@ def unread_outside_groups(reader: ApplicationReader, group_lags: Sequence[GroupL
     of_groups = {
         partition.topic for group_lag in group_lags for partition in (*group_lag.partitions, *group_lag.exempt)
     }
-    inputs = reader.checked_inputs.union(reader.facts.fed) - of_groups
-    for key in reader.facts.reading:
+    inputs = reader.checked_inputs.union(reader.app_header.fed) - of_groups
+    for key in reader.app_header.reading:
         partition = reader.partitions.get(key)
         if partition is None or partition.log is None or partition.topic not in inputs:
             continue

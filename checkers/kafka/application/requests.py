@@ -40,7 +40,7 @@ _NEXT_POLL_US = 2_000_000
 
 
 class Contents(NamedTuple):
-    """The hashes that pipelines compare, one for each record of a batch.
+    """The hashed id, key and value of each record in a batch.
 
     undecoded: why a record has no id, by its index.
     """
@@ -81,7 +81,9 @@ class Group:
 
 
 class RequestReader(Reader):
-    """It also takes all faults. It can be finished again after more events, to watch an application that still runs.
+    """Collects an application's writes, fetches and commits, and all faults, from a history.
+
+    It can be finished again after more events, to watch an application that still runs.
 
     partitions: by key, without deleted topics.
     created: topic -> the index of its creation.
@@ -103,7 +105,7 @@ class RequestReader(Reader):
 
     def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
-        self.facts = ApplicationHeader.of(header)
+        self.app_header = ApplicationHeader.of(header)
         self.partitions: dict[str, Partition] = {}
         self.created: dict[str, int] = {}
         self.groups: dict[str, Group] = {}
@@ -131,9 +133,9 @@ class RequestReader(Reader):
 
     def is_own(self, request: ev.AppRequest) -> bool:
         """Whether the application made this request, and not its setup, its verification or Fencepost."""
-        facts = self.facts
-        return facts.first_event <= request.index < facts.last_event and (
-            facts.own_client is None or request.client_id != facts.own_client
+        app_header = self.app_header
+        return app_header.first_event <= request.index < app_header.last_event and (
+            app_header.own_client is None or request.client_id != app_header.own_client
         )
 
     def finish(self) -> list[Partition]:
@@ -157,7 +159,7 @@ class RequestReader(Reader):
 
     @handles()
     def _on_login(self, event: ev.AppLogin) -> None:
-        if self.facts.first_event <= event.index < self.facts.last_event:
+        if self.app_header.first_event <= event.index < self.app_header.last_event:
             self.logins.append(event)
 
     @handles()
@@ -169,9 +171,13 @@ class RequestReader(Reader):
             self.failed_calls.append(event)
         elif isinstance(event, ev.DependencyAnswer) and event.delay_us:
             self.failed_calls.append(event)
-            for one in self.faults.values():
-                if has_trait(one.event.f, Trait.MEETS_CALLS) and one.event.delay_us and one.end_us >= event.time_us:
-                    one.held_us = max(one.held_us, event.time_us + event.delay_us)
+            for fault in self.faults.values():
+                if (
+                    has_trait(fault.event.f, Trait.MEETS_CALLS)
+                    and fault.event.delay_us
+                    and fault.end_us >= event.time_us
+                ):
+                    fault.held_us = max(fault.held_us, event.time_us + event.delay_us)
 
     @handles()
     def _on_unhealthy(self, event: ev.AppClusterUnhealthy) -> None:
@@ -194,8 +200,8 @@ class RequestReader(Reader):
 
     @handles()
     def _on_stopped(self, event: ev.NodeStopped) -> None:
-        if event.node in self.facts.hosts:
-            instance = self.facts.hosts.index(event.node)
+        if event.node in self.app_header.hosts:
+            instance = self.app_header.hosts.index(event.node)
             self.stops.setdefault(instance, []).append(event)
             self.open_transactions.pop(instance, None)
 
@@ -205,16 +211,19 @@ class RequestReader(Reader):
 
     @handles()
     def _on_deletion(self, event: ev.DeleteTopic) -> None:
-        """The logs were recorded with the request. They are the last ones if it may have succeeded."""
-        partitions = [each for each in self.partitions.values() if each.topic == event.key]
+        """Follow the deletion of a topic.
+
+        The logs recorded with the request are final, unless that has surely failed.
+        """
+        partitions = [partition for partition in self.partitions.values() if partition.topic == event.key]
         if event.type == OK:
             self._deletions[event.key] = event.index
-            self._deleted += [self.partitions.pop(each.key) for each in partitions]
+            self._deleted += [self.partitions.pop(partition.key) for partition in partitions]
             self.shared = {key: groups for key, groups in self.shared.items() if topic_of(key) != event.key}
-        for each in partitions:
-            each.is_deleted = event.type in (OK, INFO)
+        for partition in partitions:
+            partition.is_deleted = event.type in (OK, INFO)
             if event.type == FAIL:
-                each.log, each.finals = None, []
+                partition.log, partition.finals = None, []
 
     # --- requests -----------------------------------------------------------------------------------------------------
 
@@ -266,13 +275,13 @@ class RequestReader(Reader):
 
     @handles()
     def _on_accepted(self, event: ev.OffsetCommitAccepted) -> None:
-        """Resolve a commit whose acknowledgement is lost."""
+        """Note an offset commit that the coordinator has stored, even if its acknowledgement is lost."""
         self._commit(event, event)
 
     @handles()
     def _on_share_leader(self, event: ev.ShareLeaderEvent) -> None:
-        """The start offset of a share group counts as its committed offset."""
-        if event.index >= self.facts.last_event or event.start_offset < 0:
+        """Follow a share partition. The start offset of a share group counts as its committed offset."""
+        if event.index >= self.app_header.last_event or event.start_offset < 0:
             return
         shared = self.shared.setdefault(event.key, {}).setdefault(event.group, SharedPartition(event.group))
         shared.take(event)
@@ -286,7 +295,7 @@ class RequestReader(Reader):
 
     def _group(self, event: ev.AppRequest) -> Group:
         return self.groups.setdefault(
-            event.key, Group(event.key, has_tried_to_commit=event.key in self.facts.committing)
+            event.key, Group(event.key, has_tried_to_commit=event.key in self.app_header.committing)
         )
 
     @handles(INVOKE)
@@ -299,7 +308,7 @@ class RequestReader(Reader):
             records=(),
             number=event.index,
             acks=event.acks,
-            producer=f"producer {event.client_id!r:.60} of {self.facts.name_of(instance)}",
+            producer=f"producer {event.client_id!r:.60} of {self.app_header.name_of(instance)}",
             name=event.batch,
             channel=None if is_transactional else event.connection,
             owner=instance if self.is_own(event) else None,
@@ -323,7 +332,7 @@ class RequestReader(Reader):
             send.promise, send.indeterminate_from = event, None
             return
         pending = self._pending.setdefault(send.sequenced[:2], [])
-        if any(isinstance(each, Send) and each.indeterminate_from != NEVER for each in pending[:2]):
+        if any(isinstance(write, Send) and write.indeterminate_from != NEVER for write in pending[:2]):
             pending.clear()  # the client has given up on the commit, and has begun another transaction
         pending.append(send)
         if send.owner is not None:
@@ -344,7 +353,7 @@ class RequestReader(Reader):
             self._commit(event, event)
 
     def _commit(self, commit: ev.AppCommit | ev.AppFetchOffsets | ev.OffsetCommitAccepted, done: Event) -> None:
-        if commit.index >= self.facts.last_event:
+        if commit.index >= self.app_header.last_event:
             return
         for key, offset in commit.offsets.items():
             known = self._partition(key).commits.get(commit.key)
@@ -353,7 +362,10 @@ class RequestReader(Reader):
 
     @handles()
     def _on_end(self, event: ev.AppEndTransaction) -> None:
-        """A commit that was not acknowledged stays pending, because the client may repeat it."""
+        """Commit or abort the batches and offsets of a transaction at its EndTxn.
+
+        A commit that was not acknowledged stays pending, because the client may repeat it.
+        """
         producer = tuple(event.producer)
         commits = event.commit
         if event.type in (OK, FAIL):
@@ -361,11 +373,11 @@ class RequestReader(Reader):
         if event.type == INVOKE and commits:
             return
         is_committed = commits and event.type == OK
-        for each in self._pending.get(producer, ()):
-            if isinstance(each, Send):
-                each.promise, each.indeterminate_from = (event, None) if is_committed else (None, event.index)
+        for write in self._pending.get(producer, ()):
+            if isinstance(write, Send):
+                write.promise, write.indeterminate_from = (event, None) if is_committed else (None, event.index)
             elif is_committed:
-                self._commit(each, event)
+                self._commit(write, event)
         if is_committed or not commits:
             self._pending.pop(producer, None)
 
@@ -382,7 +394,7 @@ class RequestReader(Reader):
             send.records = records
         send.stamps = event.times_ms or event.hashes
         keys = event.ids if event.keys is None else event.keys
-        ids = (self.facts.found_ids or {}).get(event.batch, event.ids)
+        ids = (self.app_header.found_ids or {}).get(event.batch, event.ids)
         self.contents[send] = Contents(ids, keys, event.values, dict(event.undecoded))
 
     @handles()

@@ -15,7 +15,7 @@ EXHAUSTED = "exhausted"
 
 
 class Ending(NamedTuple):
-    """How a record ends: by an acknowledgement, or EXHAUSTED. That is certain only once the record is finished."""
+    """How a share group's record ends: acknowledged, or EXHAUSTED. That is certain only once it is finished."""
 
     how: str
     event: ev.ShareLeaderEvent
@@ -23,7 +23,7 @@ class Ending(NamedTuple):
 
 @dataclass(slots=True)
 class SharedPartition:
-    """One group's records of one partition, by offset.
+    """The state of each record of one partition in one share group.
 
     resets: the loadings that took their start offset from share.auto.offset.reset.
     answers: the first request that accepted or rejected each record, and which of the two.
@@ -46,24 +46,27 @@ class SharedPartition:
         return offset < self.start_offset or offset in self._finished
 
     def exhausted(self) -> list[int]:
-        """Return the offsets that were dropped at the limit, and that the application never tried to finish."""
+        """Return the offsets that were dropped at the delivery limit without an attempt to accept or reject them."""
         ended = (offset for offset, ending in self.endings.items() if ending.how == EXHAUSTED)
         return sorted(offset for offset in ended if self.is_finished(offset) and offset not in self.answers)
 
     def take_delivery(self, fetch: ev.AppFetch) -> None:
-        """Note a response. A marker is no work that is left; librdkafka never acknowledges one that comes alone."""
+        """Note the records of a ShareFetch response.
+
+        A transaction marker is no unfinished work, because librdkafka never acknowledges one that comes alone.
+        """
         self.received.update(range(fetch.offset, fetch.batches[-1][2]))
         self._markers.update(offset for name, offset, _ in fetch.batches if name in ("commit", "abort"))
 
     def take_request(self, request: ev.AppAcknowledge, key: str) -> None:
-        """Note what the application has said about the records of the partition `key` that were delivered."""
+        """Note which delivered records of the partition `key` a share consumer has accepted or rejected."""
         highest = max(self.deliveries, default=-1)
         for offset, how in offsets_in((first, min(last, highest), how) for first, last, how in request.ranges[key]):
             if how in (ev.ACCEPT, ev.REJECT):
                 self.answers.setdefault(offset, (request, how))
 
     def take(self, event: ev.ShareLeaderEvent) -> None:
-        """Follow the newest loading. The events of a deposed leader change nothing that lasts."""
+        """Apply an event of the share partition's current leader. Those of a deposed leader have no lasting effect."""
         if isinstance(event, ev.ShareLoaded) and event.leader_epoch >= (self._loaded or event).leader_epoch:
             self._loaded = event
         if self._loaded is None or (event.node, event.loading) != (self._loaded.node, self._loaded.loading):
@@ -71,7 +74,9 @@ class SharedPartition:
         match event:
             case ev.ShareLoaded():
                 self.start_offset = event.start_offset
-                self._finished = {offset for offset, done in offsets_in(one[:3] for one in event.ranges) if done}
+                self._finished = {
+                    offset for offset, done in offsets_in(acquired[:3] for acquired in event.ranges) if done
+                }
                 self.resets += [event] if event.reset else []
             case ev.ShareAcquired():
                 self.deliveries.update(offsets_in(event.ranges))

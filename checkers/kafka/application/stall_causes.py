@@ -16,7 +16,7 @@ _SET_ASIDE = "Skip a record that cannot be processed, or set it aside"
 def why_stalled(
     reader: ApplicationReader, group_lag: GroupLag, since_us: int, healed_us: int, has_ended: bool
 ) -> Blame:
-    """Return the most specific cause.
+    """Return the most specific cause for which a consumer group has stalled.
 
     since_us, healed_us: when the group last made progress, and when the faults ended.
     has_ended: the application is not running any more.
@@ -28,7 +28,7 @@ def why_stalled(
         if change.new.key == group_lag.group.name and group_lag.has_jumped:
             return change.blame
     # With any other input, that advice could lose good records.
-    set_aside = _SET_ASIDE if reader.facts.droppable or reader.refused_for_good() else ""
+    set_aside = _SET_ASIDE if reader.app_header.droppable or reader.refused_for_good() else ""
     refusals = open_refusals(reader, group_lag.group.instances)
     if refusals and refusals[-1].time_us > max((step.time_us for step in group_lag.advances), default=0):
         return blame_of(refusals[-1])
@@ -37,9 +37,11 @@ def why_stalled(
         return Party.APPLICATION.blamed(why, "Give such a record up, or exit with the error")
     if crash_rounds(reader, group_lag, since_us, healed_us) >= CRASH_ROUNDS:
         return Party.APPLICATION.blamed("each new process fetched those records again, and exited", set_aside)
-    assigned = [one for one in group_lag.group.membership if one.f == "app-assignment" and one.time_us > since_us]
+    assigned = [
+        event for event in group_lag.group.membership if event.f == "app-assignment" and event.time_us > since_us
+    ]
     # A consumer that is expelled joins again over the same connection. A new process has another.
-    if len(assigned) > len({one.connection for one in assigned}) + 1:
+    if len(assigned) > len({assignment.connection for assignment in assigned}) + 1:
         return Party.APPLICATION.blamed(
             f"its consumers rebalanced {count(len(assigned), 'time')}, and committed nothing new",
             "If the records of one poll take longer than max.poll.interval.ms, poll fewer or raise it",
@@ -54,7 +56,7 @@ def why_stalled(
         return Party.APPLICATION.blamed(
             f"its last consumer left the group at {seconds(group_lag.left_us)}", "Keep polling and committing, or exit"
         )
-    if has_ended and not reader.facts.was_stopped:
+    if has_ended and not reader.app_header.was_stopped:
         return Party.APPLICATION.blamed("it ended by itself", "Keep polling after an error or an empty poll")
     if group_lag.has_jumped:
         why = "its consumer went on behind records that it had not fetched, as auto.offset.reset=latest does"

@@ -21,9 +21,9 @@ ONLY_AT_THE_STOP = Party.APPLICATION.blamed(
 
 
 def stalls_before_stop(progress: ApplicationProgress) -> list[tuple[Rule, Damage]]:
-    """Return the stalls that the application's shutdown has hidden from this view of the whole history."""
+    """Return the stalls that existed when the application got SIGTERM, and that its shutdown has ended."""
     reader = progress.reader
-    if progress.stalls or not reader.facts.was_stopped:
+    if progress.stalls or not reader.app_header.was_stopped:
         return []
     earlier = copy.copy(reader)
     earlier.partitions = {key: _until(partition, progress.now_us) for key, partition in reader.partitions.items()}
@@ -41,11 +41,12 @@ def stalls_before_stop(progress: ApplicationProgress) -> list[tuple[Rule, Damage
 
 def _until(partition: Partition, time_us: int) -> Partition:
     commits = {
-        group: [commit for commit in own if commit.event.time_us <= time_us] for group, own in partition.commits.items()
+        group: [commit for commit in group_commits if commit.event.time_us <= time_us]
+        for group, group_commits in partition.commits.items()
     }
     return replace(
         partition,
         sends=[send for send in partition.sends if send.sent.time_us <= time_us],
         reads=[read for read in partition.reads if read.answer.time_us <= time_us],
-        commits={group: own for group, own in commits.items() if own},
+        commits={group: group_commits for group, group_commits in commits.items() if group_commits},
     )

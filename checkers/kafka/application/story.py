@@ -25,10 +25,13 @@ _MOST_STEPS = 12
 
 
 def story_of(reader: ApplicationReader, damage: Damage) -> tuple[StoryStep, ...]:
-    """Return the steps in their order. Without a record, they are the faults and the first requests that failed."""
+    """Return what happened to the first record of a finding, step by step.
+
+    If the finding names no record, the steps are the faults and the first requests that failed.
+    """
     teller = _Teller(reader, damage)
-    own = sorted(teller.steps())
-    steps = without_cycles(list(_merged(sorted([*own, *teller.context(own)]))))
+    record_steps = sorted(teller.steps())
+    steps = without_cycles(list(_merged(sorted([*record_steps, *teller.context(record_steps)]))))
     if len(steps) > _MOST_STEPS + 1:
         left = steps[(middle := slice(_MOST_STEPS // 2, -_MOST_STEPS // 2))]
         steps[middle] = _shortened(left, damage.others)
@@ -36,7 +39,7 @@ def story_of(reader: ApplicationReader, damage: Damage) -> tuple[StoryStep, ...]
 
 
 def _shortened(steps: Sequence[StoryStep], cited: Collection[int]) -> Iterator[StoryStep]:
-    """Count the steps, but keep the last two on which the finding's sentence rests."""
+    """Replace the middle of a long explanation by a count, but keep the last two steps that the finding cites."""
     kept = [step for step in steps if step.first in cited][-2:]
     for is_kept, neighbours in groupby(steps, key=kept.__contains__):
         part = list(neighbours)
@@ -47,67 +50,67 @@ def _shortened(steps: Sequence[StoryStep], cited: Collection[int]) -> Iterator[S
 
 
 def _merged(steps: Iterable[StoryStep]) -> Iterator[StoryStep]:
-    for words, alike in groupby(steps, key=lambda step: step.words):
+    for text, alike in groupby(steps, key=lambda step: step.words):
         first, *more = alike
-        yield first._replace(last=more[-1].last, words=f"{words} ({count(1 + len(more), 'time')})") if more else first
+        yield first._replace(last=more[-1].last, words=f"{text} ({count(1 + len(more), 'time')})") if more else first
 
 
 def without_cycles(steps: list[StoryStep]) -> list[StoryStep]:
-    """Tell steps that come again and again only once, as in a loop of crashes."""
+    """Return a record's steps with each repeating sequence shown only once, as for a crash loop."""
     for start in range(min(len(steps), _MOST_STEPS)):
         for period in range(2, _MOST_STEPS // 2):
             end = repeat = start + period
             while end < len(steps) and steps[end].words == steps[end - period].words:
                 end += 1
             if (rounds := (end - repeat) // period) > 1:
-                words = f"(the last {period} steps came {rounds} more times)"
+                text = f"(the last {period} steps came {rounds} more times)"
                 return [
                     *steps[:repeat],
-                    StoryStep(steps[repeat].first, steps[end - 1].last, Act.OTHER, words),
+                    StoryStep(steps[repeat].first, steps[end - 1].last, Act.OTHER, text),
                     *steps[end:],
                 ]
     return steps
 
 
-def _step(event: Event, act: Act, words: str, instance: int | None = None, has_failed: bool = False) -> StoryStep:
-    return StoryStep(event.index, event.index, act, words, instance, has_failed=has_failed)
+def _step(event: Event, act: Act, text: str, instance: int | None = None, has_failed: bool = False) -> StoryStep:
+    return StoryStep(event.index, event.index, act, text, instance, has_failed=has_failed)
 
 
 class _Teller:
-    """Finds the input and the output that a finding names. Either may be missing."""
+    """Collects the fetches, writes and commits that concern the record of a finding."""
 
     def __init__(self, reader: ApplicationReader, damage: Damage) -> None:
-        self._reader, self._damage, self._who = reader, damage, reader.facts.name_of
+        self._reader, self._damage, self._who = reader, damage, reader.app_header.name_of
         record = damage.first or self._named_record()
         is_input = bool(damage.details.input or damage.stalled)
         self._output = None if is_input else record
         self._name = next(iter(damage.records), None) if record is None else self._id_of(record)
         topic = "" if record is None else stored_topic(record)
         pipelines = [
-            one
-            for one in reader.facts.described
-            if topic in ((one.sources or [""]) if self._output is None else one.outputs)
+            pipeline
+            for pipeline in reader.app_header.described
+            if topic in ((pipeline.sources or [""]) if self._output is None else pipeline.outputs)
         ]
-        sources = [source for one in pipelines for source in one.sources]
-        same = [one for one in stored_in(reader, sources) if self._name and self._id_of(one) == self._name]
+        sources = [source for pipeline in pipelines for source in pipeline.sources]
+        same = [record for record in stored_in(reader, sources) if self._name and self._id_of(record) == self._name]
         # With a baseline, many inputs can have one id, which then relates nothing.
-        is_related = len(same) < 2 or reader.facts.expect == "each"
+        is_related = len(same) < 2 or reader.app_header.expect == "each"
         self._input = record if is_input else next(iter(same), None) if is_related else None
         if self._output is not None and is_related:
             self._input = self._aborted_input(sources, self._output) or self._input
-        self._sinks = [sink for one in pipelines for sink in one.outputs] if is_related else []
-        self._instances = [number for one in pipelines for number in one.instances]
+        self._sinks = [sink for pipeline in pipelines for sink in pipeline.outputs] if is_related else []
+        self._instances = [number for pipeline in pipelines for number in pipeline.instances]
 
     def _aborted_input(self, sources: Sequence[str], output: Stored) -> Stored | None:
         """Return a record of an aborted transaction with the output's id, if that was fetched before the output."""
-        for partition in [one for one in self._reader.finish() if one.topic in sources]:
-            reads = [one for one in partition.reads if one.answer.index < output.send.sent.index]
+        for partition in [partition for partition in self._reader.finish() if partition.topic in sources]:
+            reads = [read for read in partition.reads if read.answer.index < output.send.sent.index]
             for offset, send in self._reader.aborted.get(partition.key, ()):
-                for record in (Stored(offset + place, send, place) for place in range(len(send.records))):
+                for record in (Stored(offset + position, send, position) for position in range(len(send.records))):
                     if (
                         self._name
                         and self._id_of(record) == self._name
-                        and any(record.offset in one.offsets for one in reads)
+                        and any(record.offset in read.offsets for read in reads)
                     ):
                         return record
         return None
@@ -117,19 +120,19 @@ class _Teller:
         return contents.ids[record.place] if contents is not None and contents.ids else None
 
     def _named_record(self) -> Stored | None:
-        batch, _, place = next(iter(self._damage.records), "").partition("#")
+        batch, _, position = next(iter(self._damage.records), "").partition("#")
         for partition in self._reader.finish():
-            offsets = {one.send: one.offset for one in partition.log.batches} if partition.log else {}
+            offsets = {batch.send: batch.offset for batch in partition.log.batches} if partition.log else {}
             for send in partition.sends:
-                if place and send.name == batch and send.records:
-                    return Stored(offsets.get(send, send.offset or 0) + int(place), send, int(place))
+                if position and send.name == batch and send.records:
+                    return Stored(offsets.get(send, send.offset or 0) + int(position), send, int(position))
         return None
 
     def steps(self) -> Iterator[StoryStep]:
         """Yield what the application did with the record."""
         yield from (writes := list(self._writes()))
         if self._input is not None:
-            partition = next(each for each in self._reader.finish() if self._input.send in each.sends)
+            partition = next(partition for partition in self._reader.finish() if self._input.send in partition.sends)
             yield from self._consumption(partition, self._input.offset)
         elif not writes:
             yield from self._errors()
@@ -142,88 +145,96 @@ class _Teller:
             what = "end its transaction" if isinstance(answer, ev.AppEndTransaction) else f"{act} to {answer.key}"
             yield _step(answer, act, f"{who} tried to {what}, and {_result(answer)}", answer.instance, True)
         for last in errors[-1:]:
-            sends = [one for each in self._reader.finish() for one in each.sends if one.owner == last.instance]
-            if sends and all(one.sent.index < last.index for one in sends):
+            sends = [
+                send for partition in self._reader.finish() for send in partition.sends if send.owner == last.instance
+            ]
+            if sends and all(send.sent.index < last.index for send in sends):
                 yield _step(self._damage.event, Act.OTHER, f"{self._who(last.instance)} never wrote again")
 
-    def context(self, own: Sequence[StoryStep]) -> Iterator[StoryStep]:
+    def context(self, record_steps: Sequence[StoryStep]) -> Iterator[StoryStep]:
         """Yield the faults, exits and rebalances among these steps, and the last of each kind before them."""
-        first, last = (own[0].first, own[-1].last) if own else (0, NEVER)
+        first, last = (record_steps[0].first, record_steps[-1].last) if record_steps else (0, NEVER)
         last = self._damage.event.index if self._damage.stalled else last
         exits = [
             StoryStep(end.event - 1, end.event, Act.OTHER, f"{self._who(end.instance)} exited", end.instance, "", True)
             for end in self._reader.ends.exits
         ]
-        faults = [_step(one.event, Act.FAULT, self._fault_words(one.event)) for one in self._reader.faults.values()]
-        moves = sorted(self._assignments(own))
+        faults = [
+            _step(fault.event, Act.FAULT, self._fault_words(fault.event)) for fault in self._reader.faults.values()
+        ]
+        moves = sorted(self._assignments(record_steps))
         for steps in (faults, sorted(exits), moves):
-            yield from [one for one in steps if one.first < first][-1:]
-            yield from (one for one in steps if first <= one.first <= last)
+            yield from [step for step in steps if step.first < first][-1:]
+            yield from (step for step in steps if first <= step.first <= last)
         if self._damage.stalled:
-            yield self._stall(own, moves)
-        if own and (own[-1].act is not Act.COMMIT or all(one.act is not Act.WRITE for one in own)):
+            yield self._stall(record_steps, moves)
+        if record_steps and (
+            record_steps[-1].act is not Act.COMMIT or all(step.act is not Act.WRITE for step in record_steps)
+        ):
             # What ended its work may come after its last step, as a kill does after an early commit.
             yield from sorted(step for step in (*faults, *exits) if step.first > last)[:1]
 
-    def _stall(self, own: Sequence[StoryStep], moves: Sequence[StoryStep]) -> StoryStep:
-        group, fetches = f"group {self._damage.key}", [one for one in own if one.act is Act.FETCH]
+    def _stall(self, record_steps: Sequence[StoryStep], moves: Sequence[StoryStep]) -> StoryStep:
+        group, fetches = f"group {self._damage.key}", [step for step in record_steps if step.act is Act.FETCH]
         if self._damage.key is None:
-            words = "it was still unread at the end"
+            text = "it was still unread at the end"
         elif self._input is None:
-            words = f"{group} had records left at the end"
+            text = f"{group} had records left at the end"
         elif self._damage.blame == ONLY_AT_THE_STOP:
-            words = "that came only after Fencepost had begun to stop it"
+            text = "that came only after Fencepost had begun to stop it"
         elif len(fetches) == 1 and moves and moves[-1].first > fetches[-1].last:
-            words = f"{group} never fetched it again, and never committed past it"
+            text = f"{group} never fetched it again, and never committed past it"
         else:
-            words = f"{group} never committed past it"
-        return _step(self._damage.event, Act.OTHER, words)
+            text = f"{group} never committed past it"
+        return _step(self._damage.event, Act.OTHER, text)
 
     def _writes(self) -> Iterator[StoryStep]:
         reader, output = self._reader, self._output
         for partition in reader.finish():
-            stored = {one.send: one.offset for one in partition.log.batches} if partition.log else {}
-            for send in [one for one in partition.sends if one.owner is not None and one in reader.contents]:
+            stored = {batch.send: batch.offset for batch in partition.log.batches} if partition.log else {}
+            for send in [send for send in partition.sends if send.owner is not None and send in reader.contents]:
                 if partition.topic in self._sinks and self._name and self._name in reader.contents[send].ids:
-                    place = reader.contents[send].ids.index(self._name)
+                    position = reader.contents[send].ids.index(self._name)
                 elif output is not None and partition.topic == stored_topic(output) and output.record in send.records:
-                    place = send.records.index(output.record)
+                    position = send.records.index(output.record)
                 else:
-                    if send.sent.index in self._damage.others and partition.topic in reader.facts.dead_letter[1:]:
+                    if send.sent.index in self._damage.others and partition.topic in reader.app_header.dead_letter[1:]:
                         yield self._write(send, "its dead letter", stored.get(send), 0)
                     elif send.sent.index in self._damage.others and (output or partition.topic in self._sinks):
                         yield self._write(send, "the batch with the other record", stored.get(send), 0)
                     continue
-                yield self._write(send, "its output" if self._input else "the record", stored.get(send), place)
+                yield self._write(send, "its output" if self._input else "the record", stored.get(send), position)
 
-    def _write(self, send: Send, what: str, offset: int | None, place: int) -> StoryStep:
+    def _write(self, send: Send, what: str, offset: int | None, position: int) -> StoryStep:
         assert send.owner is not None
         who, key = self._who(send.owner), str(send.sent.key)
         if not send.is_acknowledged:
-            words = (
+            text = (
                 f"{who} sent {what} to {key}, and {_result(send.answer)}{'' if offset is None else '; it was written'}"
             )
         elif offset is not None:
-            words = f"{who} wrote {what} to offset {offset + place} of {key}"
+            text = f"{who} wrote {what} to offset {offset + position} of {key}"
         else:
             end = (
                 "its transaction did not commit"
                 if send.is_transactional and not send.promise
                 else "it is not in the log"
             )
-            words = f"{who} wrote {what} to {key}, but {end}"
+            text = f"{who} wrote {what} to {key}, but {end}"
         # The fault that fails a write comes between its request and its response.
         index = send.answer.index if send.answer and send.answer.type == FAIL else send.sent.index
         return StoryStep(
-            index, index, Act.WRITE, words, send.owner, topic_of(key), offset is None or not send.is_acknowledged
+            index, index, Act.WRITE, text, send.owner, topic_of(key), offset is None or not send.is_acknowledged
         )
 
     def _consumption(self, partition: Partition, offset: int) -> Iterator[StoryStep]:
-        reads = [one for one in partition.reads if one.instance in self._instances] or partition.reads
-        deliveries, it = [one for one in reads if offset in one.offsets], f"offset {offset} of {partition.key}"
-        readers = {one.instance for one in reads}
+        reads = [read for read in partition.reads if read.instance in self._instances] or partition.reads
+        deliveries, it = [read for read in reads if offset in read.offsets], f"offset {offset} of {partition.key}"
+        readers = {read.instance for read in reads}
         commits = [
-            one for one in self._reader.commit_answers if one.instance in readers and partition.key in one.offsets
+            commit_answer
+            for commit_answer in self._reader.commit_answers
+            if commit_answer.instance in readers and partition.key in commit_answer.offsets
         ]
         is_aborted = (
             self._input is not None and self._input.send in dict(self._reader.aborted.get(partition.key, ())).values()
@@ -235,22 +246,22 @@ class _Teller:
                 else it + (", whose transaction was aborted" if is_aborted else "")
             )
             yield _step(read.answer, Act.FETCH, f"{self._who(read.instance or 0)} fetched {what}", read.instance)
-        yield from self._calls(deliveries, [(one.offsets[partition.key] - offset, one) for one in commits])
+        yield from self._calls(deliveries, [(commit.offsets[partition.key] - offset, commit) for commit in commits])
         if not deliveries and self._input is not None:
             yield _step(self._input.send.sent, Act.OTHER, f"the record came to {it}, and nobody fetched it")
             if (deletion := expiry.deletion_of(partition, offset)) is not None:
                 yield _step(deletion, Act.OTHER, "retention deleted it", has_failed=True)
-            for read in [one for one in reads if one.from_offset > offset][:1]:
-                words = f"{self._who(read.instance or 0)} went on behind it, at offset {read.from_offset}"
-                yield _step(read.answer, Act.FETCH, words, read.instance)
+            for read in [read for read in reads if read.from_offset > offset][:1]:
+                text = f"{self._who(read.instance or 0)} went on behind it, at offset {read.from_offset}"
+                yield _step(read.answer, Act.FETCH, text, read.instance)
         yield from self._acknowledgements(partition.key, offset)
-        commits = [one for one in commits if not isinstance(one, ev.AppAcknowledge)]
-        for commit in [one for one in commits if one.offsets[partition.key] > offset]:
+        commits = [commit for commit in commits if not isinstance(commit, ev.AppAcknowledge)]
+        for commit in [commit for commit in commits if commit.offsets[partition.key] > offset]:
             who = self._who(commit.instance)
             if commit.type != OK and (stored := self._storing_of(commit, partition)) is not None:
-                words = f"{who} committed past it, to offset {commit.offsets[partition.key]}"
+                text = f"{who} committed past it, to offset {commit.offsets[partition.key]}"
                 yield _step(
-                    stored, Act.COMMIT, f"{words}; the broker stored that, but it {_result(commit)}", commit.instance
+                    stored, Act.COMMIT, f"{text}; the broker stored that, but it {_result(commit)}", commit.instance
                 )
                 if all(read.answer.index < stored.index for read in deliveries):
                     break
@@ -259,7 +270,8 @@ class _Teller:
                     commit, Act.COMMIT, f"{who} tried to commit past it, and {_result(commit)}", commit.instance, True
                 )
             elif commit.producer is None or any(
-                one.offset == commit.offsets[partition.key] for one in partition.commits.get(commit.key, ())
+                stored_commit.offset == commit.offsets[partition.key]
+                for stored_commit in partition.commits.get(commit.key, ())
             ):
                 yield _step(
                     commit,
@@ -282,7 +294,11 @@ class _Teller:
 
     def _acknowledgements(self, key: str, offset: int) -> Iterator[StoryStep]:
         """Yield what share consumers have said about the record, when they sent it, and whether it was dropped."""
-        for request in [one for one in self._reader.commit_attempts if isinstance(one, ev.AppAcknowledge)]:
+        for request in [
+            commit_attempt
+            for commit_attempt in self._reader.commit_attempts
+            if isinstance(commit_attempt, ev.AppAcknowledge)
+        ]:
             for first, last, how in request.ranges.get(key, ()):
                 if first <= offset <= last:
                     yield _step(
@@ -290,46 +306,61 @@ class _Teller:
                     )
         for shared in self._reader.shared.get(key, {}).values():
             if offset in shared.exhausted():
-                words = "the broker dropped it at the limit of deliveries"
-                yield _step(shared.endings[offset].event, Act.OTHER, words, has_failed=True)
+                text = "the broker dropped it at the limit of deliveries"
+                yield _step(shared.endings[offset].event, Act.OTHER, text, has_failed=True)
 
     def _calls(self, deliveries: Sequence[Read], commits: Sequence[tuple[int, ev.AppCommit]]) -> Iterator[StoryStep]:
-        """`commits` has each with its distance from the record, which is above 0 if it has passed that."""
-        end = min((one.index for distance, one in commits if distance > 0 and one.type == OK), default=NEVER)
-        reached = {distance: one.index for distance, one in reversed(commits) if distance <= 0 and one.index < end}
+        """Yield the calls to dependencies that were made while this record was being processed.
+
+        commits: each with its distance from the record, which is above 0 if it has passed the record.
+        """
+        end = min((commit.index for distance, commit in commits if distance > 0 and commit.type == OK), default=NEVER)
+        reached = {
+            distance: commit.index for distance, commit in reversed(commits) if distance <= 0 and commit.index < end
+        }
         begin = reached[max(reached)] if reached else 0
         failed = {call.index for call in self._reader.failed_calls}
         for call in self._reader.calls:
             has_failed = call.index in failed
             # A commit is not awaited everywhere, so a failure just before that of the previous record counts too.
             if call.index < end and (has_failed or (begin < call.index and isinstance(call, ev.DependencyAnswer))):
-                fetches = (one.answer.index for one in deliveries if one.instance == call.instance)
+                fetches = (delivery.answer.index for delivery in deliveries if delivery.instance == call.instance)
                 if any(index < call.index and not self._has_restarted(call, index) for index in fetches):
-                    words = f"{self._who(call.instance)} called {call.key}, and {_call_result(call)}"
-                    yield _step(call, Act.CALL, words, call.instance, has_failed)
+                    text = f"{self._who(call.instance)} called {call.key}, and {_call_result(call)}"
+                    yield _step(call, Act.CALL, text, call.instance, has_failed)
 
     def _has_restarted(self, call: ev.DependencyStep, since: int) -> bool:
-        """A call that a kill cuts off is recorded just after that kill."""
+        """Whether the caller's process has ended between the event `since` and this call.
+
+        A call that a kill cuts off is recorded just after that kill, and still belongs to the old process.
+        """
         return not call.cut and self._reader.has_ended_since(call.instance, since, call.index)
 
-    def _assignments(self, own: Sequence[StoryStep]) -> Iterator[StoryStep]:
-        """Leave out the first of each group, with which every run begins."""
-        key, instances = self._input and self._input.send.sent.key, {step.instance for step in own}
+    def _assignments(self, record_steps: Sequence[StoryStep]) -> Iterator[StoryStep]:
+        """Yield the rebalances that concern the record.
+
+        The first assignment of each group is no news, and is left out.
+        """
+        key, instances = self._input and self._input.send.sent.key, {step.instance for step in record_steps}
         for group in self._reader.groups.values():
-            every = [one for one in group.membership if isinstance(one, ev.AppAssignment)]
-            moves = [one for one in every if (key in one.partitions if key else one.instance in instances)]
-            for before, one in pairwise(moves):
-                had = any(each.instance == one.instance and each.index < one.index for each in moves)
+            every = [event for event in group.membership if isinstance(event, ev.AppAssignment)]
+            moves = [
+                assignment
+                for assignment in every
+                if (key in assignment.partitions if key else assignment.instance in instances)
+            ]
+            for before, assignment in pairwise(moves):
+                had = any(move.instance == assignment.instance and move.index < assignment.index for move in moves)
                 origin = (
                     " again"
-                    if before.instance == one.instance
+                    if before.instance == assignment.instance
                     else f"{' back' * had} from {self._who(before.instance)}"
                 )
-                words = f"{self._who(one.instance)} got {key or 'its partitions'}{origin}"
-                yield _step(one, Act.ASSIGNMENT, words, one.instance)
+                text = f"{self._who(assignment.instance)} got {key or 'its partitions'}{origin}"
+                yield _step(assignment, Act.ASSIGNMENT, text, assignment.instance)
 
     def _fault_words(self, fault: ev.Injected) -> str:
-        hosts = self._reader.facts.hosts
+        hosts = self._reader.app_header.hosts
         who = ", ".join(self._who(hosts.index(node)) if node in hosts else f"node {node}" for node in fault.nodes)
         if fault.request and fault.answers_with:
             return f"a fault answered {fault.request} with {fault.answers_with}"

@@ -38,7 +38,7 @@ class ApplicationWrites(Guarantees):
 
     def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state, ApplicationReader(header, state))
-        self._facts = self.reader.facts
+        self._app_header = self.reader.app_header
 
     def _check_own_writes(self) -> dict[Partition, Losses]:
         """Report lost, duplicate and reordered writes, and count what became of each acknowledged record.
@@ -50,20 +50,22 @@ class ApplicationWrites(Guarantees):
         claim = self.turn_to(ClaimId(ClaimKind.ACKNOWLEDGED_RECORDS, APPLICATION))
         losses = self.check_writes(self.reader.finish())
         self._note_unchecked_writes(losses)
-        for partition, found in losses.items():
-            due = set(found.compared)
+        for partition, partition_losses in losses.items():
+            due = set(partition_losses.compared)
             expired_below = 0 if partition.log is None else partition.log.expired_below
-            missing = {(one.send, one.place): Count.NOT_READ for one in found.unsure}
+            missing = {(record.send, record.place): Count.NOT_READ for record in partition_losses.unsure}
             missing |= {
-                (one.send, one.place): Count.EXPECTED_LOSSES if self.lost[one.send.records[one.place]] else Count.LOST
-                for one in found.lost
+                (record.send, record.place): Count.EXPECTED_LOSSES
+                if self.lost[record.send.records[record.place]]
+                else Count.LOST
+                for record in partition_losses.lost
             }
             for send in filter(self.is_own, promised_sends(partition.sends)):
                 claim.count(Count.ACKNOWLEDGED, len(send.records))
-                for place in range(len(send.records)):
-                    has_expired = send.offset is not None and send.offset + place < expired_below
+                for position in range(len(send.records)):
+                    has_expired = send.offset is not None and send.offset + position < expired_below
                     kept = Count.EXPIRED if has_expired else Count.READ_BACK
-                    claim.count(missing.get((send, place), kept) if send in due else Count.NOT_READ)
+                    claim.count(missing.get((send, position), kept) if send in due else Count.NOT_READ)
         sends = (send for partition in losses for send in partition.sends)
         claim.count(Count.CHALLENGES, sum(coverage.has_met_fault(self.reader, send) for send in sends))
         claim.waive(NOT_OBSERVED.name, claim.counts[Count.NOT_READ])
@@ -73,14 +75,15 @@ class ApplicationWrites(Guarantees):
         return losses
 
     def is_own(self, send: Send) -> bool:
-        """The feed and the setup send records too."""
+        """Whether the application has sent this batch, and not its setup or Fencepost's feed."""
         return send.owner is not None
 
     def check_order(self, partition: Partition, log: Log) -> None:
-        """Readers rely on the order within a key, so a retry behind other keys is a violation only with `--strict`."""
+        """Report the records that a retry has reordered in a partition."""
         if (damage := find_reordered(partition, log, self.reader)) is None:
             return
         within_key = find_reordered(partition, log, self.reader, within_keys=True)
+        # Readers rely on the order within a key, so a retry behind other keys is a violation only with `--strict`.
         if within_key is not None or not self.header.excuses:
             self.found(rules.ORDER, within_key or damage)
             return
@@ -89,29 +92,31 @@ class ApplicationWrites(Guarantees):
             self.notes.append(Note.of(NoteKind.OVERTAKEN, partition.topic, what))
 
     def _checks_duplicates(self, topic: str) -> bool:
-        """A pipeline's own rules say what it may write again. A missing feature can be the cause of a restart."""
-        return not self._facts.lacks_feature and not self.reader.is_output(topic)
+        """Whether duplicate writes to this topic are violations."""
+        # A pipeline's output has its own rules. And a feature that the cluster lacks can cause a restart.
+        return not self._app_header.lacks_feature and not self.reader.is_output(topic)
 
     def counts_restarts(self, topic: str) -> bool:
-        """A new process may write a dead letter again, and its state to a compacted topic, which keeps one value."""
-        may_repeat = topic in self._facts.compacted or is_repeated_dead_letter(self.reader, topic)
+        """Whether a record that is written again after a restart counts as a duplicate in this topic."""
+        # A new process may write a dead letter again, and its state to a compacted topic, which keeps one value.
+        may_repeat = topic in self._app_header.compacted or is_repeated_dead_letter(self.reader, topic)
         return self._checks_duplicates(topic) and not may_repeat
 
     def cannot_tell_duplicates(self, topic: str, records: int) -> None:
-        if self._checks_duplicates(topic) and not self._facts.allows(rules.TWICE, topic):
+        if self._checks_duplicates(topic) and not self._app_header.allows(rules.TWICE, topic):
             super().cannot_tell_duplicates(topic, records)
 
     def _note_unchecked_writes(self, losses: Mapping[Partition, Losses]) -> None:
         """Add a gap for writes that could not be checked, and a note for records that the producer gave up on."""
         given_up: dict[str, set[str]] = {}
-        for partition, found in losses.items():
-            if found.unchecked[NOT_READ]:
+        for partition, partition_losses in losses.items():
+            if partition_losses.unchecked[NOT_READ]:
                 self.gap(f"{partition.key} has no leader at the end, so its records were not checked")
-            if any(send not in self.reader.contents for send in found.compared):
+            if any(send not in self.reader.contents for send in partition_losses.compared):
                 self.gap(f"a batch for {partition.key} cannot be read, so its records were not checked")
             if (
                 self.header.requested_faults
-                and not self._facts.allows(rules.LOST, partition.topic)
+                and not self._app_header.allows(rules.LOST, partition.topic)
                 and any(send.acks == 0 and send.owner is not None for send in partition.sends)
             ):
                 self.gap(
@@ -126,7 +131,7 @@ class ApplicationWrites(Guarantees):
             )
         for topic, records in given_up.items():
             if records:
-                for partition in [each for each in losses if each.topic == topic]:
+                for partition in [same_topic for same_topic in losses if same_topic.topic == topic]:
                     records.difference_update(() if partition.log is None else partition.log.records())
                     records.difference_update(*(send.records for send in partition.sends if send.is_acknowledged))
             if records:
@@ -151,28 +156,29 @@ class ApplicationWrites(Guarantees):
 
         topics: by default that of its partition.
         is_unexplained: as in a pipeline's `PipelineDamage`.
-        teller: has the ids for its story, if those are tokens.
+        teller: the view `by_tokens`, if the finding's ids come from that.
         """
         if damage is None:
             return
-        if self._facts.allows(rule, *topics or [topic_of(str(damage.key))], is_unexplained=is_unexplained):
+        if self._app_header.allows(rule, *topics or [topic_of(str(damage.key))], is_unexplained=is_unexplained):
             self.claim_of(rule).waive(ALLOWED.name)
             self.notes.append(Note.of(NoteKind.ALLOWED, rule.name, f"allowed: {damage.what}"))
         else:
             known = len(self.violations)
             self._attribute(rule, damage, [*topics, str(damage.key), topic_of(str(damage.key))])
             self.violations[known:] = [
-                replace(one, story=story_of(teller or self.reader, damage)) for one in self.violations[known:]
+                replace(violation, story=story_of(teller or self.reader, damage))
+                for violation in self.violations[known:]
             ]
 
     def _attribute(self, rule: Rule, damage: Damage, subjects: Sequence[str]) -> None:
         """Report a finding, and name the known bug of a client library behind it. An accepted bug gives only a gap."""
-        bug = None if damage.cause.is_flaw else bug_behind(self._facts, rule, damage, subjects)
+        bug = None if damage.cause.is_flaw else bug_behind(self._app_header, rule, damage, subjects)
         if bug is None:
             super().found(rule, damage)
-        elif bug.name in self._facts.accepted:
+        elif bug.name in self._app_header.accepted:
             self.gap(bug.set_aside, GapKind.ACCEPTED)
         else:
             known = len(self.violations)
             super().found(rule, damage._replace(blame=bug.blame))
-            self.violations[known:] = [replace(one, client_bug=bug.name) for one in self.violations[known:]]
+            self.violations[known:] = [replace(violation, client_bug=bug.name) for violation in self.violations[known:]]

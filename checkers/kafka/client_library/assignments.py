@@ -26,7 +26,7 @@ _STOPS = ("kill", "shutdown", "pause")
 
 
 def compare_assignments(reports: Reports, result: Comparison) -> None:
-    """Add a finding for the first loss of each consumer that has no cause."""
+    """Report the first time that each consumer loses its partitions without a cause."""
     if reports.facts.has_own_timeouts:
         return
     for instance in reports.of_role(Role.CONSUMER):
@@ -50,9 +50,9 @@ def _has_cause(reports: Reports, instance: Instance, loss: DriverRebalance) -> b
 
 
 def _troubles_us(reports: Reports, instance: Instance, loss: DriverRebalance) -> Iterator[tuple[int, int]]:
-    """Yield the start and the end of everything that can cost a membership."""
+    """Yield the start and the end of each fault or delay for which a consumer may be removed from its group."""
     wire = reports.wire
-    others = set(wire.facts.hosts) - {wire.facts.hosts[loss.instance]}
+    others = set(wire.app_header.hosts) - {wire.app_header.hosts[loss.instance]}
     for fault in wire.faults.values():
         if fault.event.f not in _STOPS or fault.event.node not in others:
             yield fault.event.time_us, end_of(fault, wire)

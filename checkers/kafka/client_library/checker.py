@@ -54,7 +54,10 @@ from fencepost.histories.vocabulary import AppFetch, QuietEnd
 
 
 class ClientLibrary(BaseChecker):
-    """Blames the library only if the driver kept to the protocol and the cluster kept its records."""
+    """Checks what a client library has reported against the requests and the logs.
+
+    It blames the library only if the driver kept to its protocol and the cluster kept its records.
+    """
 
     name = "client-library"
     targets = (HistorySource.SIMULATION, HistorySource.RELAYED_KAFKA)
@@ -81,7 +84,7 @@ class ClientLibrary(BaseChecker):
         self._reports.take(event)
 
     def finish(self) -> Result:
-        self._reports.wire.facts.leave_open(self.claims)
+        self._reports.wire.app_header.leave_open(self.claims)
         roles = [role for role in Role if self._facts.instances(role)]
         if self._end is None:
             self.gap("the run has no final logs")
@@ -104,7 +107,7 @@ class ClientLibrary(BaseChecker):
         return super().finish()
 
     def _demand_guarantees(self, role: Role) -> None:
-        """Leave the role's claim open unless each guarantee that applies was compared."""
+        """Make the verdict UNKNOWN if a guarantee of this client applies and was never tested."""
         if self._facts.must_close and not has_closed_under_fault(self._reports, role):
             self.gap(f"the {role} was not closed after the fault had begun", GapKind.FAULT_MISSED)
         for rule, guarantee in GUARANTEES.items():
@@ -120,16 +123,20 @@ class ClientLibrary(BaseChecker):
         return self._facts.why_not_applicable(rule) is None and (self._facts.has_faults or not is_about_faults)
 
     def _damage_by_the_cluster(self) -> Iterator[Damage]:
-        """Yield what the requests and responses show against the cluster or a setting. Note the library's mistakes."""
+        """Yield the losses and duplicates that the cluster or a setting has caused. Remember those of the library."""
         wire = self._reports.wire
         for topic in TOPICS:
             partitions = wire.of_topics([topic])
-            logs = [(each, each.log) for each in partitions if each.log is not None]
-            found = [(DUPLICATE_SEND, one) for one in find_duplicates(logs, wire, counts_restarts=False).damage]
-            found += [
-                (LOST_SEND, one) for each in partitions for one in explain_losses(each, find_losses(each).lost, wire)
+            logs = [(partition, partition.log) for partition in partitions if partition.log is not None]
+            findings = [
+                (DUPLICATE_SEND, damage) for damage in find_duplicates(logs, wire, counts_restarts=False).damage
             ]
-            for rule, damage in found:
+            findings += [
+                (LOST_SEND, damage)
+                for partition in partitions
+                for damage in explain_losses(partition, find_losses(partition).lost, wire)
+            ]
+            for rule, damage in findings:
                 party = damage.blame.party
                 if party is Party.LIBRARY:
                     self._mistakes.append((rule, damage))
@@ -137,7 +144,10 @@ class ClientLibrary(BaseChecker):
                     yield damage
 
     def _has_kept_the_protocol(self, role: Role) -> bool:
-        """Record the driver's faults as gaps. What it has said before a crash can still be compared."""
+        """Return whether the test driver's output can be trusted, and make the verdict UNKNOWN for its own failures.
+
+        What a driver has printed before a crash can still be compared.
+        """
         numbers = self._facts.instances(role)
         is_sound = True
         for number in numbers:
@@ -152,7 +162,11 @@ class ClientLibrary(BaseChecker):
                 self.gap(
                     f"{who} {how} at {seconds(crash.time_us)}; it must run until it is stopped", GapKind.COMMAND_FAILED
                 )
-        if is_sound and not self._facts.is_case and not any(one.has_requests for one in self._reports.of_role(role)):
+        if (
+            is_sound
+            and not self._facts.is_case
+            and not any(instance.has_requests for instance in self._reports.of_role(role))
+        ):
             self.gap(f"the driver did not work as a {role}: the cluster got no such request from it")
             return False
         return is_sound
@@ -175,18 +189,19 @@ class ClientLibrary(BaseChecker):
         for rule, damage in comparison.findings:
             if self._applies(rule):
                 self._report_finding(rule, damage)
-        if not any(one.crash for one in reports.of_role(role)):
+        if not any(instance.crash for instance in reports.of_role(role)):
             self._check_progress(role)
 
     def _report_finding(self, rule: Rule, damage: Damage) -> None:
-        """Report what the driver's lines show, with the library's mistake if the same requests show one."""
+        """Report a violation by the library, with its cause if the Kafka requests show one."""
         # Of many duplicates, the two findings may each begin with another record.
         mistakes = (
-            one
-            for own, one in self._mistakes
-            if own is rule
+            candidate
+            for mistake_rule, candidate in self._mistakes
+            if mistake_rule is rule
             and (
-                set(one.others) <= set(damage.others) or (rule is DUPLICATE_SEND and one.key in partitions_of(PRODUCED))
+                set(candidate.others) <= set(damage.others)
+                or (rule is DUPLICATE_SEND and candidate.key in partitions_of(PRODUCED))
             )
         )
         mistake = next(mistakes, None)
@@ -200,31 +215,31 @@ class ClientLibrary(BaseChecker):
         self._report(rule, damage, bug)
 
     def _leave_out_wrong_settings(self, role: Role, comparison: Comparison) -> None:
-        """Replace the findings that the driver's settings explain by a gap."""
+        """Make the verdict UNKNOWN, not INVALID, for the findings that the test driver's own settings explain."""
         partitions = [self._reports.partition(key) for topic in (PRODUCED, OUTPUT) for key in partitions_of(topic)]
-        sends = [send for each in partitions if each.topic == PRODUCED for send in each.sends]
-        reads = (read.answer for each in partitions if each.topic == OUTPUT for read in each.reads)
+        sends = [send for partition in partitions if partition.topic == PRODUCED for send in partition.sends]
+        reads = (read.answer for partition in partitions if partition.topic == OUTPUT for read in partition.reads)
         is_plain = bool(sends) and not any(send.is_idempotent for send in sends)
         if role is Role.PRODUCER and self._applies(DUPLICATE_SEND) and is_plain:
             rules, why = [DUPLICATE_SEND, SEND_ORDER], "the producer did not use idempotence"
-        elif role is Role.CONSUMER and any(isinstance(one, AppFetch) and not one.read_committed for one in reads):
+        elif role is Role.CONSUMER and any(isinstance(read, AppFetch) and not read.read_committed for read in reads):
             rules, why = [RETURNED], "the consumer did not fetch with read_committed"
         else:
             return
         comparison.gaps.append(f"{why}; correct the driver's settings, or list the feature as unsupported")
-        comparison.findings = [one for one in comparison.findings if one[0] not in rules]
+        comparison.findings = [finding for finding in comparison.findings if finding[0] not in rules]
         for rule in rules:
             del comparison.compared[rule]
 
     def _check_progress(self, role: Role) -> None:
-        """Check that the role went on in the last period without faults, and in the last with one broker down.
+        """Check that a client made progress in the last period without faults, and in the last with one broker down.
 
         In a period, every partition has a leader and enough replicas. A `RemainingWork` has what the role had not done
         by its end (`waits`). Its `stall` is a wait that has reached the time limit.
         """
-        found = periods(self._reports, self._facts.serving, self._facts.checked_us)
-        last = {(RECOVERS if one.outage is None else FAILS_OVER)[role]: one for one in found}
-        first_fault_us = min((one.event.time_us for one in self._reports.wire.faults.values()), default=NEVER)
+        all_periods = periods(self._reports, self._facts.serving, self._facts.checked_us)
+        last = {(RECOVERS if period.outage is None else FAILS_OVER)[role]: period for period in all_periods}
+        first_fault_us = min((fault.event.time_us for fault in self._reports.wire.faults.values()), default=NEVER)
         for rule, period in last.items():
             remaining = RemainingWork(self._reports, role, period)
             if remaining.stall is not None:
@@ -246,23 +261,27 @@ class ClientLibrary(BaseChecker):
             f"The {remaining.role} did not go on {_when(period)}: {stall.what} in "
             f"{rough_duration(period.end_us - stall.since_us)}"
         )
-        if wire.facts.environment_gap:
-            gap: str | None = wire.facts.environment_gap
+        if wire.app_header.environment_gap:
+            gap: str | None = wire.app_header.environment_gap
         elif not self._applies(rule) or not wire.faults:
             gap = "no fault was injected, so check the driver first"
         else:
             gap = remaining.why_not_the_library(stall)
-        errors = [one.errors[-1] for one in remaining.instances if stall.instance in (None, one) and one.errors]
+        errors = [
+            instance.errors[-1]
+            for instance in remaining.instances
+            if stall.instance in (None, instance) and instance.errors
+        ]
         error = max(errors, default=None)
-        said = "" if error is None else f". Its last error, at {seconds(error.time_us)}: {error.message}"
+        last_error = "" if error is None else f". Its last error, at {seconds(error.time_us)}: {error.message}"
         if gap is not None:
-            kind = GapKind.ENVIRONMENT if wire.facts.environment_gap else GapKind.UNFINISHED
-            self.gap(f"{what[0].lower()}{what[1:]}, but {gap}{said}", kind)
+            kind = GapKind.ENVIRONMENT if wire.app_header.environment_gap else GapKind.UNFINISHED
+            self.gap(f"{what[0].lower()}{what[1:]}, but {gap}{last_error}", kind)
             return
         served = f". Every partition had a leader and enough replicas from {seconds(period.start_us)} on"
-        others = [one.index for one in (period.outage, error) if one is not None]
+        others = [event.index for event in (period.outage, error) if event is not None]
         # A call that hangs is often the cause, but has begun a little after the wait for its result.
-        call = None if stall.instance else next((one for one in remaining.waits if one.instance), None)
+        call = None if stall.instance else next((wait for wait in remaining.waits if wait.instance), None)
         symptom = [stall.action]
         if call is not None:
             what += f"; {call.what}"
@@ -270,7 +289,7 @@ class ClientLibrary(BaseChecker):
         if error is not None:
             symptom.append(error_kind(error.message))
         damage = Damage(
-            what + served + said,
+            what + served + last_error,
             Party.LIBRARY.blamed(),
             stall.event,
             others,
@@ -287,14 +306,14 @@ class ClientLibrary(BaseChecker):
             self.report(
                 rule, damage.what, damage.event, damage.others, key=damage.key, cause=cause, details=damage.details
             )
-        elif bug.name in self._reports.wire.facts.accepted:
+        elif bug.name in self._reports.wire.app_header.accepted:
             self.gap(bug.set_aside, GapKind.ACCEPTED)
         else:
             known = len(self.violations)
             self.report(
                 rule, f"{damage.what}. {bug.blame}", damage.event, damage.others, key=damage.key, details=damage.details
             )
-            self.violations[known:] = [replace(one, client_bug=bug.name) for one in self.violations[known:]]
+            self.violations[known:] = [replace(violation, client_bug=bug.name) for violation in self.violations[known:]]
 
 
 def _when(period: Period) -> str:

@@ -22,7 +22,7 @@ UNTIMED_CONSUMER_US = 30 * _SECOND_US
 
 
 def closes_of(instance: Instance) -> list[tuple[DriverCall, Call]]:
-    """Return the calls that close a client, each after its first line."""
+    """Return each call that closes a client, as (the event of its start, the call)."""
     return [(call.begin, call) for call in instance.calls if isinstance(call.begin, DriverCall) and call.begin.is_close]
 
 
@@ -34,7 +34,7 @@ def has_closed_under_fault(reports: Reports, role: Role) -> bool:
 
 
 def compare_closes(reports: Reports, role: Role, result: Comparison) -> None:
-    """Add a finding for the first late close of each instance."""
+    """Report the first call of `close` in each instance that took too long."""
     for instance in reports.of_role(role):
         for begin, call in closes_of(instance):
             end_us = reports.facts.checked_us if call.end is None else call.end.time_us
@@ -79,14 +79,20 @@ def _limit_us(reports: Reports, instance: Instance, close: DriverCall) -> int | 
 
 
 def _callbacks_us(instance: Instance, close: DriverCall, end_us: int) -> int:
-    """A commit in a callback is the driver's own call, and has its own timeout."""
+    """Return how long the driver's callbacks took during a `close`, which does not count against the library.
+
+    A commit in a callback is the driver's own call, and has its own timeout.
+    """
     inner = (call for call in instance.calls if close.index < call.begin.index and call.begin.time_us < end_us)
     return sum(min(end_us, call.end.time_us if call.end else end_us) - call.begin.time_us for call in inner)
 
 
 def _was_paused(reports: Reports, close: DriverCall, end_us: int) -> bool:
-    """A timer may make up for its missed lines after a pause."""
+    """Whether a fault has paused the process during a `close`.
+
+    Its `alive` lines cannot show that, because a timer may make up for the missed ones.
+    """
     wire = reports.wire
-    host = wire.facts.hosts[close.instance]
+    host = wire.app_header.hosts[close.instance]
     pauses = (fault for fault in wire.faults.values() if fault.event.f == "pause" and fault.event.node == host)
     return any(pause.event.time_us <= end_us and close.time_us <= end_of(pause, wire) for pause in pauses)

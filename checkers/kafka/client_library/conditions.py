@@ -20,23 +20,25 @@ _OTHERS = ("reset", "close-idle", "evict-fetch-sessions", "stale-metadata", "rea
 
 
 def short_condition(reports: Reports, role: Role, time_us: int) -> list[Injected]:
-    """Return the recent faults that concern a role, if they are such a condition. Otherwise return none."""
+    """Return the recent faults that concern a client, if all are retriable and shorter than its timeouts; else none."""
     wire, since_us = reports.wire, time_us - AFTERMATH_US
-    others = [host for host, own in zip(wire.facts.hosts, reports.facts.roles, strict=False) if own != role]
-    recent = [
-        one
-        for one in wire.faults.values()
-        if one.event.time_us <= time_us and end_of(one, wire) >= since_us and one.event.node not in others
+    others = [
+        host for host, host_role in zip(wire.app_header.hosts, reports.facts.roles, strict=False) if host_role != role
     ]
-    changes = [*(one for one in reports.facts.serving if one[0] < time_us), (time_us, True)]
+    recent = [
+        fault
+        for fault in wire.faults.values()
+        if fault.event.time_us <= time_us and end_of(fault, wire) >= since_us and fault.event.node not in others
+    ]
+    changes = [*(change for change in reports.facts.serving if change[0] < time_us), (time_us, True)]
     spans_us = [(start, end) for (start, serves), (end, _) in pairwise(changes) if not serves and end >= since_us]
-    spans_us += [(one.event.time_us, min(time_us, end_of(one, wire))) for one in recent]
+    spans_us += [(window.event.time_us, min(time_us, end_of(window, wire))) for window in recent]
     total_us = reached_us = 0
     for start_us, end_us in sorted(spans_us):
         total_us += max(0, end_us - max(start_us, reached_us))
         reached_us = max(reached_us, end_us)
-    faults = [one.event for one in recent]
-    return faults if total_us <= SHORT_US and all(_is_retriable(reports, one) for one in faults) else []
+    faults = [window.event for window in recent]
+    return faults if total_us <= SHORT_US and all(_is_retriable(reports, fault) for fault in faults) else []
 
 
 def condition_name(fault: Injected) -> str:
@@ -50,5 +52,5 @@ def _is_retriable(reports: Reports, fault: Injected) -> bool:
         is_late = fault.delay_us >= SHORT_US
         return condition_name(fault) in facts.retriable and not (is_late or facts.documents(condition_name(fault)))
     # Such a fault can lead to any retriable error, also to one that the library documents as fatal.
-    is_mild = fault.f in _OTHERS or (fault.f in _OF_SERVERS and fault.node not in reports.wire.facts.hosts)
+    is_mild = fault.f in _OTHERS or (fault.f in _OF_SERVERS and fault.node not in reports.wire.app_header.hosts)
     return is_mild and not facts.documented

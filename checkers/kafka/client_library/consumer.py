@@ -75,7 +75,7 @@ class _Partition:
         self._start_offset = max([0 if self._partition.log is None else self._partition.log.start_offset, *starts])
         self._offsets = [offset for offset in self._records if offset >= self._start_offset]
         self._commits = self._partition.commits.get(GROUPS[Role.CONSUMER], [])
-        prepared = (one.offset for one in self._commits if one.event.index < reports.wire.facts.first_event)
+        prepared = (one.offset for one in self._commits if one.event.index < reports.wire.app_header.first_event)
         #: What the group had committed before the drivers began.
         self._first_offset = max(prepared, default=0)
         self._returned: dict[int, DriverRecord] = {}
@@ -114,9 +114,14 @@ class _Partition:
         missing = next((offset for offset in due if offset not in self._returned), None)
         if missing is not None and rules.SKIPPED not in self.damage:
             after = self._returned[min(offset for offset in self._returned if offset > missing)]
-            commits = [one.event for each in self._partition.commits.values() for one in each if one.offset > missing]
-            words = f"offset {after.offset} of {self.key}, but no consumer ever returned offset {missing}"
-            self._add(rules.SKIPPED, words, after, *commits[:1], symptom="never-returned")
+            commits = [
+                commit.event
+                for group_commits in self._partition.commits.values()
+                for commit in group_commits
+                if commit.offset > missing
+            ]
+            text = f"offset {after.offset} of {self.key}, but no consumer ever returned offset {missing}"
+            self._add(rules.SKIPPED, text, after, *commits[:1], symptom="never-returned")
 
     def check_commits(self) -> None:
         """Check each commit against the fetches. The driver's lines could come later than a request."""
@@ -136,18 +141,18 @@ class _Partition:
 
     def _first_from(self, offset: int) -> int | None:
         """Return the offset of the first committed record at or above this one."""
-        place = bisect_left(self._offsets, offset)
-        return self._offsets[place] if place < len(self._offsets) else None
+        index = bisect_left(self._offsets, offset)
+        return self._offsets[index] if index < len(self._offsets) else None
 
     def _is_committed(self, record: DriverRecord) -> bool:
         """Whether the log has this record at its offset. Note it as returned if so, and add a finding if not."""
-        found = self._records.get(record.offset)
-        if found == (record.id, record.content):
+        in_log = self._records.get(record.offset)
+        if in_log == (record.id, record.content):
             self._returned.setdefault(record.offset, record)
             return True
-        instead = "no committed record" if found is None else "another key or value"
-        words = f"offset {record.offset} of {self.key}, where the log has {instead}"
-        self._add(rules.RETURNED, words, record, symptom="uncommitted" if found is None else "changed")
+        instead = "no committed record" if in_log is None else "another key or value"
+        text = f"offset {record.offset} of {self.key}, where the log has {instead}"
+        self._add(rules.RETURNED, text, record, symptom="uncommitted" if in_log is None else "changed")
         return False
 
     def _is_behind_group(self, position: _Position, record: DriverRecord) -> bool:
@@ -157,18 +162,20 @@ class _Partition:
             if record.offset > last.offset:
                 return False
             since = max(since, last.index)
-        before = [one for one in self._commits if one.event.index < since][-1:]
-        offsets = [one.offset for one in self._commits if one in before or since <= one.event.index < record.index]
+        before = [commit for commit in self._commits if commit.event.index < since][-1:]
+        offsets = [
+            commit.offset for commit in self._commits if commit in before or since <= commit.event.index < record.index
+        ]
         if told is not None and told.index > since:
             offsets.append(told.offsets[self.key])  # -1 if the commit has expired or was lost
         if not before or record.offset >= min(offsets):
             return False
         offset, commit = before[0]
-        words = (
+        text = (
             f"offset {record.offset} of {self.key} {_place(last)}, although its group had committed offset {offset} by "
             f"{seconds(commit.time_us)}"
         )
-        self._add(rules.REPEATED, words, record, *filter(None, (last, commit)), symptom="behind-group")
+        self._add(rules.REPEATED, text, record, *filter(None, (last, commit)), symptom="behind-group")
         return True
 
     def _check_step(self, position: _Position, record: DriverRecord) -> None:
@@ -176,9 +183,9 @@ class _Partition:
         last, told = position.last, position.told
         if last is not None and record.offset == self._first_from(last.offset + 1):
             return
-        for place, start in enumerate(position.starts):
+        for index, start in enumerate(position.starts):
             if record.offset == self._first_from(start.offsets[self.key]):
-                del position.starts[: place + 1]
+                del position.starts[: index + 1]
                 return
         committed = 0 if told is None else max(0, told.offsets[self.key])
         is_back = last is not None and record.offset <= last.offset
@@ -193,10 +200,10 @@ class _Partition:
             else f"was last told the committed offset {told.offsets[self.key]} at {seconds(told.time_us)}"
         )
         rule = rules.REPEATED if is_back or record.offset < committed else rules.SKIPPED
-        words = f"offset {record.offset} of {self.key} {_place(last)}. It {knowledge}"
-        self._add(rule, words, record, *filter(None, (last, told)), symptom="wrong-start" if last is None else "jump")
+        text = f"offset {record.offset} of {self.key} {_place(last)}. It {knowledge}"
+        self._add(rule, text, record, *filter(None, (last, told)), symptom="wrong-start" if last is None else "jump")
 
-    def _add(self, rule: Rule, words: str, record: DriverRecord, *others: Event, symptom: str) -> None:
+    def _add(self, rule: Rule, text: str, record: DriverRecord, *others: Event, symptom: str) -> None:
         fetches = [
             read.answer.index
             for read in self._partition.reads
@@ -205,8 +212,8 @@ class _Partition:
             and read.answer.index < record.index
             and record.offset in read.offsets
         ]
-        what = f"At {seconds(record.time_us)} the consumer of instance {record.instance} returned {words}"
-        events = [*(one.index for one in others), *fetches[-2:]]
+        what = f"At {seconds(record.time_us)} the consumer of instance {record.instance} returned {text}"
+        events = [*(other.index for other in others), *fetches[-2:]]
         damage = Damage(what, NO_BLAME, record, events, self.key, details=Details(symptom=(symptom,)))
         self.damage.setdefault(rule, []).append(damage)
 
@@ -233,12 +240,17 @@ def compare_consumers(reports: Reports) -> Comparison:
             result.findings.append((rule, first._replace(what=first.what + again)))
     for instance in instances:
         result.findings += [(rules.COMMIT, damage) for damage in _false_commits(instance)][:1]
-        result.compared[rules.COMMIT] += sum(isinstance(one, DriverCommit) and one.success for one in instance.reading)
+        result.compared[rules.COMMIT] += sum(
+            isinstance(event, DriverCommit) and event.success for event in instance.reading
+        )
     return result
 
 
 def _false_commits(instance: Instance) -> Iterator[Damage]:
-    """A library may merge commits, or leave out one that it has made before. So a later offset will do."""
+    """Find the offset commits that the library reported as successful, and that no coordinator has accepted.
+
+    A library may merge commits, or leave out one that it has made before. So a later offset will do.
+    """
     accepted: dict[str, int] = {}
     for event in instance.reading:
         if isinstance(event, AppCommit):

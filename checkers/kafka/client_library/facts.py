@@ -1,4 +1,4 @@
-"""The topics and groups of a run with a driver, and what the header's `client` says about it.
+"""The topics and groups with which a client library is tested, and the description of that test in the header.
 
 A guarantee does not apply if the library lacks a feature that it needs, or if the run cannot test it.
 """
@@ -78,7 +78,7 @@ class ClientFacts:
         return cls(**{item.name: given[item.name] for item in fields(cls) if item.name in given})
 
     def instances(self, role: Role) -> list[int]:
-        return [instance for instance, own in enumerate(self.roles) if own == role]
+        return [instance for instance, instance_role in enumerate(self.roles) if instance_role == role]
 
     def documents(self, error: str) -> bool:
         """Whether the library documents that it does not retry after this `REQUEST:ERROR`."""
@@ -86,7 +86,7 @@ class ClientFacts:
 
     @property
     def documented_error(self) -> str | None:
-        """The error of this case that the library documents as fatal, if any."""
+        """The injected error of this run that the library documents as fatal, if any."""
         errors = filter(None, (self.retriable_error, *self.retriable)) if self.is_case else ()
         return next(filter(self.documents, errors), None)
 

@@ -32,20 +32,20 @@ _ONE_ANSWER_US = 5_000
 
 
 class _Surrender(NamedTuple):
-    """The line with which a process has given up, and its start."""
+    """The error with which a client has given up, and the start of its process."""
 
     start: DriverStart
     error: DriverError | DriverSendResult
 
 
 def abort_of(reports: Reports, instance: Instance) -> Damage | None:
-    """Return the crash of a driver if it is the library's: that was at work, and in a call or under a fault."""
+    """Return a finding if the library has crashed the driver's process: inside a call, or after a fault."""
     # A driver that never sent a request may just be broken, except in a short run with one chosen error (a case).
     if instance.crash is None or not (instance.has_requests or reports.facts.is_case):
         return None
     crash, methods = instance.crash  # the exit, and the library's methods that had not returned
     name = _ABORTS.get(-crash.code if crash.code < 0 else crash.code - _SHELL_OFFSET)
-    is_after_fault = any(one.event.index < crash.index for one in reports.wire.faults.values())
+    is_after_fault = any(fault.event.index < crash.index for fault in reports.wire.faults.values())
     if name is None or not (methods or is_after_fault):
         return None
     where = f" in {methods[-1]}" if methods else ""
@@ -59,7 +59,7 @@ def error_kind(library_message: str | None) -> str:
 
 
 def compare_endurance(reports: Reports, role: Role, result: Comparison) -> None:
-    """Add the findings about a role's aborts, its programming errors, and the errors that it should have outlasted."""
+    """Report a client's crashes, its library's programming errors, and the errors that it should have retried."""
     for number in reports.facts.instances(role):
         instance = reports.instances[number]
         breakdown = _internal_error(reports, instance, result) or abort_of(reports, instance)
@@ -72,7 +72,10 @@ def compare_endurance(reports: Reports, role: Role, result: Comparison) -> None:
 
 
 def _internal_error(reports: Reports, instance: Instance, result: Comparison) -> Damage | None:
-    """Without faults and before any request, a wrong setting or the driver is the likelier cause, so that is a gap."""
+    """Return a finding for a programming error inside the library.
+
+    Without faults and before any request, a wrong setting or the driver is the likelier cause, so that is a gap.
+    """
     if (error := instance.internal_error) is None:
         return None
     what = f"{seconds(error.time_us)} the {instance.role} met a programming error inside its library: {error.message}"
@@ -84,7 +87,7 @@ def _internal_error(reports: Reports, instance: Instance, result: Comparison) ->
 
 def _compare_retries(reports: Reports, number: int, result: Comparison) -> None:
     instance, single = reports.instances[number], reports.facts.retriable_error
-    rule, faults = RETRIES[instance.role], [one.event for one in reports.wire.faults.values()]
+    rule, faults = RETRIES[instance.role], [fault.event for fault in reports.wire.faults.values()]
     if not faults:
         return
     if not (single or number in reports.facts.patient):
@@ -102,13 +105,13 @@ def _compare_retries(reports: Reports, number: int, result: Comparison) -> None:
         condition = "one retriable error" if single else "a short retriable condition"
         what = f"{instance.role} {how} after {condition} ({names}): {error.message}"
         details = Details(symptom=(error.f, *filter(None, [single]), error_kind(error.message)))
-        damage = Damage(f"The {what}", NO_BLAME, error, [one.index for one in causes], details=details)
+        damage = Damage(f"The {what}", NO_BLAME, error, [cause.index for cause in causes], details=details)
         result.add_if_on_time(reports, rule, damage)
         return
 
 
 def _compare_fatal_errors(reports: Reports, number: int, result: Comparison) -> None:
-    """Check an instance whose job does not demand that the library outlasts each short fault."""
+    """Check the fatal errors of a client that may give up early, because it has default settings or short deadlines."""
     instance, wire = reports.instances[number], reports.wire
     for surrender in _surrenders(reports, instance, 0):
         error = surrender.error
@@ -143,7 +146,7 @@ def _surrenders(reports: Reports, instance: Instance, since: int) -> Iterator[_S
     """
     may_be_own = instance.role is Role.PIPELINE and Feature.GROUP_METADATA in reports.facts.unsupported
     start, has_cause, has_failed_send = None, False, False
-    for line in sorted([*instance.errors, *(one for one in instance.reading if isinstance(one, DriverStart))]):
+    for line in sorted([*instance.errors, *(event for event in instance.reading if isinstance(event, DriverStart))]):
         if isinstance(line, DriverStart):
             start, has_cause, has_failed_send = line, not may_be_own, False
         elif start is None or line.index < since or line.time_us > reports.facts.checked_us:
@@ -160,15 +163,19 @@ def _surrenders(reports: Reports, instance: Instance, since: int) -> Iterator[_S
 
 
 def _has_reason(reports: Reports, role: Role, surrender: _Surrender) -> bool:
-    """Whether a timeout, a rebalance or the risk of a duplicate allows it to give up, however short the faults were."""
+    """Whether a client may give up despite short faults: after a timeout or a rebalance, or to avoid a duplicate."""
     start, error = surrender
     if isinstance(error, DriverSendResult):
         waited_us = error.time_us - reports.sends[error.record].begin.time_us
         return waited_us >= 1000 * REQUEST_TIMEOUT_MS or Feature.IDEMPOTENCE in reports.facts.unsupported
-    begins = [one.begin for one in reports.transactions.values() if one.begin.instance == error.instance]
-    begins_us = [one.time_us for one in begins if start.index < one.index < error.index]
+    begins = [
+        transaction.begin
+        for transaction in reports.transactions.values()
+        if transaction.begin.instance == error.instance
+    ]
+    begins_us = [begin.time_us for begin in begins if start.index < begin.index < error.index]
     if not begins_us:
         return False
     group, since_us = reports.wire.groups.get(GROUPS[role]), max(begins_us[0], error.time_us - AFTERMATH_US)
-    has_rebalanced = group is not None and any(since_us < one.time_us <= error.time_us for one in group.membership)
+    has_rebalanced = group is not None and any(since_us < event.time_us <= error.time_us for event in group.membership)
     return has_rebalanced or error.time_us - begins_us[-1] >= 1000 * TRANSACTION_TIMEOUT_MS

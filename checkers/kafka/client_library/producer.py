@@ -30,7 +30,7 @@ from fencepost.histories.vocabulary import DriverSend, DriverSendResult
 
 
 def as_the_caller_sees(reports: Reports, key: str, sends: dict[Identity, Send]) -> Partition:
-    """Return a partition whose sends are the caller's, each with one record, and whose log has these records."""
+    """Return a partition as the library's caller sees it: one `Send` for each call of `send`, without the retries."""
     as_the_cluster_sees = reports.partition(key)
     log = as_the_cluster_sees.log
     if log is None and sends and not as_the_cluster_sees.sends:
@@ -51,8 +51,8 @@ def as_the_caller_sees(reports: Reports, key: str, sends: dict[Identity, Send]) 
 def compare_producer(reports: Reports) -> Comparison:
     """Check that each successful send is in the log, at its offset, once and in order."""
     result = Comparison()
-    logs = [(each, each.log) for each in _partitions(reports) if each.log is not None]
-    found: list[tuple[Rule, Damage | None]] = []
+    logs = [(partition, partition.log) for partition in _partitions(reports) if partition.log is not None]
+    findings: list[tuple[Rule, Damage | None]] = []
     for partition, log in logs:
         losses = find_losses(partition)
         result.gaps += [f"{partition.key}: {why}" for why in losses.unchecked]
@@ -60,14 +60,14 @@ def compare_producer(reports: Reports) -> Comparison:
         for rule in (rules.LOST_SEND, rules.DUPLICATE_SEND, rules.SEND_ORDER):
             result.compared[rule] += len(checked_sends)
         result.compared[rules.SEND_OFFSET] += len([send for send in checked_sends if send.offset is not None])
-        found.append((rules.LOST_SEND, _lost(partition, [one.send for one in losses.lost])))
-        found.append((rules.SEND_OFFSET, _misplaced(partition, log)))
-        found.append((rules.SEND_ORDER, find_reordered(partition, log, reports.wire)))
+        findings.append((rules.LOST_SEND, _lost(partition, [record.send for record in losses.lost])))
+        findings.append((rules.SEND_OFFSET, _misplaced(partition, log)))
+        findings.append((rules.SEND_ORDER, find_reordered(partition, log, reports.wire)))
         if without_call := [batch for batch in log.batches if batch.send is None]:
             result.gaps.append(f"{partition.key} has {count(len(without_call), 'record')} of no producer_send")
     duplicates = find_duplicates(logs, reports.wire, counts_restarts=False)
-    found += [(rules.DUPLICATE_SEND, one) for one in duplicates.damage]
-    result.findings = [(rule, _with_requests(reports, damage)) for rule, damage in found if damage is not None]
+    findings += [(rules.DUPLICATE_SEND, damage) for damage in duplicates.damage]
+    result.findings = [(rule, _with_requests(reports, damage)) for rule, damage in findings if damage is not None]
     return result
 
 
@@ -87,8 +87,8 @@ def _partitions(reports: Reports) -> Iterator[Partition]:
                 # of a killed process may still be on its way when the next process writes.
                 send.channel = begin.instance
         sends[begin.partition][begin.id, begin.content] = send
-    for key, own in zip(partitions_of(PRODUCED), sends, strict=True):
-        yield as_the_caller_sees(reports, key, own)
+    for key, partition_sends in zip(partitions_of(PRODUCED), sends, strict=True):
+        yield as_the_caller_sees(reports, key, partition_sends)
 
 
 def _lost(partition: Partition, lost: Sequence[Send]) -> Damage | None:

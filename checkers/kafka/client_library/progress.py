@@ -40,7 +40,7 @@ _NOT_DONE = {_RETURN: "no consumer returned", _COMMIT: "the group did not commit
 
 
 class Period(NamedTuple):
-    """A time in which each role must make progress.
+    """A time in which the cluster serves all partitions, so that each client must make progress.
 
     outage: the fault that keeps a broker down, if any.
     """
@@ -51,7 +51,7 @@ class Period(NamedTuple):
 
 
 class Wait(NamedTuple):
-    """Something that a role has not done.
+    """Unfinished work of a client: a call that has not returned, or a record that is not written, read or committed.
 
     action: the name of the call that has not returned, or of the kind of work that is left.
     event: the one that shows what is due.
@@ -69,21 +69,24 @@ class Wait(NamedTuple):
 
 
 def periods(reports: Reports, serving: Sequence[tuple[int, bool]], now_us: int) -> list[Period]:
-    """Return the periods up to `now_us`.
+    """Return the periods up to `now_us` in which the cluster has served all partitions without a disturbing fault.
 
     serving: pairs of a time, and whether every partition has had a leader and enough replicas from then on.
     """
     wire = reports.wire
-    found = []
+    stable = []
     # Cut the run at each change of `serving`, and at the start and end of each fault. Keep the pieces that qualify.
-    windows = [(one, end_of(one, wire)) for one in wire.faults.values()]
-    edges = {*(time_us for time_us, _ in serving), *(edge for one, end in windows for edge in (one.event.time_us, end))}
+    windows = [(fault, end_of(fault, wire)) for fault in wire.faults.values()]
+    edges = {
+        *(time_us for time_us, _ in serving),
+        *(edge for window, end in windows for edge in (window.event.time_us, end)),
+    }
     for start_us, end_us in pairwise([*sorted(edge for edge in edges if edge < now_us), now_us]):
-        active = [one for one, until_us in windows if one.event.time_us <= start_us < until_us]
+        active = [window for window, until_us in windows if window.event.time_us <= start_us < until_us]
         is_serving = next((state for time_us, state in reversed(serving) if time_us <= start_us), False)
-        if is_serving and len(active) <= 1 and all(is_outage(one, reports) for one in active):
-            found.append(Period(start_us, end_us, active[0].event if active else None))
-    return found
+        if is_serving and len(active) <= 1 and all(is_outage(window, reports) for window in active):
+            stable.append(Period(start_us, end_us, active[0].event if active else None))
+    return stable
 
 
 def is_outage(window: Window, reports: Reports) -> bool:
@@ -97,7 +100,7 @@ def is_outage(window: Window, reports: Reports) -> bool:
 
 
 class RemainingWork:
-    """What one role has left to do at the end of a period.
+    """What the test's producer, consumer or pipeline has left to do at the end of a period without faults.
 
     lacks_input: Fencepost has not yet written the records that would show progress.
     stall: the oldest wait, if it has reached the limit.
@@ -113,15 +116,15 @@ class RemainingWork:
         self.waits = list(self._open_calls())
         # A client may be useless after an injected error that is final, or that its library documents as fatal. Only a
         # pipeline replaces such clients, and so must go on.
-        facts, has_told = reports.facts, any(one.errors for one in self.instances)
+        facts, has_told = reports.facts, any(instance.errors for instance in self.instances)
         may_be_useless = facts.has_final_error or facts.documented_error or (facts.has_unlisted_error and has_told)
         if role is Role.PIPELINE or not may_be_useless:
             self.waits += self._writes() if role is Role.PRODUCER else self._reads()
-        self.stall = next((one for one in self.waits if period.end_us - one.since_us >= self.limit_us), None)
+        self.stall = next((wait for wait in self.waits if period.end_us - wait.since_us >= self.limit_us), None)
 
     @property
     def is_done(self) -> bool:
-        return not self.waits and not self.lacks_input and all(one.alive_us for one in self.instances)
+        return not self.waits and not self.lacks_input and all(instance.alive_us for instance in self.instances)
 
     def why_not_the_library(self, wait: Wait) -> str | None:
         """Return why the driver, the machine or another role may be the cause of a stall."""
@@ -139,7 +142,7 @@ class RemainingWork:
         return call.begin.time_us <= self.period.end_us and (call.end is None or call.end.time_us > self.period.end_us)
 
     def _open_calls(self) -> Iterator[Wait]:
-        """Yield a wait for the oldest call of each instance that should have returned."""
+        """Yield the oldest library call of each instance that should have returned, and has not."""
         start_us, end_us, _ = self.period
         for instance in self.instances:
             due = (
@@ -163,7 +166,7 @@ class RemainingWork:
                 yield Wait(since_us, action, what, begin, instance, key)
 
     def _writes(self) -> Iterator[Wait]:
-        """Yield a wait for each partition to which the producer has sent in the period, but never with success."""
+        """Yield each partition to which the producer has sent in the period, but never with success."""
         start_us, end_us, _ = self.period
         tried: dict[int, Event] = {}
         written: set[int] = set()
@@ -179,7 +182,7 @@ class RemainingWork:
                 yield Wait(tried[index].time_us, "write-records", f"no send to {key} succeeded", tried[index], key=key)
 
     def _reads(self) -> Iterator[Wait]:
-        """Yield the waits for partitions whose first write of the period was not returned, or not committed."""
+        """Yield the partitions whose first record of the period the consumers have not returned, or not committed."""
         fed = partitions_of(FED if self.role is Role.CONSUMER else INPUT)
         produced = partitions_of(PRODUCED) if self.role is Role.CONSUMER else []
         for key in fed + produced:
@@ -192,13 +195,18 @@ class RemainingWork:
             # Only where records keep coming is a driver sure to commit again.
             if key in fed:
                 commits = self._reports.partition(key).commits.get(GROUPS[self.role], ())
-                steps[_COMMIT] = [(one.offset, one.event.time_us) for one in commits]
-            yield from filter(None, (self._behind(goal, key, action, own) for action, own in steps.items()))
+                steps[_COMMIT] = [(commit.offset, commit.event.time_us) for commit in commits]
+            yield from filter(
+                None, (self._behind(goal, key, action, action_steps) for action, action_steps in steps.items())
+            )
         if self.role is Role.CONSUMER:
             yield from filter(None, map(self._behind_transactions, partitions_of(OUTPUT)))
 
     def _behind_transactions(self, key: str) -> Wait | None:
-        """Only here must a consumer pass markers and aborted records. A record is due once a fetch has brought it."""
+        """Return the record of a transactional topic that the consumer has yet to return, if any.
+
+        Only here must a consumer pass markers and aborted records. A record is due once a fetch has brought it.
+        """
         goal, steps = self._first_write(key), self._reports.advances[key]
         if goal is None or (wait := self._behind(goal, key, _RETURN, steps)) is None:
             return None
@@ -212,11 +220,12 @@ class RemainingWork:
         start_us, end_us, _ = self.period
         sends = (send for send in self._reports.partition(key).sends if send.sent.time_us >= start_us)
         return next(
-            (one for one in sends if one.promise and one.promise.time_us <= end_us and one.offset is not None), None
+            (send for send in sends if send.promise and send.promise.time_us <= end_us and send.offset is not None),
+            None,
         )
 
     def _behind(self, goal: Send, key: str, action: str, steps: Sequence[tuple[int, int]]) -> Wait | None:
-        """Return what a role still waits for in a partition, or None if it has reached the goal.
+        """Return a client's unfinished work in a partition, or None if it has passed the batch `goal`.
 
         steps: the offset that was reached, and when.
         """

@@ -58,7 +58,7 @@ Identity = tuple[str | None, str | None]
 
 @dataclass(slots=True)
 class Comparison:
-    """The result of a role's checks.
+    """The result of checking a library's producer, consumer or transactional pipeline.
 
     compared: for each rule, how many reports could have broken it.
     """
@@ -69,7 +69,7 @@ class Comparison:
 
     def add_if_on_time(self, reports: "Reports", rule: Rule, damage: Damage) -> None:
         """Add a finding that depends on timing. It is only a gap if the machine was too slow."""
-        if why := reports.wire.facts.environment_gap:
+        if why := reports.wire.app_header.environment_gap:
             self.gaps.append(f"{damage.what[0].lower()}{damage.what[1:]}, but {why}")
         else:
             self.findings.append((rule, damage))
@@ -148,14 +148,14 @@ class Reports:
         self.advances: dict[str, list[tuple[int, int]]] = defaultdict(list)
 
     def of_role(self, role: Role) -> list[Instance]:
-        return [one for one in self.instances if one.role is role]
+        return [instance for instance in self.instances if instance.role is role]
 
     def partition(self, key: str) -> Partition:
         """Return a partition as the requests and the final log show it."""
         return self.wire.partitions.get(key) or Partition(key)
 
     def identities(self, send: Send) -> list[Identity]:
-        """Return those of the records in a batch of a Produce request; none if it could not be read."""
+        """Return the hashed (key, value) of each record in a produced batch; none if it could not be read."""
         contents = self.wire.contents.get(send)
         return [] if contents is None else list(zip(contents.ids, contents.values, strict=True))
 
@@ -166,8 +166,8 @@ class Reports:
             return
         for offset, _, send in log.batches:
             assert send is not None
-            for place, identity in enumerate(self.identities(send)):
-                yield Stored(offset + place, send, place), identity
+            for position, identity in enumerate(self.identities(send)):
+                yield Stored(offset + position, send, position), identity
 
     def attempts(self, key: str, identity: Identity) -> list[int]:
         """Return the events of the Produce requests that had this record."""
@@ -182,8 +182,8 @@ class Reports:
                 instance.nonsense = why and f"at {seconds(event.time_us)} {why}"
             return
         self.wire.feed(event)
-        if isinstance(event, NodeStopped) and event.node in self.wire.facts.hosts:
-            self.instances[self.wire.facts.hosts.index(event.node)].end_process(event)
+        if isinstance(event, NodeStopped) and event.node in self.wire.app_header.hosts:
+            self.instances[self.wire.app_header.hosts.index(event.node)].end_process(event)
         elif isinstance(event, AppRequest) and self.wire.is_own(event):
             self.instances[event.instance].has_requests = True
             if isinstance(event, AppJoin):
@@ -198,7 +198,7 @@ class Reports:
         return None
 
     def _on_line(self, line: DriverLine, instance: Instance) -> str | None:
-        """Return how the line breaks the protocol, if it does."""
+        """Record one line of a driver's output. Return how it breaks the drivers' protocol, if it does."""
         if isinstance(line, DriverError | DriverReturn | DriverSendResult) and line.message is not None:
             instance.errors.append(line)
         match line:
@@ -254,7 +254,7 @@ class Reports:
                 del instance.open_calls[name]
             return None
         # A fault may have stopped the host while the last lines were still in the pipe.
-        late = next((one for one in reversed(instance.calls) if _name_of(one.begin) == name), None)
+        late = next((call for call in reversed(instance.calls) if _name_of(call.begin) == name), None)
         if late is not None and isinstance(late.end, NodeStopped):
             late.end = line
             return None

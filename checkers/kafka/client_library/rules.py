@@ -7,7 +7,7 @@ from fencepost.checkers.core.rule import Rule
 
 
 class Role(StrEnum):
-    """What an instance of a driver does."""
+    """The client that one instance of a test driver runs: a producer, a consumer or a transactional pipeline."""
 
     PRODUCER = "producer"
     CONSUMER = "consumer"
@@ -15,7 +15,7 @@ class Role(StrEnum):
 
 
 class Feature(StrEnum):
-    """What a library may lack. A driver lists these as `unsupported`."""
+    """A Kafka feature that a client library may lack. Its driver lists those as `unsupported`."""
 
     PRODUCER = "producer"
     IDEMPOTENCE = "idempotence"
@@ -28,7 +28,7 @@ class Feature(StrEnum):
 
 
 class Usage(StrEnum):
-    """A further way to call a library. A driver lists those that it knows as `calls`, and a job asks for some."""
+    """An optional way to call a client library, such as reading in batches. Its driver lists those as `calls`."""
 
     SINGLE_READS = "single-reads"
     BATCH_READS = "batch-reads"
@@ -41,7 +41,7 @@ class Usage(StrEnum):
 
 
 class Guarantee(NamedTuple):
-    """A row of the table.
+    """One guarantee of a client library: a row of the table that `fencepost client` prints.
 
     needs: the features that it needs besides those of its role.
     usage: what the driver must list for it. Only some runs then test it.
@@ -84,10 +84,9 @@ _GOES_ON = {
     Role.CONSUMER: "a consumer's calls return, and its group reads and commits every partition",
     Role.PIPELINE: "a pipeline's calls return, and it commits transactions for every partition",
 }
-RECOVERS = {role: _rule(f"{role.title()}Recovers", f"After the faults, {words}.") for role, words in _GOES_ON.items()}
+RECOVERS = {role: _rule(f"{role.title()}Recovers", f"After the faults, {text}.") for role, text in _GOES_ON.items()}
 FAILS_OVER = {
-    role: _rule(f"{role.title()}FailsOver", f"While one broker stays down, {words}.")
-    for role, words in _GOES_ON.items()
+    role: _rule(f"{role.title()}FailsOver", f"While one broker stays down, {text}.") for role, text in _GOES_ON.items()
 }
 RETRIES = {
     role: _rule(

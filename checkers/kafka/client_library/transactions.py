@@ -56,12 +56,16 @@ def compare_transactions(reports: Reports, end: Event) -> Comparison:
             result.findings.append((rules.ONCE, damage._replace(key=OUTPUT)))
     flawed = {identity: cause for send, cause in wire.flawed.items() for identity in reports.identities(send)}
     for rule, is_committed in ((rules.VISIBLE, True), (rules.INVISIBLE, False)):
-        ended = [one for one in reports.transactions.values() if one.end and one.end.is_committed == is_committed]
+        ended = [
+            transaction
+            for transaction in reports.transactions.values()
+            if transaction.end and transaction.end.is_committed == is_committed
+        ]
         result.compared[rule] = len(ended)
         by_cause: dict[Cause, list[_Contradiction]] = {}
-        for one in _contradicted(ended, visible):
-            causes = dict.fromkeys(flawed.get(identity, NO_CAUSE) for identity in one.wrong)
-            by_cause.setdefault(next(iter(causes)) if len(causes) == 1 else NO_CAUSE, []).append(one)
+        for contradiction in _contradicted(ended, visible):
+            causes = dict.fromkeys(flawed.get(identity, NO_CAUSE) for identity in contradiction.wrong)
+            by_cause.setdefault(next(iter(causes)) if len(causes) == 1 else NO_CAUSE, []).append(contradiction)
         for cause, (first, *more) in by_cause.items():
             result.findings.append((rule, _damage(reports, *first, more=len(more))._replace(cause=cause)))
     return result
@@ -71,8 +75,8 @@ def _contradicted(transactions: list[Transaction], visible: set[Identity]) -> It
     """Yield each transaction whose reported end is false, with its records that are wrongly missing or visible."""
     for begin, end in transactions:
         assert end is not None
-        outputs: list[Identity] = [(one, begin.content) for one in begin.ids]
-        if wrong := [one for one in outputs if (one in visible) != end.is_committed]:
+        outputs: list[Identity] = [(record_id, begin.content) for record_id in begin.ids]
+        if wrong := [output for output in outputs if (output in visible) != end.is_committed]:
             yield _Contradiction(begin, end, wrong)
 
 

@@ -1,4 +1,4 @@
-"""Finds who has consumed the input of a run, and whether a pipeline is declared for that work."""
+"""Finds which services have consumed the input of a run, and whether the user has declared a pipeline for each."""
 
 from collections.abc import Sequence
 

@@ -36,7 +36,9 @@ Routes = Mapping[tuple[str, str], Callable[[str], Any]]
 
 
 class ControlPort(socketserver.ThreadingTCPServer):
-    """It listens from the start, and answers between `start` and `close`. One connection has one request.
+    """The HTTP server through which a test injects faults and reads the cluster's state.
+
+    It listens from its creation, and answers between `start` and `close`. One connection has one request.
 
     An InputError of a route is the client's mistake. For GET, it means that the answer is not known at the moment.
     """
@@ -58,7 +60,7 @@ class ControlPort(socketserver.ThreadingTCPServer):
         )
 
     def start(self) -> None:
-        """Begin to answer, in other threads."""
+        """Begin to answer HTTP requests, in other threads."""
         self._thread.start()
 
     def close(self) -> None:
@@ -97,20 +99,20 @@ class _Handler(BaseHTTPRequestHandler):
         return "fencepost"
 
     def parse_request(self) -> bool:
-        """Answer each method here, so that the base class never looks for `do_METHOD`."""
+        """Parse and answer a request of any HTTP method, so that the base class never looks for `do_METHOD`."""
         if super().parse_request():
             self._answer()
         return False
 
     def send_error(self, code: int, message: str | None = None, explain: str | None = None) -> None:
-        """The base class calls it for what is not HTTP. Its message could repeat the token."""
+        """Answer a malformed request with a fixed text, because the default text could repeat the secret token."""
         self._send(code, {"error": f"the request is not valid HTTP/1.1, or too large: {HTTPStatus(code).phrase}"})
 
     def _route(self) -> str | None:
-        """Return the path after the token, or None without the token."""
+        """Return the request's path after the secret token, or None if the token is wrong."""
         # The line is "METHOD /TOKEN/ROUTE?QUERY VERSION", and any part may be missing.
-        words = self.raw_requestline.split()
-        path = words[1].partition(b"?")[0] if len(words) > 1 else b""
+        request_line = self.raw_requestline.split()
+        path = request_line[1].partition(b"?")[0] if len(request_line) > 1 else b""
         _, _, after_slash = path.partition(b"/")
         token, _, route = after_slash.partition(b"/")
         is_known = hmac.compare_digest(token, self.server.token.encode())

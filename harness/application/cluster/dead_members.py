@@ -17,14 +17,17 @@ _AFTER_END_US = 1_000_000
 
 
 class DeadMembers:
-    """Asks once for each. If a fault keeps that from working, its session expires as usual."""
+    """Sends one LeaveGroup for each member whose process has ended.
+
+    If a fault makes that request fail, the member's session expires as usual.
+    """
 
     def __init__(self, server: ClusterServer) -> None:
         self._server = server
         self._handled: set[tuple[int, int]] = set()
 
     def remove(self, supervisors: Iterable[Supervisor]) -> None:
-        """Remove those of the processes that have ended since the last call."""
+        """Remove the group members of the processes that have ended since the last call."""
         execution = self._server.execution
         for instance, ended_us in {end for supervisor in supervisors for end in supervisor.ends} - self._handled:
             if execution.cluster.now_us < ended_us + _AFTER_END_US:
@@ -40,7 +43,7 @@ class DeadMembers:
                     ask_broker(self._server, coordinator, _LEAVE_GROUP, string(group) + string(member))
 
     def _dynamic_among(self, members: set[tuple[str, str]]) -> list[tuple[int, str, str]]:
-        """Return the coordinator, the group and the id of each that is still a dynamic member."""
+        """Return the coordinator, the group and the id of each of these members that is present and not static."""
         with self._server.locked() as execution:
             return [
                 (broker_id, group.group_id, member_id)

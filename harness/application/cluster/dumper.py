@@ -1,4 +1,4 @@
-"""Reads all places of a running application: its topics, its dependencies and the run's directory."""
+"""Reads all that a running application has written: to topics, to dependencies, and to the run's directory."""
 
 from collections.abc import Iterator
 from contextlib import suppress
@@ -24,9 +24,9 @@ _DATABASES = ("postgres", "mysql", "mariadb", "mongodb", "redis", "jdbc")
 
 
 class TopicDumper:
-    """Decodes each batch of a run once.
+    """Reads the records that a run has written to its topics. Each batch is decoded only once.
 
-    batches: the key and the item of each record that was sent.
+    batches: by the name of a batch, the key and the decoded content of each record.
     """
 
     def __init__(self, execution: WireExecution, deployment: Deployment, first_event: int) -> None:
@@ -37,7 +37,7 @@ class TopicDumper:
         self._inputs: dict[int, Input] = {}
 
     def inputs(self, fed: FeedRecord) -> list[Input]:
-        """Return the records and the requests of the feeds."""
+        """Return the test input: the records and the HTTP requests that the feeds have sent."""
         for number, topic, record in fed.records:
             if number not in self._inputs:
                 self._inputs[number] = Input(number, topic, record_item(record, topic, self._execution.schemas))
@@ -64,14 +64,16 @@ class TopicDumper:
 
     def dump(self, committed: dict[str, list[str]], last_event: int | None = None) -> Dump:
         """Return the records of these batches by topic, without those of the setup and the checking commands."""
-        own = set()
+        application_batches = set()
         for event in self._execution.recorder.events[:last_event]:
             if isinstance(event, AppProduce):
                 self._decode(event)
-                own.update([event.batch] if event.index >= self._first_event else [])
+                application_batches.update([event.batch] if event.index >= self._first_event else [])
         dump: Dump = {}
         for partition, batches in committed.items():
-            items = [item for batch in batches if batch in own for _, item in self.batches.get(batch, ())]
+            items = [
+                item for batch in batches if batch in application_batches for _, item in self.batches.get(batch, ())
+            ]
             dump.setdefault(Kind.TOPIC.place(topic_of(partition)), []).extend(items)
         return dump
 
@@ -90,10 +92,10 @@ class TopicDumper:
 
 
 class OutsideDump:
-    """The places outside Kafka at one moment.
+    """A snapshot of the application's output outside Kafka: its tables, its files and its calls to other servers.
 
-    data_files: as those of `RunFiles`.
-    unread: why some were not read, a sentence each.
+    data_files: as in `RunFiles`.
+    unread: a sentence for each of these that could not be read.
     """
 
     def __init__(self, deployment: Deployment, dependencies: RunningDependencies, directory: Path) -> None:
@@ -104,34 +106,34 @@ class OutsideDump:
         self.places = files.places
         self.data_files = files.data_files
         self.unread: list[str] = []
-        for place, why in files.unread.items():
-            self._note_unread(place, why)
+        for destination, why in files.unread.items():
+            self._note_unread(destination, why)
         for dump in self._dumps():
             self.places |= dump
-        for place, item in self._calls():
-            self.places.setdefault(place, []).append(item)
+        for destination, item in self._calls():
+            self.places.setdefault(destination, []).append(item)
 
-    def _note_unread(self, place: str, why: str) -> None:
-        if self._demands.of(place) is not Demand.IGNORED:
+    def _note_unread(self, destination: str, why: str) -> None:
+        if self._demands.of(destination) is not Demand.IGNORED:
             self.unread.append(
-                f"{place} was not read: {why}; correct that, or add {effects_line(place, Demand.IGNORED)}"
+                f"{destination} was not read: {why}; correct that, or add {effects_line(destination, Demand.IGNORED)}"
             )
 
     def _dumps(self) -> Iterator[Dump]:
         for dependency in self._deployment.dependencies:
             name = dependency.name
-            place = Kind.DUMP.place(name)
+            destination = Kind.DUMP.place(name)
             if (
-                self._demands.of(place) is Demand.IGNORED
+                self._demands.of(destination) is Demand.IGNORED
                 or (finished := self._dependencies.dump(name, MOST_BYTES)) is None
             ):
                 continue
             if finished.is_truncated:
-                self._note_unread(place, f"it has more than {MOST_BYTES >> 20} MiB")
+                self._note_unread(destination, f"it has more than {MOST_BYTES >> 20} MiB")
             # In a pipe, only the last program decides the code.
             elif finished.code != 0 or (finished.stderr.strip() and not finished.stdout.strip()):
-                said = last_lines(finished.stderr)[-1:] if self._deployment.keeps_records else []
-                self._note_unread(place, ": ".join([f"its command {finished.no_result or 'failed'}", *said]))
+                last_line = last_lines(finished.stderr)[-1:] if self._deployment.keeps_records else []
+                self._note_unread(destination, ": ".join([f"its command {finished.no_result or 'failed'}", *last_line]))
             else:
                 yield read_dump(finished.stdout, name)
 
@@ -142,6 +144,6 @@ class OutsideDump:
         for name in sorted(log.overflowed):
             self._note_unread(Kind.CALLS.place(name), f"the calls have more than {MOST_BYTES >> 20} MiB")
         for call in log.kept[:]:
-            if found := call_item(bytes(call.sent), call.answer, services[call.instance].name):
-                kind = Kind.QUERIES if schemes[call.dependency].startswith(_DATABASES) else found[0]
-                yield kind.place(call.dependency), found[1]
+            if kind_and_item := call_item(bytes(call.sent), call.answer, services[call.instance].name):
+                kind = Kind.QUERIES if schemes[call.dependency].startswith(_DATABASES) else kind_and_item[0]
+                yield kind.place(call.dependency), kind_and_item[1]

@@ -1,6 +1,7 @@
-"""Gives an id to the records of declared pipelines in which `key` finds none, such as a wrapped dead letter.
+"""Finds the id of an output record in which `--key` finds none, such as a dead letter that wraps its input.
 
-A place that the user has named is trusted, except in dead letters. An output with a wrong id there stays wrong.
+Each generated input has unique values, so an output that contains them gets the id of that input. If the user has said
+where a topic has its ids, only dead letters are searched: any other output with a wrong id stays wrong.
 """
 
 from fencepost.harness.application.cluster.dumper import TopicDumper
@@ -15,7 +16,7 @@ from fencepost.histories.vocabulary import AppRecords
 
 
 def found_ids(execution: WireExecution, run_record: RunRecord) -> FoundIds:
-    """Return the ids that differ from those in the history of a finished run."""
+    """Return the ids of the records that can be matched with an input only by their content."""
     expected = run_record.expected
     if expected.needs_baseline or not (expected.pipelines and run_record.setup.feeds):
         return FoundIds()
@@ -53,14 +54,14 @@ def found_ids(execution: WireExecution, run_record: RunRecord) -> FoundIds:
         for event in batches
         if event.batch in topics.batches
     }
-    unusual = run_record.script.unusual or UnusualRecord("")
-    old_ids = spec.hashes(spec.ids_of(unusual.droppable, unusual.topic, execution.schemas).found)
-    items = (record_item(record, unusual.topic, execution.schemas) for record in unusual.droppable)
-    return FoundIds(by_batch, list(map(id_of, items, old_ids)) if unusual.topic in searched else ())
+    mutated_input = run_record.script.unusual or UnusualRecord("")
+    old_ids = spec.hashes(spec.ids_of(mutated_input.droppable, mutated_input.topic, execution.schemas).found)
+    items = (record_item(record, mutated_input.topic, execution.schemas) for record in mutated_input.droppable)
+    return FoundIds(by_batch, list(map(id_of, items, old_ids)) if mutated_input.topic in searched else ())
 
 
 def _declared_ids(execution: WireExecution, run_record: RunRecord, spec: ContentSpec) -> dict[int, str | None]:
-    """Return the id that each input has by `key`, or by its feed's `id`."""
+    """Return the hashed id of each input: of a record by `--key`, and of an HTTP request by its feed's `id`."""
     ids = {sent.number: spec.hashes_of_texts([sent.id])[0] for sent in run_record.fed.requests}
     for number, topic, record in run_record.fed.records:
         [ids[number]] = spec.hashes(spec.ids_of([record], topic, execution.schemas).found)

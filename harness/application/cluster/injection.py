@@ -50,7 +50,7 @@ class FaultScheduler:
             )
         with self._server.locked() as execution:
             first = len(execution.spec.schedule)  # the schedule index of the first new fault
-            seen = len(execution.recorder.events)
+            earlier_events = len(execution.recorder.events)
             try:
                 self._add(execution, planned_faults(faults, first), first)
             except InputError as error:
@@ -59,7 +59,7 @@ class FaultScheduler:
                 raise InputError(text) from None
         with self._server.locked() as execution:
             # A fault that was due at once has left an event by now, with an error if it was skipped.
-            for event in execution.recorder.events[seen:]:
+            for event in execution.recorder.events[earlier_events:]:
                 if isinstance(event, Injected) and event.error and event.fault is not None and event.fault >= first:
                     self.record = replace(self.record, refused=self.record.refused | {event.fault})
                     others = "; the other faults were accepted" if len(faults) > 1 else ""
@@ -73,7 +73,7 @@ class FaultScheduler:
         added: list[Fault] = []
         scenarios = []  # the name of each, with the indexes of its entries
         aimed = {}  # the index of a scenario's first entry -> the application instances that it is to hit
-        for fault in [one for given in faults for one in _with_scenarios(given, deployment)]:
+        for fault in [resolved for given in faults for resolved in _with_scenarios(given, deployment)]:
             begin = first + len(added)
             added += _faults_of(execution, deployment, fault, f"{begin}:")
             if isinstance(fault, Occurrence):

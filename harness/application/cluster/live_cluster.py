@@ -56,7 +56,9 @@ from fencepost.nemesis.core.faults import Fault
 
 
 class LiveCluster:
-    """Use it as a context manager, or through the pytest fixture `live_cluster`.
+    """A simulated Kafka cluster for real clients, which injects faults and checks what the clients did.
+
+    Use it as a context manager, or through the pytest fixture `live_cluster`.
 
     topics: `name`, `name:partitions` or `name:partitions:replicas`; or a mapping from names to partitions.
     properties, topic_config: settings of the brokers and of these topics.
@@ -80,10 +82,10 @@ class LiveCluster:
     tls: clients must use TLS, and trust `ca_file`.
     client_certs: they must also show `client_cert_file`.
     oauth: clients must log in, and can do so with OAUTHBEARER and a token from `token_url`.
-    token_lifetime: that of those tokens, such as "30s". By default an hour.
+    token_lifetime: the lifetime of those tokens, such as "30s". By default an hour.
     directory: the value of FENCEPOST_RUN_DIR for the commands.
     dependencies: a mapping from names to `HOST:PORT` or URLs. Faults hit the calls that go to `address_of` them.
-    schema_registry: the URL of a real one, in place of the built-in one.
+    schema_registry: the URL of a real registry, in place of the built-in one.
     kafka_version: the release that the cluster behaves as, such as "4.4". By default 4.1, and on ZooKeeper 3.9.
     Raises InputError if an argument is invalid, or if the cluster cannot listen.
     """
@@ -158,7 +160,10 @@ class LiveCluster:
         self._found_empty: set[str] = set()
 
     def _open(self, deployment: Deployment) -> None:
-        """Make the certificates and the other servers. If that fails, the server's sockets are closed too."""
+        """Create the TLS certificates, the control port, the schema registry and the dependencies.
+
+        If that fails, the brokers' sockets are closed too.
+        """
         options = deployment.cluster
         with contextlib.ExitStack() as opened:
             opened.callback(self.server.stop)
@@ -190,7 +195,7 @@ class LiveCluster:
         return RealSupervisor(self.server, command, instances, self.variables)
 
     def _serving_commands(self) -> contextlib.AbstractContextManager[str]:
-        """Return a context with the bootstrap servers for the checking commands."""
+        """Return a context with the bootstrap servers for `--verify`, `--input-ids` and `--output-ids`."""
         return contextlib.nullcontext(self.bootstrap_servers)
 
     def __enter__(self) -> Self:
@@ -303,7 +308,9 @@ class LiveCluster:
             raise InputError("produce_many takes a list of records; use produce for one")
         given = records.items() if isinstance(records, Mapping) else records
         self._writer.write(
-            topic, [new_record(*one) if isinstance(one, tuple) else new_record(None, one) for one in given], partition
+            topic,
+            [new_record(*record) if isinstance(record, tuple) else new_record(None, record) for record in given],
+            partition,
         )
 
     def records(self, topic: str) -> list[Record]:
@@ -331,7 +338,7 @@ class LiveCluster:
     # --- the application ----------------------------------------------------------------------------------------------
 
     def end_setup(self) -> None:
-        """Note that the requests so far were not those of the application."""
+        """Mark the end of the setup, whose requests do not count as those of the application."""
         self.application.read_initial_ids(self._serving_commands)
         self.application.end_setup()
 
@@ -352,13 +359,13 @@ class LiveCluster:
         if command and len(services) > 1:
             raise InputError("start: the file has several services, so one command cannot replace theirs; leave it out")
 
-        def supervise(own: Command, instances: Sequence[int] = ()) -> Supervisor:
+        def supervise(configured: Command, instances: Sequence[int] = ()) -> Supervisor:
             if command:
-                words = ShellCommand("start", command) if isinstance(command, str) else list(map(str, command))
-                given = words.text if isinstance(words, ShellCommand) else words
+                command_line = ShellCommand("start", command) if isinstance(command, str) else list(map(str, command))
+                given = command_line.text if isinstance(command_line, ShellCommand) else command_line
                 self._closing.enter_context(hiding(secrets_in_command(given, os.environ)))
-                own = own._replace(words=words, directory=None)
-            return self.supervise(own._replace(restarts=restarts or own.restarts), instances)
+                configured = configured._replace(words=command_line, directory=None)
+            return self.supervise(configured._replace(restarts=restarts or configured.restarts), instances)
 
         if self.supervisors:
             supervise(services[0].command)
@@ -392,7 +399,9 @@ class LiveCluster:
         if not self.application.wait_for_feed():
             self.assert_valid()
         watch.note_fed(self.application.record().fed)
-        status = watch.wait(group, timeout_us, has_failed=lambda: any(one.failures for one in self.supervisors))
+        status = watch.wait(
+            group, timeout_us, has_failed=lambda: any(supervisor.failures for supervisor in self.supervisors)
+        )
         if status.state is State.DONE:
             return
         self.application.give_up(Backlog(status.behind, status.is_stalled, is_demanded=True))

@@ -31,9 +31,9 @@ class LiveHistory:
         self._execution = execution
         self._spec = execution.wire_spec.contents or ContentSpec()
         self.healed_us: list[int] = []
-        facts = context.header(self.healed_us)
-        facts = replace(facts, was_stopped=context.plan.deployment.runs_until_stopped)
-        header = execution.header.updated(Header(application=facts.to_data()))
+        app_header = context.header(self.healed_us)
+        app_header = replace(app_header, was_stopped=context.plan.deployment.runs_until_stopped)
+        header = execution.header.updated(Header(application=app_header.to_data()))
         self.reader = ApplicationReader(header, SharedState(header, Policy(header)))
         self.events = 0
         self.active_us = 0
@@ -65,7 +65,7 @@ class LiveHistory:
         self.has_all_logs = len(logs) == len(written)
 
     def progress(self) -> ApplicationProgress:
-        """Return where each group stood at the last `update`."""
+        """Return the lag and the stalls of each consumer group, as of the last `update`."""
         progress = ApplicationProgress(self.reader, self._now_us, has_ended=False)
         if not (progress.has_late_output and self._unopened):
             return progress
@@ -79,16 +79,16 @@ class LiveHistory:
         return {self.reader.contents[record.send].ids[record.place] for record in stored_in(self.reader, topics)}
 
     def acknowledged_ids(self, topics: list[str]) -> set[str | None]:
-        """Like `ids_in`, for the records that were acknowledged, whether or not they are still there."""
+        """Return the hashed ids of the acknowledged records of these topics, even if they are no longer in the log."""
         self._open_batches()
         return self.reader.acknowledged_ids(topics)
 
     def hashed(self, ids: Iterable[str]) -> set[str | None]:
-        """Return ids as `ids_in` has them."""
+        """Return the hashes that stand for these record ids in the history."""
         return set(self._spec.hashes_of_texts(ids))
 
     def _open_batches(self) -> None:
-        """A batch never changes, so this needs no lock."""
+        """Decode the new batches, and pass their hashes to the reader. A batch never changes, so this needs no lock."""
         context = self._execution.context
         for partition, value in batch_contents(
             self._spec, self._execution.schemas, self._unopened, context.batches, context.limits.decompressed_bytes

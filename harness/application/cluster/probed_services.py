@@ -1,4 +1,4 @@
-"""The short run that ends with records which no service can process, to see where rejected input goes."""
+"""A short run that sends only malformed records, to learn where an application puts the input that it rejects."""
 
 from collections.abc import Collection, Sequence
 from typing import NamedTuple
@@ -23,9 +23,9 @@ _QUIET_US = 2_000_000
 
 
 class Probe(NamedTuple):
-    """One bad record for each of some topics.
+    """Malformed records that show where an application puts rejected input; one for each topic.
 
-    late_us: how long an effect may follow the commit.
+    late_us: how long after its offset commit the application may still write.
     """
 
     records: Sequence[tuple[str, ClientRecord]]
@@ -33,22 +33,25 @@ class Probe(NamedTuple):
 
 
 def probes_for(feeds: Sequence[Feed], never: Collection[tuple[str, str]], late_us: int) -> list[Probe]:
-    """Return `{}` and then an unparsable value, at which more services stop, unless `--never` rules them out."""
+    """Return the malformed records to send, unless `--never` rules them out.
+
+    `{}` comes before an unparsable value, because more services stop at the latter.
+    """
     probes = []
-    for number, unusual in enumerate((NO_FIELDS, UNPARSABLE)):
-        assert unusual.damage is not None
+    for number, mutation in enumerate((NO_FIELDS, UNPARSABLE)):
+        assert mutation.damage is not None
         records = []
         for position, feed in enumerate(feeds, 1):
             usual = fed_record(feed, position * ID_STEP + number, 0)
-            is_ruled_out = (unusual.name, feed.topic) in never or (unusual.name, "") in never
-            if not is_ruled_out and (bad := unusual.damage(usual)) != usual:
+            is_ruled_out = (mutation.name, feed.topic) in never or (mutation.name, "") in never
+            if not is_ruled_out and (bad := mutation.damage(usual)) != usual:
                 records.append((feed.topic, bad))
         probes += [Probe(records, late_us)] if records else []
     return probes
 
 
 class ProbedServices(RunningServices):
-    """Its feeds write nothing, so whatever changes after a probe is that probe's effect."""
+    """Runs the services with malformed records as their only input, so that all they write is their answer to those."""
 
     def __init__(self, context: RunContext, watch: ProgressListener, tracer: Tracer, probes: Sequence[Probe]) -> None:
         super().__init__(context, watch, tracer)
@@ -63,7 +66,7 @@ class ProbedServices(RunningServices):
         return Feeder(self._server, (), 0, sender=self._sender)
 
     def _send(self, probe: Probe) -> bool:
-        """Return whether the services are still running after it."""
+        """Write malformed records, and wait for the services' reaction. Return whether they are still running."""
         self._stages.begin_stage(ServiceInput("", probe.records[0][0]), self._stages.dump())
         for topic, record in probe.records:
             Writer(self._server).write(topic, [record], None)
@@ -75,7 +78,7 @@ class ProbedServices(RunningServices):
                 busy_us = min(status.time_us, sent_us + _COMMIT_US)
             return status.time_us > busy_us + _QUIET_US + probe.late_us
 
-        return self._wait(is_over, self._deployment.timeout_us, words="waiting for the effects of a bad record")
+        return self._wait(is_over, self._deployment.timeout_us, progress_text="waiting for the effects of a bad record")
 
     def _has_stalled(self, status: Status) -> bool:
         return False

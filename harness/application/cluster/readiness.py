@@ -38,9 +38,9 @@ _SETTLED_US = 1_000_000
 
 
 class Readiness:
-    """Follows the start of an application.
+    """Follows the requests of a starting application, to tell when its consumers are ready for input.
 
-    topics: those that it is to read.
+    topics: the input topics.
     limit_us: the user's recovery timeout, or None. It shortens the wait for a reader.
     """
 
@@ -59,11 +59,11 @@ class Readiness:
 
     @property
     def unread(self) -> list[str]:
-        """The partitions of its topics that nobody has fetched."""
+        """The partitions of the input topics that no consumer has fetched yet."""
         return sorted(self._partitions - {partition for _, partition in self._reads})
 
     def restart_clock(self) -> None:
-        """Begin to wait again, because the application has only now been told what to read."""
+        """Restart the time limit for the first fetch, because the application could not have fetched until now."""
         self._news_us = self._execution.cluster.now_us
 
     def is_due(self, running: Collection[int]) -> bool:
@@ -73,16 +73,20 @@ class Readiness:
         waited_us = now_us - self._news_us
         if self.unread or not self._working:
             return waited_us >= (self._for_reader_us if self._connected.issuperset(running) else _FOR_START_US)
-        assignments = [one for one in self._assignments.values() if one.instance in running]
-        owed = {(one.instance, key) for one in assignments for key in self._partitions.intersection(one.partitions)}
+        assignments = [assignment for assignment in self._assignments.values() if assignment.instance in running]
+        owed = {
+            (assignment.instance, key)
+            for assignment in assignments
+            for key in self._partitions.intersection(assignment.partitions)
+        }
         if self._working.issuperset(running) and owed <= self._reads and now_us >= self._rebalanced_us + _SETTLED_US:
             return True
         return waited_us >= _FOR_IDLE_INSTANCE_US
 
     def _read(self) -> None:
         execution, known = self._execution, (len(self._reads), len(self._connected), len(self._working))
-        opened = [one for one in execution.inputs[self._inputs :] if one.kind == Kind.OPEN]
-        self._connected.update(json.loads(one.data)[0] for one in opened)  # the data is [instance, broker]
+        opened = [wire_input for wire_input in execution.inputs[self._inputs :] if wire_input.kind == Kind.OPEN]
+        self._connected.update(json.loads(opening.data)[0] for opening in opened)  # the data is [instance, broker]
         for event in execution.recorder.events[self._events :]:
             if isinstance(event, LeaderStart | LeaderSeen) and topic_of(event.key) in self._topics:
                 self._partitions.add(event.key)

@@ -38,7 +38,7 @@ def recover_while_serving(server: ClusterServer, faults: FaultRecord) -> tuple[b
 
 
 def finish(server: ClusterServer, execution: WireExecution, faults: FaultRecord) -> None:
-    """Run the execution of a stopped server, or a replay of it, to its end."""
+    """Let the cluster recover in virtual time after its sockets have closed, and record its final logs."""
     if server.error is None and not execution.is_over:
         execution.run_until(execution.cluster.now_us + _aftermath_us(faults))
         if execution.injector.outside():  # without that broker, a high watermark may hide acknowledged records
@@ -60,5 +60,5 @@ def why_unavailable(execution: WireExecution) -> str | None:
 
 
 def _aftermath_us(faults: FaultRecord) -> int:
-    """Return how long the cluster must run on first: a scenario may need time for its effect to show."""
+    """Return how long the scenarios' faults must go on after the application has ended, for their effect to show."""
     return max([DRAIN_US, *(SCENARIOS[name].aftermath_us for name, _ in faults.scenarios)])

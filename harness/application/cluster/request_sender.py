@@ -38,7 +38,7 @@ _FAILURES, _FAILING_S = 3, 2
 
 
 class _Outcome(NamedTuple):
-    """What became of a request.
+    """The result of one HTTP request to the application.
 
     sent_s: on the run's clock.
     failure: None if it has succeeded.
@@ -51,7 +51,7 @@ class _Outcome(NamedTuple):
 
 
 class RequestSender:
-    """Sends in other threads. Close it.
+    """Sends the test input to the application as HTTP requests, in other threads. Close it.
 
     running: returns the instances that have a process which is not paused.
     now_us: returns the time of the cluster.
@@ -84,7 +84,7 @@ class RequestSender:
 
     def closed_address(self) -> Address | None:
         """Return an address of a running instance that has not accepted a connection yet, if there is one."""
-        for address in [one for endpoint in self._endpoints.values() for one in self._addresses(endpoint)]:
+        for address in [address for endpoint in self._endpoints.values() for address in self._addresses(endpoint)]:
             if address not in self._listening and not is_listening(address):
                 return address
             self._listening.add(address)
@@ -96,8 +96,8 @@ class RequestSender:
 
     @property
     def is_idle(self) -> bool:
-        """Whether all requests have ended."""
-        return all(one.done() for one in self._open)
+        """Whether all HTTP requests to the application have ended."""
+        return all(future.done() for future in self._open)
 
     @property
     def is_failing(self) -> bool:
@@ -105,20 +105,20 @@ class RequestSender:
         return any(last and not last[-1].is_rejected for last in map(self._last_failures, self._endpoints))
 
     def send(self, feed: Feed, record_id: int, time_ms: int) -> None:
-        """Begin a request. The instances take turns. Raises PayloadError."""
+        """Begin an HTTP request to the next instance in turn. Raises PayloadError."""
         request, due_s = fed_request(feed, record_id, time_ms), self._now_s()
-        self._open = [one for one in self._open if not one.done() or one.exception()]
+        self._open = [future for future in self._open if not future.done() or future.exception()]
         self._open.append(self._pool.submit(self._perform, feed, request, record_id, due_s))
 
     def close(self) -> None:
         """Wait for the requests that are under way."""
         self._pool.shutdown(cancel_futures=True)
-        for one in self._open:
-            if not one.cancelled():
-                one.result()
+        for future in self._open:
+            if not future.cancelled():
+                future.result()
 
     def record(self, has_met_fault: bool) -> FeedRecord:
-        """Return the requests that have ended, and what their failures mean."""
+        """Return the finished HTTP requests, and what their failures mean for the verdict."""
         with self._lock:
             record = FeedRecord(requests=tuple(self._sent))
         for name in self._endpoints:
@@ -129,7 +129,10 @@ class RequestSender:
         return self._clock.monotonic_ns() / 1e9
 
     def _addresses(self, endpoint: Endpoint) -> list[Address]:
-        """Like a load balancer, it leaves out the instances that are down, unless all are."""
+        """Return the addresses of an HTTP endpoint's instances.
+
+        Like a load balancer, this leaves out the instances that are down, unless all are.
+        """
         if endpoint.address.port:
             return [endpoint.address]
         numbers, running = self._deployment.numbers_of(endpoint.service or ""), self._running()
@@ -168,12 +171,12 @@ class RequestSender:
             )
 
     def _last_failures(self, name: str) -> list[_Outcome]:
-        """Return the requests since the last success of an address that is failing, or none."""
+        """Return the HTTP requests that a failing instance has got since its last success; empty if none is failing."""
         for address in self._addresses(self._endpoints[name]):
             with self._lock:
                 outcomes = list(self._outcomes.get((name, address), ()))
-            success_s = max((one.sent_s for one in outcomes if one.failure is None), default=0)
-            failed = sorted(one for one in outcomes if one.sent_s > success_s)
+            success_s = max((outcome.sent_s for outcome in outcomes if outcome.failure is None), default=0)
+            failed = sorted(outcome for outcome in outcomes if outcome.sent_s > success_s)
             if len(failed) >= _FAILURES and failed[-1].sent_s - failed[0].sent_s >= _FAILING_S:
                 return failed
         return []
@@ -181,7 +184,9 @@ class RequestSender:
     def _with_conclusion(self, record: FeedRecord, name: str, has_met_fault: bool) -> FeedRecord:
         feed = f"feed.{name}"
         with self._lock:
-            outcomes = [outcome for (own, _), listed in self._outcomes.items() if own == name for outcome in listed]
+            outcomes = [
+                outcome for (feed_name, _), listed in self._outcomes.items() if feed_name == name for outcome in listed
+            ]
         failures = Counter(outcome.failure for outcome in outcomes if outcome.failure is not None)
         reasons = ", ".join(why for why, _ in failures.most_common(3)) or "none was sent"
         if failures:

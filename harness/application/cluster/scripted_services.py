@@ -50,12 +50,15 @@ _USUAL_PER_SECOND, _MOST_STRETCH = 10, 5
 
 
 def stretch_of(feeds: Sequence[Feed]) -> float:
-    """Return by how much a script's amounts are multiplied, unless the amount of input is fixed."""
+    """Return the factor by which a slow feed's input is lengthened, so that it still reaches each partition."""
     return min(_MOST_STRETCH, max(1, _USUAL_PER_SECOND / min(feed.per_second for feed in feeds)))
 
 
 def fixed_amount_us(plan: RunPlan, feeds: Sequence[Feed]) -> int | None:
-    """Return the amount of input of each run, or None if its script chooses that. A baseline needs the same in each."""
+    """Return for how long the feeds must write, or None if the run's script may choose.
+
+    Runs whose outputs are compared with each other need the same input.
+    """
     if plan.effects is not None and plan.effects.input_us is not None:
         return plan.effects.input_us
     is_fixed = plan.needs_same_input or not all(feed.repeats for feed in feeds)
@@ -63,14 +66,14 @@ def fixed_amount_us(plan: RunPlan, feeds: Sequence[Feed]) -> int | None:
 
 
 def fitted(steps: Sequence[ScriptStep], plan: RunPlan, feeds: Sequence[Feed]) -> list[ScriptStep]:
-    """Return the steps with their amounts scaled, so that they add up to the amount of input that the run has."""
+    """Return a script's steps with their input scaled, so that it adds up to the total input of the run."""
     if steps and steps[-1].action is Action.PROLONG:
         return [*fitted(steps[:-1], plan, feeds), steps[-1]]
     own_us = sum(step.amount_us for step in steps)
     if not own_us:
         return list(steps)
     total_us = fixed_amount_us(plan, feeds) or round(own_us * stretch_of(feeds))
-    marks_us = [done_us * total_us // own_us for done_us in accumulate((one.amount_us for one in steps), initial=0)]
+    marks_us = [done_us * total_us // own_us for done_us in accumulate((step.amount_us for step in steps), initial=0)]
     return [step._replace(amount_us=end - start) for step, (start, end) in zip(steps, pairwise(marks_us), strict=True)]
 
 
@@ -83,7 +86,7 @@ class _InputGoal(NamedTuple):
 
 
 class _PacedFeeder(Feeder):
-    """Writes only as far as it has been allowed to."""
+    """Writes test input only up to the amount that the script's steps have allowed so far."""
 
     def __init__(
         self,
@@ -112,14 +115,17 @@ class _PacedFeeder(Feeder):
         return self._is_at_goal or self.is_done
 
     def _elapsed_us(self) -> int:
-        """The base class writes the input that is due at this time. Here that clock stops at the goal."""
+        """Return the time up to which input is due.
+
+        This clock stands still at the amount that the script has allowed.
+        """
         goal_us, due_s, speed = self._goal
         left_s = due_s - self._server.monotonic_s()
         return max(self._written_us, goal_us - round(left_s * speed * 1_000_000)) if left_s > 0 else goal_us
 
 
 class ScriptedServices(RunningServices):
-    """Takes the steps of a script, and then waits for the end as any run does."""
+    """Runs the services through a fixed order of input and faults, and then waits until they have caught up."""
 
     def __init__(self, context: RunContext, watch: ProgressListener, tracer: Tracer | None, script: Script) -> None:
         super().__init__(context, watch, tracer)
@@ -139,7 +145,9 @@ class ScriptedServices(RunningServices):
     def start(self, supervise: Callable[[Command, Sequence[int]], Supervisor]) -> bool:
         self._supervise = supervise
         spare = self._own[-1] if self._script.has_spare else None
-        return super().start(lambda command, numbers: supervise(command, [one for one in numbers if one != spare]))
+        return super().start(
+            lambda command, numbers: supervise(command, [number for number in numbers if number != spare])
+        )
 
     def wait_for_end(self) -> None:
         if self._take_steps():
@@ -148,7 +156,7 @@ class ScriptedServices(RunningServices):
             self._note_early_end()
 
     def _take_steps(self) -> bool:
-        """Return whether the run can go on."""
+        """Take all steps of the script. Return whether the run can go on."""
         steps = self._script.steps
         effects = self._plan.effects.effects if self._plan.effects else ()
         if steps[1:] and steps[-1].action in _SPEEDS and any(effect.keeps_last for effect in effects):
@@ -156,7 +164,10 @@ class ScriptedServices(RunningServices):
         return all(map(self._take, steps))
 
     def _check_last_inputs(self) -> bool:
-        """Wait until the places have the last input of each key, because the next input would overwrite a wrong one."""
+        """Wait until each table or file that keeps one value for each key has the latest input.
+
+        This comes before the last input, which would overwrite a stale value and so hide it.
+        """
         tracer, feeder = self._tracer, self._feeder
         assert tracer is not None
         assert isinstance(feeder, _PacedFeeder)
@@ -187,7 +198,10 @@ class ScriptedServices(RunningServices):
         return replace(super().record(), script=self._record)
 
     def _active(self) -> list[Supervisor]:
-        """An exit with an error is a right answer to a record that it can never write. Each restart would repeat it."""
+        """Return the supervisors of the running services; none once an instance has exited at an unwritable record.
+
+        Such an exit is correct, and each restart would only repeat it. So it ends the run.
+        """
         self._read_events()
         for _, supervisor in self._started:
             for instance, index in supervisor.errors:
@@ -206,7 +220,7 @@ class ScriptedServices(RunningServices):
         )
 
     def _take(self, step: ScriptStep) -> bool:
-        """Return whether the run can go on."""
+        """Take one step of the script. Return whether the run can go on."""
         match step.action:
             case Action.FEED | Action.RUSH | Action.BURST | Action.PROLONG:
                 return self._feed(step)
@@ -242,13 +256,13 @@ class ScriptedServices(RunningServices):
 
     def _feed(self, step: ScriptStep) -> bool:
         feeder = self._feeder
-        unusual = self._script.unusual
+        mutation = self._script.unusual
         assert isinstance(feeder, _PacedFeeder)
         has_worked = self._record.disturbed_us is not None
         is_open_burst = step.action is Action.BURST and feeder.writer.written is None
-        if unusual is not None and is_open_burst and (has_worked or not unusual.waits_for_work):
-            feeder.writer.due = unusual, self._script.topic
-            if unusual.fills_limit:
+        if mutation is not None and is_open_burst and (has_worked or not mutation.waits_for_work):
+            feeder.writer.due = mutation, self._script.topic
+            if mutation.fills_limit:
                 self._may_halt_from = self._events
         feeder.allow(step.amount_us, _SPEEDS.get(step.action) or step.amount_us / step.period_us)
         is_written = self._until(lambda _: feeder.is_waiting)
@@ -299,7 +313,8 @@ class ScriptedServices(RunningServices):
     def _until(self, is_done: Callable[[Status], bool], patience_us: int | None = None) -> bool:
         """Wait for a condition, and return whether the run can go on.
 
-        patience_us: it goes on all the same so long after the faults, or before the lack of input looks like a stall.
+        patience_us: stop waiting this long after the faults, and in any case before the lack of input looks like a
+            stall.
         """
         began_us = self._now_us
 

@@ -64,9 +64,9 @@ def create_fed_topics(server: ClusterServer, deployment: Deployment, diagnostics
 
 
 class RunningServices:
-    """The services of one run. Close it before they are stopped.
+    """Starts the user's programs, feeds them input, and waits until they are done. Close it before they are stopped.
 
-    watch: receives what they wait for.
+    watch: gets the text of the progress line.
     """
 
     def __init__(self, context: RunContext, watch: ProgressListener, tracer: Tracer | None = None) -> None:
@@ -118,7 +118,7 @@ class RunningServices:
         return True
 
     def wait_for_feed(self) -> bool:
-        """Wait until the feeds have written all. Return whether the run can go on."""
+        """Wait until the feeds have written all test input. Return whether the run can go on."""
         if (feeder := self._feeder) is None:
             return True
 
@@ -160,13 +160,13 @@ class RunningServices:
             self._wait(is_done, deployment.timeout_us, late)
 
     def fed_so_far(self) -> FeedRecord:
-        """Return the record of the feeds, which may still be writing."""
+        """Return the test input that has been written so far."""
         if (feeder := self._feeder) is None:
             return self._fed
         return feeder.record(has_met_fault=self._progress.healed_us > 0)
 
     def close(self) -> None:
-        """Stop the feeds, and report their problems."""
+        """Stop writing test input, and report the problems of the feeds."""
         self._closing.close()
         if self._feeder is not None:
             self._fed = self.fed_so_far()
@@ -225,7 +225,9 @@ class RunningServices:
                     failures[number] = supervisor.run_for(number, service.ready, _READY_S)
             return bool(running) and not any(failures[number] for number in running)
 
-        if self._wait(is_ready, self._deployment.timeout_us, words=f"waiting until service {service.name} is ready"):
+        if self._wait(
+            is_ready, self._deployment.timeout_us, progress_text=f"waiting until service {service.name} is ready"
+        ):
             self._readiness.restart_clock()
             return True
         why = next(filter(None, failures.values()), "it had ended")
@@ -256,18 +258,24 @@ class RunningServices:
         late = self._late(
             "opened the port of the feed's url", "give it that port, such as {port}, or raise " + flags.TIMEOUT
         )
-        words = f"waiting until the service listens on {sender.closed_address()}"
-        return self._wait(lambda _: sender.closed_address() is None, self._deployment.timeout_us, late, words)
+        progress_text = f"waiting until the service listens on {sender.closed_address()}"
+        return self._wait(lambda _: sender.closed_address() is None, self._deployment.timeout_us, late, progress_text)
 
     def _wait_for_readers(self) -> bool:
         """Wait until the consumers fetch their input topics, because a new group skips what was written before."""
         # A service that only takes requests does nothing in Kafka before the first.
-        served = {one.service for one in self._deployment.endpoints}
-        served -= {one.name for one in self._deployment.services if any(each.inputs for each in one.pipelines)}
+        served = {endpoint.service for endpoint in self._deployment.endpoints}
+        served -= {
+            service.name
+            for service in self._deployment.services
+            if any(pipeline.inputs for pipeline in service.pipelines)
+        }
         served -= {known.service for known in self._consumers}
 
         def is_due(status: Status) -> bool:
-            running = [one for one in self._running() if self._deployment.instances[one].name not in served]
+            running = [
+                instance for instance in self._running() if self._deployment.instances[instance].name not in served
+            ]
             with self._server.locked():
                 # A fault can delay the start. But a scenario waits for the input.
                 is_delayed = status.is_starting or self._progress.healed_us > self._server.execution.cluster.now_us
@@ -281,7 +289,10 @@ class RunningServices:
         return self._wait(is_due, self._deployment.timeout_us, late, "waiting until the input is being read")
 
     def _wait_for_unknown_consumers(self) -> None:
-        """Nothing names the topics further down yet, and a group that joins after their first records may skip them."""
+        """In a first run, give the consumers of intermediate topics time to join their groups.
+
+        Those topics are not known yet, and a group that joins after their first records may skip them.
+        """
         deployment = self._deployment
         may_have_more = deployment.endpoints or deployment.services[1:]
         if self._plan.effects is not None or not (may_have_more and deployment.has_undeclared_input):
@@ -291,7 +302,7 @@ class RunningServices:
         def have_joined(status: Status) -> bool:
             return status.time_us > began_us + _JOIN_US and State.JOINING not in status.reasons
 
-        self._wait(have_joined, _LONGEST_JOIN_US, words="waiting for further consumers")
+        self._wait(have_joined, _LONGEST_JOIN_US, progress_text="waiting for further consumers")
 
     def _note_start_of_feed(self) -> None:
         now_us = self._server.execution.cluster.now_us
@@ -317,7 +328,9 @@ class RunningServices:
     # --- waiting ------------------------------------------------------------------------------------------------------
 
     def _wait_for_outbox(self, fed_us: int) -> bool:
-        """Wait for the input that a relay may have claimed. Return whether it has waited, and the run can go on.
+        """Wait for the unsent rows of an outbox, on which a crashed relay may still have a lease.
+
+        Return True if there was such a wait, and the run can go on.
 
         fed_us: when the input ended.
         """
@@ -338,7 +351,9 @@ class RunningServices:
             asked_us = status.time_us
             return not self._has_held_input()
 
-        return self._wait(is_over, lease_us, words=f"the outbox has unsent input; it may take {duration(lease_us)}")
+        return self._wait(
+            is_over, lease_us, progress_text=f"the outbox has unsent input; it may take {duration(lease_us)}"
+        )
 
     def _has_held_input(self) -> bool:
         return self._progress.has_unsent_rows() or bool(self._tracer and self._tracer.has_held_input(self._fed))
@@ -351,11 +366,11 @@ class RunningServices:
     def _late(self, what: str, advice: str = "raise " + flags.TIMEOUT) -> str:
         return f"the command had not {what} after {duration(self._deployment.timeout_us)}; " + advice
 
-    def _wait(self, is_done: Callable[[Status], bool], limit_us: int, late: str = "", words: str = "") -> bool:
-        """Return whether the condition has come to hold. Otherwise the services have ended or stalled, or are late.
+    def _wait(self, is_done: Callable[[Status], bool], limit_us: int, late: str = "", progress_text: str = "") -> bool:
+        """Poll the application's progress until `is_done`. Return False if it ends, stalls or is late before that.
 
         late: the failure if the time is up.
-        words: what it waits for, unless that is the recovery from a fault.
+        progress_text: what it waits for, unless that is the recovery from a fault.
         """
         deadline_s = self._server.monotonic_s() + limit_us / 1_000_000
         while (left_s := deadline_s - self._server.monotonic_s()) > 0:
@@ -370,7 +385,7 @@ class RunningServices:
             if self._plan.removes_dead_members:
                 self._dead_members.remove(self._active())
             status = self._progress.status()
-            self._watch.at(0, words if words and status.is_back else status.words)
+            self._watch.at(0, progress_text if progress_text and status.is_back else status.words)
             if self._has_stalled(status):
                 self._backlog = Backlog(status.behind, is_stalled=True)
                 return False
@@ -383,7 +398,7 @@ class RunningServices:
         return False
 
     def _cut_off(self) -> None:
-        """As after a timeout, the work that is left is not held against the services. Their stacks are shown."""
+        """End the run at `--time-limit`. Unfinished work is then no violation, but the services' stacks are shown."""
         if self._is_cut_off:
             return
         self._is_cut_off = True
@@ -418,7 +433,7 @@ class RunningServices:
             return bool(execution.missing_features())
 
     def _active(self) -> list[Supervisor]:
-        """Return the supervisors of the services that go on. One failure ends the run."""
+        """Return the supervisors of the services that still run; none if any service has failed."""
         supervisors = [supervisor for _, supervisor in self._started]
-        has_failed = self._server.error is not None or any(one.failures for one in supervisors)
-        return [] if has_failed else [one for one in supervisors if not one.has_ended]
+        has_failed = self._server.error is not None or any(supervisor.failures for supervisor in supervisors)
+        return [] if has_failed else [supervisor for supervisor in supervisors if not supervisor.has_ended]

@@ -69,7 +69,10 @@ def new_record(key: Data, value: Data, headers: Headers = ()) -> ClientRecord:
 
 
 class Writer:
-    """Writes with acks=all, and retries during faults: for a minute, or until `is_over` is set if that is given."""
+    """Fencepost's own producer, with acks=all.
+
+    It retries during faults: for a minute, or until `is_over` is set if that is given.
+    """
 
     def __init__(self, server: ClusterServer, is_over: threading.Event | None = None) -> None:
         self._server, self._is_over = server, is_over
@@ -78,7 +81,10 @@ class Writer:
         self._keyless = 0
 
     def write(self, topic: str, records: Iterable[ClientRecord], partition: int | None) -> None:
-        """Return when all are acknowledged. A key chooses the partition as in librdkafka. Raises InputError."""
+        """Write records, and wait until all are acknowledged. Raises InputError.
+
+        A key chooses the partition as in librdkafka.
+        """
         if not isinstance(topic, str) or not is_topic(topic):
             raise InputError(f"topic {topic!r:.60}: a name has 1 to 249 letters, digits, '.', '_' and '-'")
         partitions = with_retries(self._server, topic, partial(self._count_partitions, topic), self._is_over)
@@ -114,10 +120,10 @@ class Writer:
                 leader = execution.newest_leader(f"{topic}-{index}")
             name = string(OWN_CLIENT_ID)
             # Key type 1 is a transactional id. The response has: throttle time, error code, error message, node id.
-            found = ask_broker(self._server, leader, _FIND_COORDINATOR, name + b"\x01")
-            code, message_bytes = struct.unpack_from(">4xhh", found)
+            coordinator_response = ask_broker(self._server, leader, _FIND_COORDINATOR, name + b"\x01")
+            code, message_bytes = struct.unpack_from(">4xhh", coordinator_response)
             check_code(topic, code)
-            (coordinator,) = struct.unpack_from(">i", found, 8 + max(0, message_bytes))
+            (coordinator,) = struct.unpack_from(">i", coordinator_response, 8 + max(0, message_bytes))
             producer_id, epoch = self._new_producer(topic, coordinator, name)
             producer = name + struct.pack(">qh", producer_id, epoch)
             partition = struct.pack(">i", 1) + string(topic) + struct.pack(">ii", 1, index)
@@ -141,7 +147,10 @@ class Writer:
         )
 
     def _count_partitions(self, topic: str) -> int:
-        """If the topic is missing, have a Metadata request create it, and raise LookupError for a retry."""
+        """Return the number of a topic's partitions.
+
+        If the topic is missing, have a Metadata request create it, and raise LookupError for a retry.
+        """
         with self._server.locked() as execution:
             number, brokers = execution.view.topics()[topic], execution.view.running_brokers()
             is_created = execution.context.properties["auto.create.topics.enable"] == "true"
@@ -175,12 +184,12 @@ class Writer:
     def _send(
         self,
         leader: int,
-        place: tuple[str, int],
+        topic_partition: tuple[str, int],
         header: BatchHeader,
         records: list[ClientRecord],
         transactional_id: bytes = _NULL_STRING,
     ) -> None:
-        topic, index = place
+        topic, index = topic_partition
         header = header._replace(
             last_offset_delta=len(records) - 1,
             base_timestamp_ms=records[0].timestamp_ms,
@@ -196,7 +205,10 @@ class Writer:
 
 
 def ask_broker(server: ClusterServer, broker_id: int, api: tuple[int, int], body: bytes) -> bytes:
-    """Return the body of the response. The request leaves from the host of an instance that no fault holds."""
+    """Send a Kafka request to a broker, and return the body of the response.
+
+    The request leaves from the host of an instance that is neither down nor paused.
+    """
     with server.locked() as execution:
         instance = next((host.index for host in execution.hosts if host.running and not host.paused), 0)
     # The correlation id is 0. The first 8 bytes of the response are its size and that id.
@@ -208,11 +220,12 @@ def topics_of(execution: WireExecution) -> list[Topic]:
     """Return the topics that exist, without Kafka's own."""
     images = [broker.image for broker in execution.cluster.running_brokers().values()]
     topics: dict[str, Topic] = {}
-    for image, name in [(one, name) for one in images for name in one.topics]:
-        partitions = list(image.topic_partitions(image.topics[name]))
-        if partitions and name not in INTERNAL_TOPICS:
-            configs = {key[2]: value for key, value in sorted(image.configs.items()) if key[:2] == ("topic", name)}
-            topics[name] = Topic(name, len(partitions), len(partitions[0].replicas), configs)
+    for image in images:
+        for name in image.topics:
+            partitions = list(image.topic_partitions(image.topics[name]))
+            if partitions and name not in INTERNAL_TOPICS:
+                configs = {key[2]: value for key, value in sorted(image.configs.items()) if key[:2] == ("topic", name)}
+                topics[name] = Topic(name, len(partitions), len(partitions[0].replicas), configs)
     return [topics[name] for name in sorted(topics)]
 
 
@@ -233,14 +246,18 @@ def read_topic(server: ClusterServer, topic: str) -> list[Record]:
     """Return the committed records, partition after partition. Raises InputError if one stays without a leader."""
     return [
         Record(
-            one.key, one.value, [(name.decode(errors="replace"), value) for name, value in one.headers], index, offset
+            record.key,
+            record.value,
+            [(name.decode(errors="replace"), value) for name, value in record.headers],
+            index,
+            offset,
         )
-        for index, offset, one in read_client_records(server, topic)
+        for index, offset, record in read_client_records(server, topic)
     ]
 
 
 def read_client_records(server: ClusterServer, topic: str) -> list[tuple[int, int, ClientRecord]]:
-    """Like `read_topic`, and return the partition and the offset of each record as its client has sent it."""
+    """Return (partition, offset, record) for the committed records of a topic, as their producers encoded them."""
 
     def read() -> list[tuple[int, int, ClientRecord]]:
         with server.locked() as execution:
@@ -278,20 +295,20 @@ def _records_of(execution: WireExecution, batch: RecordBatch) -> Iterator[tuple[
     if not batch.payload:
         return
     left = {record.offset for record in batch.records}
-    for offset, one in enumerate(execution.records_of(batch.payload.name), batch.base_offset):
+    for offset, record in enumerate(execution.records_of(batch.payload.name), batch.base_offset):
         if not batch.is_thinned or offset in left:
-            yield offset, one
+            yield offset, record
 
 
 def _batches(records: list[ClientRecord], batch_bytes: int = _BATCH_BYTES) -> Iterator[list[ClientRecord]]:
     batch, size = list[ClientRecord](), 0
     for record in records:
-        own = sum(len(part or b"") for pair in ((record.key, record.value), *record.headers) for part in pair)
-        if batch and (len(batch) == _BATCH_RECORDS or size + own > batch_bytes):
+        record_bytes = sum(len(part or b"") for pair in ((record.key, record.value), *record.headers) for part in pair)
+        if batch and (len(batch) == _BATCH_RECORDS or size + record_bytes > batch_bytes):
             yield batch
             batch, size = [], 0
         batch.append(record._replace(offset_delta=len(batch)))
-        size += own
+        size += record_bytes
     yield batch
 
 

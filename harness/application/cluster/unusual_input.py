@@ -24,7 +24,7 @@ _TRANSACTION_RECORD_BYTES = 64 << 10
 
 
 class UnusualWriter(Writer):
-    """Writes as usual until it is told what is due.
+    """A producer of test input that, when told to, makes one record unusual, such as a tombstone or a duplicate.
 
     An ordinary record follows the unusual one in its partition. So a service need not commit a record that it drops,
     and one that drops the whole batch is found out.
@@ -52,10 +52,10 @@ class UnusualWriter(Writer):
     def _with_unusual(
         self, kind: InputMutation, topic: str, index: int, records: list[ClientRecord]
     ) -> list[ClientRecord]:
-        """Return what to write in place of these records; nothing if they do not lend themselves to this kind."""
+        """Return these records with the middle one made unusual; nothing if this change does not apply to them."""
         expected = self._deployment.expected
-        place = (len(records) - 1) // 2
-        before, chosen, after = records[:place], records[place], records[place + 1 :]
+        middle = (len(records) - 1) // 2
+        before, chosen, after = records[:middle], records[middle], records[middle + 1 :]
         if not after:
             return []
         if kind.is_repeated:

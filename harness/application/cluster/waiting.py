@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 
 class State(Enum):
-    """What a service is waited for."""
+    """The reasons why a service is not done yet, and DONE."""
 
     #: It has not read or written yet.
     STARTING = auto()
@@ -38,7 +38,7 @@ class State(Enum):
 
 
 class Wait(NamedTuple):
-    """One reason to keep waiting.
+    """One reason to keep waiting for a service.
 
     patience_us: the quiet time after which it expires.
     words: what the progress line says.
@@ -50,6 +50,6 @@ class Wait(NamedTuple):
 
 
 def awaited(reasons: Iterable[Wait], quiet_us: float) -> Wait:
-    """Return the first of the reasons that will last longest. Its state is DONE if all have expired."""
+    """Return the reason to wait for a service that will last longest. Its state is DONE if all have expired."""
     left = (reason for reason in reasons if quiet_us < reason.patience_us)
     return max(left, key=lambda reason: reason.patience_us, default=Wait(State.DONE, 0))

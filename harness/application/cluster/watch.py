@@ -1,6 +1,6 @@
 """Watches an application while it runs, to know when to stop it: when it has caught up, or has stalled.
 
-Each look asks the checkers' `ApplicationProgress` where each consumer group stands (its *standing*), and lists the
+Each look asks the checkers' `ApplicationProgress` for the lag of each consumer group, and lists the
 reasons to keep waiting, from which `waiting.awaited` decides:
 
 1. `_known_work` yields what is certainly left, such as uncommitted records. No quiet time ends that.
@@ -47,7 +47,7 @@ _RARER = 10
 
 
 class Status(NamedTuple):
-    """How far the running application is.
+    """The progress of a running application at one moment.
 
     state, words: what it is mainly waited for.
     reasons: the states of all reasons to wait, also of those that have expired.
@@ -73,7 +73,7 @@ class Status(NamedTuple):
 
 
 class ProgressWatch:
-    """Answers how far the application is, as often as that is cheap. Create it after the setup has ended.
+    """Polls the progress of a running application, as often as that is cheap. Create it after the setup.
 
     healed_us: when the faults that have begun end, as of the last look; 0 without any.
     last: the status of that look.
@@ -99,19 +99,19 @@ class ProgressWatch:
         self._has_stored_all = False
 
     def note_exits(self, exits: Sequence[tuple[int, int]]) -> None:
-        """Take all exits so far, as `ApplicationHeader.exits` has them."""
+        """Note all exits of the application's processes so far, as (instance, length of the history)."""
         reader = self._history.reader
-        if len(exits) != len(reader.facts.exits):
-            reader.facts = replace(reader.facts, exits=exits)
+        if len(exits) != len(reader.app_header.exits):
+            reader.app_header = replace(reader.app_header, exits=exits)
 
     def note_fed(self, fed: FeedRecord) -> None:
         """Expect an output for each HTTP request that the finished feeds have got accepted."""
         self._fed = fed
 
     def note_droppable(self, records: int) -> None:
-        """Expect no output for so many unusual inputs."""
+        """Expect no output for this many input records, which are malformed on purpose."""
         reader = self._history.reader
-        reader.facts = replace(reader.facts, droppable=[None] * records)
+        reader.app_header = replace(reader.app_header, droppable=[None] * records)
 
     def retire(self, instance: int) -> None:
         """Do not wait for this instance to rejoin its groups."""
@@ -126,7 +126,7 @@ class ProgressWatch:
         """Run `--input-ids`, and return whether it prints an id for which no record was acknowledged."""
         if (ask := self._checks.input_ids_now) is None:
             return False
-        relays = [pipeline for pipeline in self._history.reader.facts.described if not pipeline.sources]
+        relays = [pipeline for pipeline in self._history.reader.app_header.described if not pipeline.sources]
         sent = self._history.acknowledged_ids([topic for relay in relays for topic in relay.outputs])
         # In virtual time no command can run beside the application.
         held = self._history.hashed(ask() if self._server.is_real_time else self._checks.record.held_ids)
@@ -167,7 +167,7 @@ class ProgressWatch:
     # --- how often it looks -------------------------------------------------------------------------------------------
 
     def rest_s(self) -> float:
-        """Return the time until a look is worth its cost: the longer nothing has happened, the longer."""
+        """Return the time until the application's progress is polled again. It grows while the application is idle."""
         if not (self._server.is_real_time and self._history.active_us):
             return WATCH_S
         now_us = self._server.execution.cluster.now_us
@@ -175,7 +175,7 @@ class ProgressWatch:
         return min(_DURING_FAULT_S, max(WATCH_S, _SHARE * calm_us / 1_000_000))
 
     def _interval_s(self, cost_s: float, now_us: int) -> float:
-        """Return the time until the next look, after one that took `cost_s`."""
+        """Return how long a status of the application is reused, if it took `cost_s` to compute."""
         plan = self._context.plan
         if not self._server.is_real_time:
             # A run in virtual time must repeat exactly, so the machine's speed must not count.
@@ -225,7 +225,7 @@ class ProgressWatch:
             reasons = [*reasons, _until_quiet(State.FAULT_DUE, _PATIENCE_US)]
         wait = awaited(reasons, self._quiet_us(progress, group_lags, calm_from_us))
         # Without a pipeline no output is owed, so any progress after the faults is a recovery.
-        is_working = is_calm and not progress.gaps and not reader.facts.pipelines
+        is_working = is_calm and not progress.gaps and not reader.app_header.pipelines
         instances = [instance for group_lag in behind for instance in group_lag.group.instances]
         return Status(
             state=wait.state,
@@ -235,7 +235,7 @@ class ProgressWatch:
             has_recovered=is_working or not known,
             is_back=self._back_from_us == calm_from_us,
             is_starting=progress.is_starting,
-            behind=instances or range(len(reader.facts.hosts)),
+            behind=instances or range(len(reader.app_header.hosts)),
             time_us=now_us,
             limit_us=progress.limit_us,
         )
@@ -246,7 +246,10 @@ class ProgressWatch:
         return max((request.answered_us for request in self._fed.requests if request.is_accepted), default=0)
 
     def _quiet_us(self, progress: ApplicationProgress, group_lags: Sequence[GroupLag], calm_from_us: int) -> int:
-        """Return for how long it has been quiet. Time under a fault does not count, because it could not work then."""
+        """Return for how long the application has neither read nor written.
+
+        Time under a fault does not count, because it could not work then.
+        """
         quiet_us = progress.now_us - max(self._history.active_us, self._accepted_us, calm_from_us)
         idle_us = progress.now_us - (self._idle_from_us or progress.now_us)
         # One that writes heartbeats is never quiet, so only its offsets can show that it is done.
@@ -257,7 +260,10 @@ class ProgressWatch:
     def _known_work(
         self, progress: ApplicationProgress, group: str | None, group_lags: Sequence[GroupLag], is_calm: bool
     ) -> Iterator[Wait]:
-        """Yield what has yet to happen. `group_lags` are those of `group`, or of all groups."""
+        """Yield a reason to wait for each piece of work that is certainly left, such as uncommitted records.
+
+        group_lags: the lag of `group`, or of all groups.
+        """
         limit = rough_duration(progress.limit_us)
         if not is_calm:
             yield Wait(State.UNDER_FAULT, words="waiting for the faults to end")
@@ -280,7 +286,7 @@ class ProgressWatch:
             yield Wait(State.NO_LEADER, words="waiting for a partition to get a leader")
 
     def _possible_work(self, progress: ApplicationProgress, group_lags: Sequence[GroupLag]) -> Iterator[Wait]:
-        """Yield what may still happen although no work is known."""
+        """Yield reasons to wait for work that no offset shows, such as an output that follows its commit."""
         # An output may follow the commit of its input.
         yield _until_quiet(State.SETTLING, _SETTLED_US)
         if not _has_offsets(progress, group_lags):
@@ -289,7 +295,7 @@ class ProgressWatch:
             if self._has_hidden_work(progress):
                 yield _until_quiet(State.UNOBSERVED, progress.limit_us)
             # A relay may poll its table seldom.
-            written = sum(self._history.reader.count_in(sinks) for _, sinks in self._history.reader.facts.topics)
+            written = sum(self._history.reader.count_in(sinks) for _, sinks in self._history.reader.app_header.topics)
             if written < len(self._checks.record.input_ids or ()):
                 yield _until_quiet(State.OWES_OUTPUT, progress.limit_us)
         # A topic that a group has not committed may be one for retries, whose first record is still to be processed.
@@ -306,7 +312,9 @@ class ProgressWatch:
         accepted = self._history.hashed(self._fed.accepted_ids)
         if not accepted:
             return False
-        sinks = [topic for sources, outputs in self._history.reader.facts.topics if not sources for topic in outputs]
+        sinks = [
+            topic for sources, outputs in self._history.reader.app_header.topics if not sources for topic in outputs
+        ]
         written = self._history.ids_in(sinks)
         if not written:
             return bool(sinks) or not self._history.active_us
@@ -315,7 +323,7 @@ class ProgressWatch:
 
     def _has_hidden_work(self, progress: ApplicationProgress) -> bool:
         """Whether an input has not been read, or is read without commits and without an output that can be seen."""
-        pipelines = self._history.reader.facts.topics
+        pipelines = self._history.reader.app_header.topics
         visible = {topic for sources, sinks in pipelines if sinks for topic in sources}
         outside = [topic for sources, sinks in pipelines if not sinks for topic in sources]
         if outside and self._is_sink_done(progress, outside):

@@ -1,4 +1,4 @@
-"""Keeps the calls to the dependencies without a dump in memory, so that the input can be found in them."""
+"""Keeps the application's calls to servers whose data cannot be dumped, to search them for the test input."""
 
 from collections.abc import Collection
 from dataclasses import dataclass, field
@@ -11,7 +11,7 @@ _ANSWER_BYTES = 16
 
 @dataclass(slots=True, repr=False)
 class KeptCall:
-    """What has reached a server, and the start of its answer."""
+    """The bytes of one call from the application to another server, and the start of the answer."""
 
     dependency: str
     instance: int
@@ -20,7 +20,7 @@ class KeptCall:
 
 
 class CallLog:
-    """Only the proxies' thread adds to it.
+    """The application's calls to servers outside Kafka. Only the proxies' thread adds to it.
 
     wanted: the dependencies whose calls are kept.
     overflowed: those of which a call was left out, because the log was full.

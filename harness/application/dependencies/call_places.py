@@ -12,14 +12,14 @@ from fencepost.nemesis.kinds.dependencies import MOST_PLACES
 
 
 class Sizes(NamedTuple):
-    """Those of a call and its answer. They stay in memory."""
+    """The sizes of a call to a dependency and of its answer, by which similar calls are recognised."""
 
     call_bytes: int
     answer_bytes: int
 
 
 class CallPlaces:
-    """The calls of one instance to one dependency."""
+    """Tracks which kinds of call from one instance to one dependency have lost an answer so far."""
 
     def __init__(self) -> None:
         #: How many calls the present piece of work has had.
@@ -50,11 +50,14 @@ class CallPlaces:
             self._calls, self._retries = self._calls + 1, max(0, self._retries - 1)
 
     def not_hit(self) -> list[str]:
-        """Return the places of a usual piece of work that have lost no answer, if any call has."""
+        """Return the positions of the calls for one record whose answer was never dropped; none if no answer was."""
         usual = median_low(self._lengths or [self._calls]) if self._lost else 0
-        places = [str(place) for place in range(1, min(usual, MOST_PLACES) + 1) if place not in self._lost]
+        places = [str(position) for position in range(1, min(usual, MOST_PLACES) + 1) if position not in self._lost]
         return places + ([f"{MOST_PLACES + 1} and later"] if usual > MOST_PLACES and self._lengths else [])
 
     def _kinds(self, sizes: Sizes) -> list[int | Sizes]:
-        """Work without a visible beginning, such as an HTTP request, takes the places in turn."""
+        """Return the marks by which the current call is recognised: its sizes, and its position since the last fetch.
+
+        Without a fetch, as for an HTTP request, the positions wrap around.
+        """
         return [sizes] if self._retries else [sizes, self._calls % MOST_PLACES + 1]

@@ -35,7 +35,7 @@ def _dump(client: "MongoClient[Any]") -> None:
 
 
 def main(verb: str, port: str) -> int:
-    """Return the exit code."""
+    """Test whether MongoDB is ready, or print its documents. Return the exit code."""
     address = f"127.0.0.1:{port}"
     with MongoClient[Any](
         address,

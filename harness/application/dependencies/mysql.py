@@ -31,24 +31,30 @@ def _installer(server: str) -> list[str]:
 
 
 def serve(server: str, folder: str, port: str, user: str, database: str) -> int:
-    """Return the server's exit code."""
-    with tempfile.TemporaryDirectory(dir=folder) as own:
+    """Create an empty MySQL database, and run its server. Return the server's exit code."""
+    with tempfile.TemporaryDirectory(dir=folder) as private_folder:
         settings = [
-            f"--datadir={own}/data",
-            f"--tmpdir={own}",
+            f"--datadir={private_folder}/data",
+            f"--tmpdir={private_folder}",
             "--skip-name-resolve",
             "--loose-innodb-log-file-size=16M",
             "--innodb-flush-log-at-trx-commit=0",
         ]
         if os.getuid() == 0:
             settings.append("--user=root")
-        fill(Path(own, "data"), lambda: subprocess.run([*_installer(server), *settings], check=True), [server])
-        Path(own, "accounts.sql").write_text(_ACCOUNTS.format(user=user, database=database))
+        fill(
+            Path(private_folder, "data"), lambda: subprocess.run([*_installer(server), *settings], check=True), [server]
+        )
+        Path(private_folder, "accounts.sql").write_text(_ACCOUNTS.format(user=user, database=database))
         settings += ["--bind-address=127.0.0.1", f"--port={port}", f"--socket={folder}/socket", "--loose-mysqlx=OFF"]
-        settings += [f"--init-file={own}/accounts.sql", f"--pid-file={own}/pid", "--character-set-server=utf8mb4"]
+        settings += [
+            f"--init-file={private_folder}/accounts.sql",
+            f"--pid-file={private_folder}/pid",
+            "--character-set-server=utf8mb4",
+        ]
         # A dump has each blob in hex. With a binary log, only an administrator could create a trigger.
         settings += ["--max-allowed-packet=1G", "--skip-log-bin"]
-        with subprocess.Popen([server, "--no-defaults", "--secure-file-priv=" + own, *settings]) as process:
+        with subprocess.Popen([server, "--no-defaults", "--secure-file-priv=" + private_folder, *settings]) as process:
             try:
                 return process.wait()
             finally:

@@ -40,7 +40,9 @@ def is_listening(address: Address) -> bool:
 def own_server(
     dependency: Dependency, variables: Mapping[str, str], values: Mapping[str, str], limit_s: float
 ) -> Iterator[int]:
-    """Run the server during the block, and yield its process. Raises InputError if it is not ready within the limit.
+    """Run a dependency's server during the block, and yield its process id.
+
+    Raises InputError if it is not ready in time.
 
     variables, values: the environment and the placeholders of its commands.
     """
@@ -73,8 +75,8 @@ def own_server(
                     return
                 time.sleep(_POLL_S)
     what = f"was not ready after {limit_s:g} s" if code is None else f"exited with code {code}"
-    said = f" (its last line: {tail.lines[-1].strip()})" if tail.lines else ""
-    raise InputError(f"{where}: the command {what}{said}; it must serve {address} until it is stopped")
+    last_line = f" (its last line: {tail.lines[-1].strip()})" if tail.lines else ""
+    raise InputError(f"{where}: the command {what}{last_line}; it must serve {address} until it is stopped")
 
 
 def _run_scripts(dependency: Dependency, values: Mapping[str, str], limit_s: float) -> None:

@@ -21,7 +21,10 @@ _OF_CLOCK = ("LD_PRELOAD", "FENCEPOST_WALL_CLOCK")
 
 
 def _as_nobody() -> dict[str, Any]:
-    """Return the options of `Popen` for that user, who can reach the files of the run's clock only as descriptors."""
+    """Return the options of `Popen` that run PostgreSQL as the user `nobody`.
+
+    That user can reach the files of the `--skip-waits` clock only as inherited descriptors.
+    """
     nobody = pwd.getpwnam("nobody")
     names = _OF_CLOCK if os.environ.keys() >= {*_OF_CLOCK} else ()
     files = {name: os.open(os.environ[name].rpartition(":")[2], os.O_RDONLY) for name in names}
@@ -60,7 +63,7 @@ def _create(programs: str, data: str, user: str, database: str, options: dict[st
 
 
 def serve(programs: str, folder: str, port: str, user: str, database: str) -> int:
-    """Return the server's exit code."""
+    """Create an empty PostgreSQL database, and run its server. Return the server's exit code."""
     postgres = Path(programs, "postgres")
     with tempfile.TemporaryDirectory(dir=folder) as data:
         # PostgreSQL refuses to run as root.

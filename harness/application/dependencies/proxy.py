@@ -53,7 +53,7 @@ _LONG_CALL_BYTES = 40
 
 @dataclass(eq=False, slots=True)
 class _Connection:
-    """One connection of an instance.
+    """One TCP connection from an instance of the application to a dependency, through the proxy.
 
     is_calling: it has sent a call, whose answer has not begun.
     call_bytes: the size of that call, up to `_LONG_CALL_BYTES`.
@@ -69,10 +69,10 @@ class _Connection:
 
 
 class DependencyProxies:
-    """All proxies of a run, in one thread. Close it.
+    """The TCP proxies that inject faults between an application and its dependencies, in one thread. Close it.
 
     unreachable: by dependency, why a connection to it has failed without a fault.
-    places: by dependency and instance.
+    places: by dependency and instance, which calls have lost an answer.
     """
 
     def __init__(self, server: ClusterServer, log: CallLog) -> None:
@@ -220,13 +220,20 @@ class DependencyProxies:
         client.write_eof()
 
     def _fate_of_answer(self, connection: _Connection, sizes: Sizes) -> Fate:
-        """A fault can ask for a recurring call whose answer has not been lost yet, to try each in turn."""
+        """Return whether a dependency's answer is passed on, delayed or dropped.
+
+        A fault can ask for a recurring call whose answer has not been lost yet, to try each in turn.
+        """
         with self._server.locked() as execution:
             events, self._events = execution.recorder.events[self._events :], len(execution.recorder.events)
             for event in events:
                 if isinstance(event, AppFetch | AppCommit) and event.type == OK:
-                    for own in [each for (_, instance), each in self.places.items() if instance == event.instance]:
-                        own.begin_work(isinstance(event, AppCommit))
+                    for instance_calls in [
+                        instance_calls
+                        for (_, instance), instance_calls in self.places.items()
+                        if instance == event.instance
+                    ]:
+                        instance_calls.begin_work(isinstance(event, AppCommit))
             places = self.places[connection.dependency, connection.instance]
             fate = self._fate(DependencyAnswer, connection, places.is_untried(sizes))
             places.note_answer(sizes, fate.is_cut)

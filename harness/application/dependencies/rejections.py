@@ -25,14 +25,17 @@ _LOCKING = re.compile(
 
 
 class Dialogue:
-    """A connection whose protocol is not known. Its calls cannot be refused."""
+    """Follows the protocol of a connection to a dependency, so that a fault can reject a call.
+
+    This base class is for an unknown protocol, whose calls cannot be rejected.
+    """
 
     def follow(self, sent: bytes) -> CallProtocol | None:
         """Take the client's next bytes. Return the protocol if they have a call that `refusal` can fail."""
         return None
 
     def refusal(self, sent: bytes) -> bytes:
-        """Return what a database gets in place of the bytes that were followed last."""
+        """Return the bytes to send to the database in place of the client's last statement, so that it fails."""
         raise NotImplementedError
 
     def answer(self, received: bytes) -> bytes:
@@ -61,7 +64,10 @@ class _Http(Dialogue):
 
 
 class _PostgreSql(Dialogue):
-    """The server is asked for an unknown portal. Any error aborts a transaction, as a deadlock does."""
+    """Makes a statement of PostgreSQL fail as if it were the victim of a deadlock.
+
+    The server is asked for an unknown portal. Any error aborts a transaction, as a deadlock does.
+    """
 
     _UNKNOWN = b"fencepost_deadlock"
     _ITS_ERROR = re.compile(rb"(?s)E\0\0..S[^\0]+\0(?:[A-Z][^\0]*\0)*?M[^\0]*%b[^\0]*\0(?:[^\0]+\0)*\0" % _UNKNOWN)
@@ -106,7 +112,7 @@ class _PostgreSql(Dialogue):
         return received[: error.start()] + self._message(b"E", self._DEADLOCK) + received[error.end() :]
 
     def _read(self, tag: bytes, body: bytes) -> bytes | None:
-        """Return a body that fails, if this message runs a statement that takes locks."""
+        """Follow one message to PostgreSQL. If it runs a statement that takes locks, return a failing substitute."""
         first, _, rest = body.partition(b"\0")
         second = rest.partition(b"\0")[0]
         if not tag:
@@ -127,7 +133,10 @@ class _PostgreSql(Dialogue):
 
 
 class _MySql(Dialogue):
-    """The statement is replaced by ROLLBACK, which is what InnoDB does to the victim of a deadlock."""
+    """Makes a statement of MySQL fail with a deadlock.
+
+    The statement is replaced by ROLLBACK, which is what InnoDB does to the victim of a deadlock.
+    """
 
     _QUERY, _PREPARE, _EXECUTE = b"\x03", b"\x16", b"\x17"
     #: The capabilities for compression, TLS and zstd.

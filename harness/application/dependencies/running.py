@@ -34,7 +34,7 @@ from fencepost.histories.vocabulary import TOKEN_ENDPOINT, DependencyCall, Depen
 
 
 class RunningDependencies:
-    """Starts the servers that have a command, and a proxy for each dependency and instance. Close it.
+    """Starts an application's databases and other servers, with a proxy for each instance. Close it.
 
     variables: those for the commands of the servers.
     direct_variables: lead the setup and the checking commands past the proxies.
@@ -93,12 +93,12 @@ class RunningDependencies:
 
     @property
     def owes_answer(self) -> bool:
-        """Whether an instance waits for a dependency, whose time is real. Any thread may ask, without a lock."""
+        """Whether an instance waits for the answer of a dependency. Any thread may ask, without a lock."""
         return self._proxies is not None and self._proxies.owes_answer
 
     @property
     def database_ports(self) -> list[int]:
-        """The ports of the proxies of `databases`."""
+        """The ports of the proxies in front of the databases that Fencepost has started."""
         return [address.port for (name, _), address in self._proxied.items() if self._dependencies[name].is_known]
 
     @property
@@ -125,7 +125,7 @@ class RunningDependencies:
         return self._proxied[name, instance].whole
 
     def given_to(self, command: Command, ports: Mapping[int, int]) -> Command:
-        """Return the command with the addresses of each instance's proxies, and with the port of its requests."""
+        """Return a service's command with each instance's variables: its proxies' addresses, and its HTTP port."""
         given = dict(enumerate(command.variables))
         variables = [{**self.variables_of(number), **given.get(number, {})} for number in self._instances]
         for number, port in ports.items():
@@ -134,10 +134,10 @@ class RunningDependencies:
 
     def variables_of(self, instance: int) -> dict[str, str]:
         """Return the environment that leads an instance to its proxies."""
-        found: dict[str, str] = {}
+        environment: dict[str, str] = {}
         for name, dependency in self._dependencies.items():
-            found |= dependency.variables(self._proxied[name, instance])
-        return found
+            environment |= dependency.variables(self._proxied[name, instance])
+        return environment
 
     def note_gaps(self, diagnostics: Diagnostics) -> None:
         """Note the dependencies that were out of reach, or that the application did not reach through their proxies."""
@@ -151,9 +151,9 @@ class RunningDependencies:
             diagnostics.add_notes(f"the token endpoint refused a request: {refusal}")
         events = self._server.execution.recorder.events
         used = {
-            one.key
-            for one in events
-            if isinstance(one, DependencyCall) or (isinstance(one, DependencyConnect) and one.cut)
+            event.key
+            for event in events
+            if isinstance(event, DependencyCall) or (isinstance(event, DependencyConnect) and event.cut)
         }
         for name, dependency in self._dependencies.items():
             if why := self._proxies.unreachable.get(name):
@@ -168,7 +168,7 @@ class RunningDependencies:
 
 
 def require_dependency(name: str | None, known: Sequence[str]) -> None:
-    """Raise InputError unless there is this dependency; with None, any."""
+    """Raise InputError unless a dependency of this name is configured. With None, any dependency will do."""
     if name == TOKEN_ENDPOINT and name not in known:
         raise InputError(f"the run has no token endpoint; add {flags.OAUTH}")
     if not known:

@@ -34,7 +34,7 @@ class _RefusedError(Exception):
 
 
 class TokenEndpoint(HttpServer):
-    """Issues tokens on loopback, at any path, until it is closed.
+    """An HTTP server that issues OAuth tokens on loopback, at any path, until it is closed.
 
     now_ms: reads the programs' clock, in milliseconds since 1970.
     last_refusal: why it last gave no token.
@@ -51,7 +51,7 @@ class TokenEndpoint(HttpServer):
         self.dependency: Dependency = _TokenDependency(TOKEN_ENDPOINT, read_address(f"{self.url}/token"))
 
     def grant(self, form: Mapping[str, str]) -> dict[str, object]:
-        """Return the response to the fields of a request. Raises _RefusedError."""
+        """Return the response to a request for an OAuth token. Raises _RefusedError."""
         if form.get("grant_type") != "client_credentials":
             raise _RefusedError(HTTPStatus.BAD_REQUEST, "unsupported_grant_type", "send grant_type=client_credentials")
         client = self._client(form.get("client_id", ""), form.get("client_secret", ""))
@@ -59,7 +59,10 @@ class TokenEndpoint(HttpServer):
         return {"access_token": token, "token_type": "Bearer", "expires_in": self._lifetime_s}
 
     def _client(self, client_id: str, secret: str) -> str:
-        """The RFC wants both encoded as in a form before basic authentication, which only some clients do."""
+        """Authenticate an OAuth client, and return its name.
+
+        RFC 6749 wants the id and the secret form-encoded. Only some clients do that, so both spellings are tried.
+        """
         if not self._passwords and is_subject(client_id):
             return client_id
         for name, password in (client_id, secret), (unquote_plus(client_id), unquote_plus(secret)):

@@ -56,7 +56,7 @@ _TOKEN_IN_PATH = re.compile(r"[\w%:-]{20,}")
 
 @dataclass(frozen=True, slots=True)
 class Address:
-    """`HOST:PORT`, a URL, or a driver's connection string.
+    """The address of a server outside Kafka: `HOST:PORT`, a URL, or a driver's connection string.
 
     scheme: in lower case and without its driver; empty for `HOST:PORT`.
     login: `USER:PASSWORD` as the URL has it, or nothing.
@@ -87,18 +87,18 @@ class Address:
 
     @property
     def secrets(self) -> list[str]:
-        """The texts that must not be shown or stored."""
+        """The passwords and tokens in this address, which must not be shown or stored."""
         user, _, password = self.login.partition(":")
-        found = [password] if password else secrets_of("", user)
-        if found:  # a service that logs its headers prints this form
-            found.append(self.basic_login)
+        secret_texts = [password] if password else secrets_of("", user)
+        if secret_texts:  # a service that logs its headers prints this form
+            secret_texts.append(self.basic_login)
         if not self.scheme:
-            found += [one for parts in _PASSWORD_KEYWORD.findall(self.whole) for one in parts if one]
-            found += login.groups() if (login := _PASSWORD_OF_LOGIN.match(self.before)) else ()
+            secret_texts += [part for parts in _PASSWORD_KEYWORD.findall(self.whole) for part in parts if part]
+            secret_texts += login.groups() if (login := _PASSWORD_OF_LOGIN.match(self.before)) else ()
         for name, value in re.findall(r"[?&;]([^=&;]*)=([^&;]*)", self.after):
-            found += secrets_of(name, value)
-        found += _TOKEN_IN_PATH.findall(self.after)
-        return [*found, *map(unquote, found)]
+            secret_texts += secrets_of(name, value)
+        secret_texts += _TOKEN_IN_PATH.findall(self.after)
+        return [*secret_texts, *map(unquote, secret_texts)]
 
 
 class Listener(NamedTuple):
@@ -122,13 +122,16 @@ class Listener(NamedTuple):
 
 
 def _in_a_drivers_form(text: str) -> Address | None:
-    """A port that has a keyword of its own is moved behind the host."""
+    """Parse the connection string of a database driver, or return None if the text is none.
+
+    A port that has a keyword of its own is moved behind the host.
+    """
     keyword = _PORT_KEYWORD.search(text)
     for form, between, usual_port in _DRIVER_FORMS:
-        if found := form.fullmatch(_PORT_KEYWORD.sub("", text, 1)):
-            port = int(found["port"] or (keyword and (keyword[1] or keyword[2])) or usual_port)
+        if match := form.fullmatch(_PORT_KEYWORD.sub("", text, 1)):
+            port = int(match["port"] or (keyword and (keyword[1] or keyword[2])) or usual_port)
             return Address(
-                found["host"].strip("[]"), port, "", "", found["before"], found["after"], found["between"] or between
+                match["host"].strip("[]"), port, "", "", match["before"], match["after"], match["between"] or between
             )
     return None
 
@@ -146,14 +149,14 @@ def read_address(text: str) -> Address:
 
 
 def _as_url(text: str) -> Address:
-    found = _ADDRESS.fullmatch(text.strip())
+    match = _ADDRESS.fullmatch(text.strip())
     # With a slash in a password, the text before it would pass for the host.
-    if found is None or re.match(r"[^=]*@", found["after"] or ""):
+    if match is None or re.match(r"[^=]*@", match["after"] or ""):
         raise InputError(
             "write HOST:PORT or a URL with one host, such as postgresql://app@localhost:5432/shop; "
             "percent-encode / ? and # in a password"
         )
-    parts = found.groupdict("")
+    parts = match.groupdict("")
     scheme = parts["scheme"].lower()
     port = int(parts["port"] or _USUAL_PORTS.get(scheme, 0))
     return Address(parts["host"].strip("[]"), port, scheme, parts["login"], parts["before"], parts["after"])
@@ -165,13 +168,13 @@ def expanded_url(text: str) -> str:
     In a login, a path or a query, the value stays text.
     """
 
-    def value_of(found: re.Match[str]) -> str:
-        before, after = text[: found.start()].replace("://", "", 1), text[found.end() :]
+    def value_of(match: re.Match[str]) -> str:
+        before, after = text[: match.start()].replace("://", "", 1), text[match.end() :]
         is_text = re.search(r"[/?]", before) or re.match(r"[^/?]*@", after)
         return (
-            url_text(variable(found[1]))
+            url_text(variable(match[1]))
             if is_text and not _in_a_drivers_form(VARIABLE.sub("1", text))
-            else variable(found[1])
+            else variable(match[1])
         )
 
     return VARIABLE.sub(value_of, text)
@@ -185,7 +188,7 @@ def shown_url(text: str) -> str:
 
 
 def url_text(value: str) -> str:
-    """Return a value in which nothing has a meaning for a URL."""
+    """Percent-encode a value, so that none of its characters has a meaning in a URL."""
     return value.replace(".", "%2E") if value in (".", "..") else quote(value, safe="", errors="replace")
 
 

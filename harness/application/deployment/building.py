@@ -39,7 +39,7 @@ from fencepost.histories.text.suggestions import did_you_mean
 
 
 def describe(arguments: Mapping[str, Any], file: ConfigFile | None = None, typed: Collection[str] = ()) -> Deployment:
-    """Return the deployment.
+    """Build and check a `Deployment` from the user's arguments and `fencepost.toml`.
 
     arguments: those of `LiveCluster`, `feeds`, and those that `config_file.KEYS` names. None means "not given".
     file: it adds its services and feeds. Its other settings must be among the arguments.
@@ -75,28 +75,38 @@ def describe(arguments: Mapping[str, Any], file: ConfigFile | None = None, typed
 
 
 def with_service(feed: Feed, services: Sequence[Service]) -> Feed:
-    """By default, requests go to the service whose pipeline has no input topic, or else to the one with `{port}`."""
+    """Return an HTTP feed with the service that gets its requests.
+
+    By default, requests go to the service whose pipeline has no input topic, or else to the one with `{port}`.
+    """
     if feed.endpoint is None:
         return feed
-    owners = [one for one in services if any(not pipeline.inputs for pipeline in one.pipelines)]
-    owners = owners or [one for one in services if one.command.takes_port] or list(services)
+    owners = [service for service in services if any(not pipeline.inputs for pipeline in service.pipelines)]
+    owners = owners or [service for service in services if service.command.takes_port] or list(services)
     only_owner = None if len(owners) > 1 else owners[0].name
     name = feed.endpoint.service or only_owner
-    names = [one.name for one in services]
+    names = [service.name for service in services]
     # Port 0 stands for `{port}` in the URL: a free port that each instance of the service gets.
     if name is None and not feed.endpoint.address.port:
         raise InputError(f'feed.{feed.topic}: say whose {{port}} it means, as in service = "{names[0]}"')
     if name is not None and name not in names:
         raise InputError(f"feed.{feed.topic}: there is no service {name!r:.60}; {did_you_mean(name, names)}")
-    moved = [old for one in services if one.name == name for old, new in one.command.hosts if new == "{port}"]
+    moved = [
+        old for service in services if service.name == name for old, new in service.command.hosts if new == "{port}"
+    ]
     address = feed.endpoint.address
-    if address.host in (LOOPBACK, "localhost") and any(one.endswith(f":{address.port}") for one in moved):
+    if address.host in (LOOPBACK, "localhost") and any(
+        moved_address.endswith(f":{address.port}") for moved_address in moved
+    ):
         address = replace(address, host=LOOPBACK, port=0)
     return replace(feed, endpoint=replace(feed.endpoint, service=name, address=address))
 
 
 def _with_fed_port_first(service: Service, feeds: Sequence[Feed]) -> Service:
-    """Requests go to an instance's `{port}`, which the first of its moved ports becomes."""
+    """Return the service with the port that gets the feeds' HTTP requests first among its redirected ports.
+
+    The first of those becomes the instance's `{port}`, to which the requests are sent.
+    """
     fed = {
         str(feed.endpoint.address.port)
         for feed in feeds
@@ -112,14 +122,17 @@ def _with_fed_port_first(service: Service, feeds: Sequence[Feed]) -> Service:
 def _check_topics(deployment: Deployment) -> None:
     """Refuse a `key` or a schema for an unknown topic. It would be ignored, and the wrong ids would be compared."""
     known = [*deployment.expected.topics, *deployment.fed, *(topic.name for topic in deployment.cluster.topics)]
-    for what, topics in ("key", deployment.expected.topic_keys), ("schema", [one.topic for one in deployment.schemas]):
+    for what, topics in (
+        ("key", deployment.expected.topic_keys),
+        ("schema", [schema.topic for schema in deployment.schemas]),
+    ):
         for topic in sorted(set(topics).difference(known)):
             hint = did_you_mean(topic, dict.fromkeys(known)) if known else "add it to topic"
             raise InputError(f"{what}: no pipeline, feed or topic has the name {topic}; {hint}")
 
 
 class _Given:
-    """The arguments of `describe`.
+    """Merges the user's arguments with `fencepost.toml`, and builds the parts of a deployment from them.
 
     typed: those of `values` that the user has given beside the file.
     """
@@ -127,7 +140,10 @@ class _Given:
     def __init__(self, arguments: Mapping[str, Any], file: ConfigFile | None, typed: Collection[str]) -> None:
         self.values, self._cluster = filled_from(Arguments, arguments), filled_from(ClusterOptions, arguments)
         self.typed = filled_from(Arguments, {name: arguments.get(name) for name in typed})
-        self._file, self._replaced_keys = file, {(key,) for key, one in KEYS.items() if one.argument in typed}
+        self._file, self._replaced_keys = (
+            file,
+            {(key,) for key, definition in KEYS.items() if definition.argument in typed},
+        )
 
     def shell_command(self, option: str, text: str | None, typed: str | None = None) -> ShellCommand | None:
         return None if text is None else ShellCommand(option, text, self._directory(is_typed=typed is not None))
@@ -156,12 +172,12 @@ class _Given:
     def expectations(self, services: Sequence[Service]) -> Expectations:
         pipelines = [
             *_pipelines(self.values.pipelines or ()),
-            *(one for each in services for one in each.pipelines),
+            *(pipeline for service in services for pipeline in service.pipelines),
         ]
         places = reading.read_id_places(() if self.values.key is None else self.values.key)
         tables = {} if self._file is None or self.typed.pipelines is not None else self._file.services
-        own = [(one.pipelines, tables.get(one.name, {}).get("dead-letters", ())) for one in services]
-        named = [(pipelines, self.values.dead_letters or ()), *own]
+        by_service = [(service.pipelines, tables.get(service.name, {}).get("dead-letters", ())) for service in services]
+        named = [(pipelines, self.values.dead_letters or ()), *by_service]
         finds_effects = bool(self.values.finds_effects and (self.feeds() or self.values.init))
         demands = read_demands(self.values.effects or ())
         expect = first_given(self.values.expect, default="each")
@@ -188,15 +204,18 @@ class _Given:
         )
 
     def feeds(self) -> tuple[Feed, ...]:
-        """`--feed` replaces the feeds of the file, and keeps the templates of its topic."""
+        """Return the feeds, which write the test input.
+
+        `--feed` replaces the feeds of the file, and keeps the templates of its topic.
+        """
         in_file = () if self._file is None else self._file.feeds
         by_topic, typed = {feed.topic: feed for feed in in_file}, map(read_feed, self.values.feeds or ())
-        return tuple(replace(by_topic.get(one.topic, one), per_second=one.per_second) for one in typed) or in_file
+        return tuple(replace(by_topic.get(feed.topic, feed), per_second=feed.per_second) for feed in typed) or in_file
 
     def placeholders(self) -> tuple[Placeholder, ...]:
-        """Those of a key that an argument replaces do not count."""
-        found = () if self._file is None else self._file.placeholders
-        return tuple(one for one in found if one.path not in self._replaced_keys)
+        """Return the placeholders in `fencepost.toml`, except under the keys that an argument overrides."""
+        in_file = () if self._file is None else self._file.placeholders
+        return tuple(placeholder for placeholder in in_file if placeholder.path not in self._replaced_keys)
 
     def schema_registry(self) -> Address | None:
         with inside("--schema-registry"):
@@ -204,10 +223,10 @@ class _Given:
             return None if url is None else read_url(expanded_url(url))
 
     def dependencies(self) -> tuple[Dependency, ...]:
-        """An argument replaces the file's dependency with its name."""
+        """Return the servers that the application calls. An argument replaces the file's entry of the same name."""
         in_file = () if self._file is None else self._file.dependencies
         given = read_dependencies(self.values.dependencies or {})
-        return tuple({one.name: one for one in (*in_file, *given)}.values())
+        return tuple({dependency.name: dependency for dependency in (*in_file, *given)}.values())
 
     def services(self) -> tuple[Service, ...]:
         if self._file is None or not self._file.services:
@@ -219,27 +238,33 @@ class _Given:
     def _service(self, name: str, table: Mapping[str, Any]) -> Service:
         prefix = f"service.{name}." if name else ""
         # What was typed counts first, then the service's own value, and then the one at the file's top.
-        own = filled_from(Arguments, {str(KEYS[key].argument): value for key, value in table.items() if key in KEYS})
-        sources = self.typed, own, self.values
+        from_table = filled_from(
+            Arguments, {str(KEYS[key].argument): value for key, value in table.items() if key in KEYS}
+        )
+        sources = self.typed, from_table, self.values
 
         def hook(key: str) -> ShellCommand | None:
             return self.shell_command(prefix + key, table.get(key))
 
-        words: str | Sequence[str] = first_given(*(one.command for one in sources), default=())
-        grace = next((one.grace_period for one in sources if one.grace_period is not None), GRACE_US / 1_000_000)
-        instances = first_given(*(one.instances for one in sources), default=1)
+        command_line: str | Sequence[str] = first_given(*(source.command for source in sources), default=())
+        grace = next(
+            (source.grace_period for source in sources if source.grace_period is not None), GRACE_US / 1_000_000
+        )
+        instances = first_given(*(source.instances for source in sources), default=1)
         command = Command(
-            ShellCommand(f"{prefix}command", words) if isinstance(words, str) else tuple(words),
-            restarts=first_given(*(one.restarts for one in sources), default=0),
+            ShellCommand(f"{prefix}command", command_line) if isinstance(command_line, str) else tuple(command_line),
+            restarts=first_given(*(source.restarts for source in sources), default=0),
             service=name,
             directory=table.get("directory", self._directory(is_typed=False)) if self.typed.command is None else None,
             hosts=tuple(table.get("hosts", {}).items()),
-            settings=tuple(SettingsFile(*one) for one in table.get("templates", {}).items()),
+            settings=tuple(
+                SettingsFile(*name_and_template) for name_and_template in table.get("templates", {}).items()
+            ),
             environment=table.get("environment", Environment()),
             grace_us=reading.read_time_us("--grace-period", grace),
             controls=Controls(hook("kill"), hook("pause"), hook("resume")),
         )
-        pipelines = () if self.typed.pipelines is not None else _pipelines(own.pipelines or ())
+        pipelines = () if self.typed.pipelines is not None else _pipelines(from_table.pipelines or ())
         return Service(command, instances, pipelines, hook("ready"), hook("after-ready"))
 
     def _directory(self, is_typed: bool) -> str | None:

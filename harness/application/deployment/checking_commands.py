@@ -46,7 +46,7 @@ _NEVER_RAN = re.compile(
 
 
 class CheckingCommands:
-    """Runs the checking commands of one run, and keeps their results in `record`. It is false if there are none.
+    """Runs `--verify`, `--input-ids` and `--output-ids`, and keeps their results. It is false if none was given.
 
     limit_s: how long each may run.
     variables: further ones for their environment.
@@ -70,7 +70,10 @@ class CheckingCommands:
         return any((self._verify, self._input_ids, self._output_ids))
 
     def run_before(self, servers: str) -> None:
-        """Read the ids before the application starts. A command may fail here, because its table may not exist yet."""
+        """Run `--input-ids` and `--output-ids` before the application starts.
+
+        A command may fail here, because its table may not exist yet.
+        """
         if self._output_ids is not None:
             self.output_ids_now = partial(self._ids_if_any, self._output_ids, servers)
             # An old output would hide a skipped record, or look like a repeated one.
@@ -87,7 +90,10 @@ class CheckingCommands:
             self.record = replace(self.record, input_ids=input_ids, held_ids=input_ids or ())
 
     def run_after(self, servers: str) -> None:
-        """Run the commands after the application has ended. One without a result is a gap, never a violation."""
+        """Run the user's checking commands after the application has ended.
+
+        A command that cannot be run makes the verdict UNKNOWN, never INVALID.
+        """
         if self._input_ids is not None:
             earlier, later = self.record.input_ids or [], self._read_ids(self._input_ids, servers)
             input_ids = None if later is None else list(dict.fromkeys([*earlier, *later]))
@@ -152,4 +158,4 @@ def _why_no_ids(finished: Finished) -> str | None:
 
 
 def _ids(text: str) -> list[str]:
-    return [one for line in text.removeprefix("\ufeff").split("\n") if (one := line.strip())]
+    return [record_id for line in text.removeprefix("\ufeff").split("\n") if (record_id := line.strip())]

@@ -27,14 +27,14 @@ def by_pipeline(declared: Sequence[tuple[Sequence[Pipeline], Iterable[str]]]) ->
     declared: pipelines, with the topics that the user has named for them. A topic belongs to those that have it as an
     output, or else to all that do not read it. A further output with a usual name needs no declaration.
     """
-    found: dict[str, list[str]] = {}
+    topics_by_pipeline: dict[str, list[str]] = {}
     for pipelines, texts in declared:
         for pipeline in pipelines:
-            found.setdefault(str(pipeline), []).extend(filter(USUAL_NAME.search, pipeline.outputs[1:]))
+            topics_by_pipeline.setdefault(str(pipeline), []).extend(filter(USUAL_NAME.search, pipeline.outputs[1:]))
         for topic in read_dead_letters(texts):
-            named = [one for one in pipelines if topic in one.outputs]
-            if not (writers := named or [one for one in pipelines if topic not in one.inputs]):
+            named = [pipeline for pipeline in pipelines if topic in pipeline.outputs]
+            if not (writers := named or [pipeline for pipeline in pipelines if topic not in pipeline.inputs]):
                 raise InputError(f"dead-letters {topic}: no pipeline can write to it; add one, such as orders:invoices")
             for pipeline in writers:
-                found[str(pipeline)].append(topic)
-    return {name: tuple(dict.fromkeys(topics)) for name, topics in found.items() if topics}
+                topics_by_pipeline[str(pipeline)].append(topic)
+    return {name: tuple(dict.fromkeys(topics)) for name, topics in topics_by_pipeline.items() if topics}

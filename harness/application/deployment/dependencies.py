@@ -27,7 +27,7 @@ _MOST_SCRIPT_BYTES = 64 << 20
 
 @dataclass(frozen=True, slots=True)
 class Dependency:
-    """A server outside Kafka.
+    """A server outside Kafka that the application calls, such as its database.
 
     address: where it listens. The port is 0 if each run chooses a free one.
     variable: the application's own variable for the address, or None.
@@ -52,10 +52,14 @@ class Dependency:
     is_known: bool = False
 
     def variables(self, address: Address) -> dict[str, str]:
-        """Return the environment that leads a command to this address."""
-        own = DEPENDENCY + self.name.upper()
-        found = {own: address.whole, f"{own}_HOST": address.host, f"{own}_PORT": str(address.port)}
-        return found if self.variable is None else found | {self.variable: address.whole}
+        """Return the environment variables that give a command this address of the dependency."""
+        variable_name = DEPENDENCY + self.name.upper()
+        environment = {
+            variable_name: address.whole,
+            f"{variable_name}_HOST": address.host,
+            f"{variable_name}_PORT": str(address.port),
+        }
+        return environment if self.variable is None else environment | {self.variable: address.whole}
 
 
 def _variable_name(value: object) -> str:
@@ -77,7 +81,7 @@ DEPENDENCY_KEYS: dict[str, Convert] = {
 def read_dependencies(
     given: Mapping[str, object], directory: str | None = None, outer: Collection[str] = ()
 ) -> tuple[Dependency, ...]:
-    """Read a table or an address for each name. Raises InputError.
+    """Parse the dependencies, each a `[dependency.NAME]` table or only an address. Raises InputError.
 
     directory: where their commands run.
     outer: the keys that belong at the top of the file.
@@ -85,7 +89,7 @@ def read_dependencies(
     if not isinstance(given, Mapping) or len(given) > MOST_DEPENDENCIES:
         raise InputError(f"dependencies: give up to {MOST_DEPENDENCIES} names, each with its address")
     taken = {*PLACEHOLDERS.keys() - ENTRY.keys(), *(f"{name}_{part}" for name in given for part in ("host", "port"))}
-    found = []
+    dependencies = []
     for name, table in given.items():
         if not re.fullmatch(r"[a-z][a-z0-9_]{0,39}", name):
             raise InputError(f"dependency {name!r:.60}: a name has up to 40 small letters, digits and '_', such as db")
@@ -94,22 +98,27 @@ def read_dependencies(
                 raise InputError(f"{{{name}}} is another placeholder; choose another name")
             short = {"server" if str(table) in (*SERVERS, "postgres", "mongo") else "address": table}
             keys = read_keys(short if isinstance(table, str) else table, DEPENDENCY_KEYS, outer)
-            found.append((_with_known_server if "server" in keys else _dependency)(name, keys, directory))
-    return tuple(found)
+            dependencies.append((_with_known_server if "server" in keys else _dependency)(name, keys, directory))
+    return tuple(dependencies)
 
 
 def query_command(option: str, text: str, dependencies: Sequence[Dependency]) -> ShellCommand | None:
     """Return the command for `SELECT ...` or `NAME: SELECT ...`, or None for another text. Raises InputError."""
-    if (found := re.fullmatch(r"\s*(?:(\w+):\s*)?((?:SELECT|WITH)\s.*)", text, re.IGNORECASE | re.DOTALL)) is None:
+    if (match := re.fullmatch(r"\s*(?:(\w+):\s*)?((?:SELECT|WITH)\s.*)", text, re.IGNORECASE | re.DOTALL)) is None:
         return None
-    known = [one for one in dependencies if one.psql or one.address.scheme.startswith("postgres")]
-    if len(chosen := [one for one in dependencies if one.name == found[1]] if found[1] else known) != 1:
+    known = [
+        dependency for dependency in dependencies if dependency.psql or dependency.address.scheme.startswith("postgres")
+    ]
+    if (
+        len(chosen := [dependency for dependency in dependencies if dependency.name == match[1]] if match[1] else known)
+        != 1
+    ):
         raise InputError(f'{option}: a query needs one PostgreSQL dependency; name it, as in "db: SELECT ..."')
-    [database], own = chosen, DEPENDENCY + chosen[0].name.upper()
+    [database], variable_name = chosen, DEPENDENCY + chosen[0].name.upper()
     # A driver's scheme, such as postgresql+psycopg, means nothing to psql.
-    address = f"postgresql://${{{own}#*://}}" if database.address.scheme else f"${own}"
+    address = f"postgresql://${{{variable_name}#*://}}" if database.address.scheme else f"${variable_name}"
     client = database.psql or f'{psql(postgresql_program("psql"))} -d "{address}"'
-    return ShellCommand(option, f"{client} -c {shlex.quote(found[2])}")
+    return ShellCommand(option, f"{client} -c {shlex.quote(match[2])}")
 
 
 def _with_known_server(name: str, keys: Mapping[str, Any], directory: str | None) -> Dependency:
@@ -126,8 +135,8 @@ def _with_known_server(name: str, keys: Mapping[str, Any], directory: str | None
         with inside(f"script: {path}"):
             values.read_text(Path(directory or "", path), _MOST_SCRIPT_BYTES)
         scripts.append(ShellCommand(f"script {path}", f"{server.client} < {shlex.quote(path)}", directory))
-    own = {key: value for key, value in keys.items() if key not in _OF_KNOWN_SERVERS}
-    dependency = _dependency(name, server._asdict() | own, directory)
+    user_keys = {key: value for key, value in keys.items() if key not in _OF_KNOWN_SERVERS}
+    dependency = _dependency(name, server._asdict() | user_keys, directory)
     if server.opening is not None:
         scripts.append(ShellCommand("server", server.opening))
     return replace(dependency, scripts=tuple(scripts), psql=server.psql, is_known=True)
@@ -136,7 +145,7 @@ def _with_known_server(name: str, keys: Mapping[str, Any], directory: str | None
 def _dependency(name: str, keys: Mapping[str, Any], directory: str | None) -> Dependency:
     if "ready" in keys and "command" not in keys:
         raise InputError("ready waits for the server of command; give that too, or wait in setup")
-    if key := next((one for one in _OF_KNOWN_SERVERS if one in keys), None):
+    if key := next((key for key in _OF_KNOWN_SERVERS if key in keys), None):
         raise InputError(f'{key} is for a server that Fencepost starts; add server = "postgresql", or remove it')
     command, ready, dump = (
         ShellCommand(key, keys[key], directory) if key in keys else None for key in ("command", "ready", "dump")

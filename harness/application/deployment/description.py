@@ -31,14 +31,17 @@ MOST_INSTANCES = 32
 
 
 class Pipeline(NamedTuple):
-    """The topics on the two sides of a pipeline. A side without any stands for the ids that a command prints."""
+    """The input and output topics of a processing step.
+
+    A side without topics stands for the ids that `--input-ids` or `--output-ids` prints.
+    """
 
     inputs: tuple[str, ...]
     outputs: tuple[str, ...]
 
     @property
     def sides(self) -> list[str]:
-        """The two sides as a history's header has them."""
+        """The input topics and the output topics, each joined by commas, for the header of a history."""
         return [",".join(self.inputs), ",".join(self.outputs)]
 
     def __str__(self) -> str:
@@ -133,7 +136,7 @@ class Service:
 
     @property
     def name(self) -> str:
-        """Its name in messages. It is empty for the one command of a command line."""
+        """The service's name in messages. It is empty for the one command of a command line."""
         return self.command.service
 
 
@@ -176,16 +179,16 @@ class Deployment:
 
     @property
     def fed(self) -> list[str]:
-        """The topics of the feeds."""
+        """The topics to which Fencepost writes test input."""
         return list(dict.fromkeys(feed.topic for feed in self.feeds if feed.endpoint is None))
 
     @property
     def endpoints(self) -> list[Endpoint]:
-        """Those of the feeds that send HTTP requests."""
+        """The HTTP endpoints to which Fencepost sends test input."""
         return [feed.endpoint for feed in self.feeds if feed.endpoint is not None]
 
     def is_undeclared(self, feed: Feed) -> bool:
-        """Return whether the effects of a feed's input must be found, because no pipeline has it."""
+        """Return whether no `--pipeline` covers a feed's input, so that Fencepost must find out where it goes."""
         inputs = [pipeline.inputs for pipeline in self.expected.pipelines]
         is_declared = () in inputs if feed.endpoint else any(feed.topic in topics for topics in inputs)
         return self.expected.finds_effects and not is_declared
@@ -196,17 +199,17 @@ class Deployment:
 
     @property
     def secrets(self) -> list[str]:
-        """The texts of its commands, environments and addresses that must not be shown or stored."""
-        found = [secret for service in self.services for secret in service.command.environment.secrets]
-        found += self.setup_environment.secrets
+        """The passwords and tokens in the user's commands, variables and addresses. They are never shown or stored."""
+        secret_texts = [secret for service in self.services for secret in service.command.environment.secrets]
+        secret_texts += self.setup_environment.secrets
         for command in filter(None, self.command_lines()):
             for service in self.services:
-                found += secrets_in_command(command, os.environ | service.command.environment.filled({}))
-        found += [secret for dependency in self.dependencies for secret in dependency.address.secrets]
-        found += [secret for endpoint in self.endpoints for secret in endpoint.secrets]
+                secret_texts += secrets_in_command(command, os.environ | service.command.environment.filled({}))
+        secret_texts += [secret for dependency in self.dependencies for secret in dependency.address.secrets]
+        secret_texts += [secret for endpoint in self.endpoints for secret in endpoint.secrets]
         if self.schema_registry is not None:
-            found += self.schema_registry.secrets
-        return list(dict.fromkeys(found))
+            secret_texts += self.schema_registry.secrets
+        return list(dict.fromkeys(secret_texts))
 
     @property
     def registry_listener(self) -> Listener:
@@ -216,7 +219,7 @@ class Deployment:
 
     @property
     def runs_until_stopped(self) -> bool:
-        """Whether an early exit with input left is not on purpose."""
+        """Whether the application must run until Fencepost stops it, so that an early exit is a mistake."""
         return self.duration_us is not None or bool(self.feeds)
 
     @property
@@ -227,22 +230,26 @@ class Deployment:
 
     def unreplaced(self, variables: Collection[str]) -> Iterator[str]:
         """Yield a sentence for each placeholder that stays as it is in a run with these variables."""
-        for one in self.placeholders:
-            name = one.path[1] if one.path[0] == "service" else ""
-            known = {*variables, *os.environ, *(PLACEHOLDERS[own] for own in ("bootstrap", "instance", "service"))}
+        for placeholder in self.placeholders:
+            name = placeholder.path[1] if placeholder.path[0] == "service" else ""
+            known = {
+                *variables,
+                *os.environ,
+                *(PLACEHOLDERS[builtin] for builtin in ("bootstrap", "instance", "service")),
+            }
             environments = [service.command.environment for service in self.services if service.name == name]
-            for environment in [self.setup_environment] if one.path[0] == "setup-variables" else environments:
+            for environment in [self.setup_environment] if placeholder.path[0] == "setup-variables" else environments:
                 known.update(dict(environment.from_files), dict(environment.named))
-                known.update(takewhile(one.path[-1].__ne__, dict(environment.pairs)))
-            if one.needs not in known and not (one.needs == PORT and name in self.with_own_port):
-                yield one.note
+                known.update(takewhile(placeholder.path[-1].__ne__, dict(environment.pairs)))
+            if placeholder.needs not in known and not (placeholder.needs == PORT and name in self.with_own_port):
+                yield placeholder.note
 
     def numbers_of(self, service: str) -> list[int]:
         """Return the instances of the service with this name."""
-        return [number for number, one in enumerate(self.instances) if one.name == service]
+        return [number for number, instance_service in enumerate(self.instances) if instance_service.name == service]
 
     def aim_at(self, service: Service) -> ScenarioAim:
-        """Return the work of a service, as far as the description shows it."""
+        """Return the service's name and declared topics, so that only its requests trigger a scenario's faults."""
         is_alone = len(self.services) == 1
         pipelines = self.expected.pipelines if is_alone else service.pipelines
         aim = ScenarioAim("" if is_alone else service.name, service.name)
@@ -256,14 +263,15 @@ class Deployment:
         return aim._replace(output=outputs[0] if outputs else "")
 
     def instances_of(self, aim: ScenarioAim) -> Sequence[int]:
-        """Return the instances whose requests count for a scenario."""
+        """Return the instances whose requests may trigger the faults of a scenario."""
         return aim.instances or self.numbers_of(aim.service) or range(len(self.instances))
 
     def with_instances(self, least: int, service: str = "") -> Self:
-        """Return it with at least so many instances of a service; by default, of the first."""
+        """Return the deployment with at least this many instances of a service; by default, of the first."""
         name = service or self.services[0].name
         scaled = [
-            replace(one, instances=max(least, one.instances)) if one.name == name else one for one in self.services
+            replace(candidate, instances=max(least, candidate.instances)) if candidate.name == name else candidate
+            for candidate in self.services
         ]
         return replace(self, services=tuple(scaled))
 
@@ -276,4 +284,4 @@ class Deployment:
         commands += [feed.command for feed in self.feeds if feed.command is not None]
         for dependency in self.dependencies:
             commands += [dependency.command, dependency.ready, *filter(None, [dependency.dump])]
-        return [one.text if isinstance(one, ShellCommand) else one for one in commands]
+        return [command.text if isinstance(command, ShellCommand) else command for command in commands]

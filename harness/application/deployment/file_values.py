@@ -53,7 +53,7 @@ def read_text(path: Path, most_bytes: int = MOST_BYTES, keeps_line_ends: bool = 
 
 
 def read_toml(path: Path) -> dict[str, Any]:
-    """Return the tables of a file."""
+    """Parse a TOML file, and return its tables."""
     _check_nesting(content := read_text(path))
     try:
         return tomllib.loads(content)
@@ -62,7 +62,7 @@ def read_toml(path: Path) -> dict[str, Any]:
 
 
 def _check_nesting(content: str) -> None:
-    """The parser's time grows with the square of a key's parts."""
+    """Refuse TOML that is nested too deeply, because the parser's time grows with the square of a key's parts."""
     parts = depth = 0
     for token in _TOML_TOKEN.finditer(content):
         if token[0] == ".":
@@ -75,16 +75,16 @@ def _check_nesting(content: str) -> None:
 
 
 @contextmanager
-def inside(place: object) -> Iterator[None]:
+def inside(location: object) -> Iterator[None]:
     """Put a file or a key before the message of an InputError."""
     try:
         yield
     except InputError as error:
-        raise InputError(f"{place}: {error}") from None
+        raise InputError(f"{location}: {error}") from None
 
 
 def read_keys(given: object, known: Mapping[str, Convert], outer: Collection[str] = ()) -> dict[str, Any]:
-    """Return the converted values of a table.
+    """Return the converted values of a TOML table, and refuse its unknown keys.
 
     outer: the keys that belong at the top of the file.
     """
@@ -121,10 +121,10 @@ def topic_tables(kind: str, given: object, known: Collection[str]) -> Iterator[t
             raise InputError(f"{kind} {topic!r:.60}: a topic's name has 1 to 249 letters, digits, '.', '_' and '-'")
         if not isinstance(content, dict):
             raise InputError(f"{kind}.{topic}: it must be a table with a name, such as [{kind}.orders]")
-        inner = {key: one for key, one in content.items() if isinstance(one, dict) and key not in known}
+        inner = {key: entry for key, entry in content.items() if isinstance(entry, dict) and key not in known}
         if len(inner) < len(content) or not content:
             yield topic, content
-        yield from topic_tables(kind, {f"{topic}.{key}": one for key, one in inner.items()}, known)
+        yield from topic_tables(kind, {f"{topic}.{key}": entry for key, entry in inner.items()}, known)
 
 
 def text(value: object) -> str:
@@ -145,9 +145,9 @@ def words(value: object) -> list[str]:
 
 
 def number(value: object) -> int:
-    if not (found := re.fullmatch(r"\s*\+?([0-9]{1,18})(?:\.0*)?\s*", str(value))):
+    if not (match := re.fullmatch(r"\s*\+?([0-9]{1,18})(?:\.0*)?\s*", str(value))):
         raise InputError("it must be a whole number, such as 2")
-    return int(found[1])
+    return int(match[1])
 
 
 def flag(value: object) -> bool:
@@ -163,18 +163,21 @@ def time(value: object) -> str:
 
 
 def pairs(value: object) -> dict[str, str]:
-    """Read a table, or texts `NAME=VALUE`. TOML takes a name with dots for nested tables."""
+    """Convert a TOML table, or a list of `NAME=VALUE`, to a dictionary.
+
+    TOML takes a name with dots for nested tables.
+    """
     if not isinstance(value, dict):
-        if not all("=" in one for one in words(value)):
+        if not all("=" in entry for entry in words(value)):
             raise InputError('it must be a table, or a list such as ["NAME=VALUE"]')
-        return dict(one.split("=", 1) for one in words(value))
-    found: dict[str, str] = {}
-    for name, one in value.items():
-        if isinstance(one, dict):
-            found |= {f"{name}.{rest}": inner for rest, inner in pairs(one).items()}
+        return dict(entry.split("=", 1) for entry in words(value))
+    by_name: dict[str, str] = {}
+    for name, entry in value.items():
+        if isinstance(entry, dict):
+            by_name |= {f"{name}.{rest}": inner for rest, inner in pairs(entry).items()}
         else:
-            found[word(name)] = word(one)
-    return found
+            by_name[word(name)] = word(entry)
+    return by_name
 
 
 def command(value: object) -> list[str] | str:

@@ -10,7 +10,7 @@ T = TypeVar("T")
 
 @dataclass(frozen=True, slots=True, kw_only=True, repr=False)
 class Arguments:
-    """Those of `LiveCluster` and of `exec`, which document them, beside `ClusterOptions`. None means "not given"."""
+    """The arguments of `LiveCluster` and `exec` that are not about the cluster. None means "not given"."""
 
     command: str | Sequence[str] | None = None
     instances: int | None = None

@@ -29,7 +29,7 @@ from fencepost.histories.vocabulary import OWN_CLIENT_ID, AppCommit, AppJoin, Ap
 def running_header(
     execution: WireExecution, plan: RunPlan, first_event: int, held_ids: Sequence[str], healed_us: list[int]
 ) -> ApplicationHeader:
-    """Return what the checkers can be told while the application runs.
+    """Return the description of the application that the checkers need, as far as it is known during the run.
 
     first_event, held_ids: as in `SetupRecord` and `CheckRecord`.
     healed_us: the times at which the user ended all faults. It is not copied, so the caller can add later ones.
@@ -38,7 +38,8 @@ def running_header(
     return ApplicationHeader(
         pipelines=[pipeline.sides for pipeline in plan.expected.pipelines],
         dead_letters={name: list(topics) for name, topics in plan.expected.dead_letters.items()} or None,
-        owners={str(each): one.name for one in plan.deployment.services for each in one.pipelines} or None,
+        owners={str(pipeline): service.name for service in plan.deployment.services for pipeline in service.pipelines}
+        or None,
         allow=list(plan.expected.allow),
         expect=plan.expected.expect,
         hosts=[host.node_id for host in execution.hosts],
@@ -75,10 +76,12 @@ def _final_application_header(
     execution: WireExecution, run_record: RunRecord, gaps: Iterable[Gap]
 ) -> ApplicationHeader:
     contents, kinds = execution.wire_spec.contents or ContentSpec(), {gap.message: gap.kind.value for gap in gaps}
-    healed_us = [one.time_us for one in execution.inputs if one.kind in (Kind.END_FAULTS, Kind.FINISH)]
+    healed_us = [
+        wire_input.time_us for wire_input in execution.inputs if wire_input.kind in (Kind.END_FAULTS, Kind.FINISH)
+    ]
     script = run_record.script
-    unusual = script.unusual or UnusualRecord("")
-    droppable = contents.ids_of(unusual.droppable, unusual.topic, execution.schemas).found
+    mutated_input = script.unusual or UnusualRecord("")
+    droppable = contents.ids_of(mutated_input.droppable, mutated_input.topic, execution.schemas).found
     accepted_us = [request.answered_us for request in run_record.fed.requests if request.is_accepted]
     topics = sorted(execution.view.topics().keys() - set(INTERNAL_TOPICS))
 
@@ -107,7 +110,7 @@ def _final_application_header(
         found_ids=run_record.found_ids.by_batch or None,
         effects=observed.found(effects, contents).to_data() if observed and effects else None,
         compacted=list(filter(execution.view.is_compacted, topics)),
-        suspects=[list(one) for one in run_record.processes.suspects],
+        suspects=[list(suspect) for suspect in run_record.processes.suspects],
         accepted=list(run_record.expected.accepted),
         verified=None if run_record.checks.verification is None else run_record.checks.verification.code,
         is_assertion=run_record.checks.verification is not None and run_record.checks.verification.is_assertion,
@@ -128,7 +131,7 @@ def _final_application_header(
         control=run_record.control,
         closed_us=None if run_record.processes.supervisors else _closed_groups(execution) or None,
         halted_by=script.halted_by,
-        unusual_keys=contents.hashes(unusual.added_keys),
+        unusual_keys=contents.hashes(mutated_input.added_keys),
         batch_keys=_keys_beside_failures(execution, contents) or None,
         dead_letter=list(script.dead_letter) if script.unusual else [],
         keepers=list(script.keepers),
@@ -150,7 +153,10 @@ def _closed_groups(execution: WireExecution) -> dict[str, int]:
 
 
 def _keys_beside_failures(execution: WireExecution, contents: ContentSpec) -> dict[str, list[str | None]]:
-    """The history has keys only for the topics of pipelines. The order of a retry needs them in any topic."""
+    """Return the hashed keys of each batch in the partitions where a write has failed.
+
+    The history has keys only for the topics of pipelines, but a retry can reorder a key in any topic.
+    """
     answers = [event for event in execution.recorder.events if isinstance(event, AppProduce) and event.type != INVOKE]
     failed = {answer.key for answer in answers if answer.type != OK and topic_of(answer.key) not in contents.id_topics}
     keys = {}
@@ -162,11 +168,14 @@ def _keys_beside_failures(execution: WireExecution, contents: ContentSpec) -> di
 
 
 def _baseline_ids(execution: WireExecution, contents: ContentSpec, baseline: Outputs) -> dict[str, list[str]]:
-    """A baseline has no headers, so an id that is in one is left out."""
-    found = {}
+    """Return the hashed ids of the records that a run without faults wrote, by topic.
+
+    Those records are kept without their headers, so an id that is in a header is left out.
+    """
+    ids_by_topic = {}
     for topic, pairs in baseline.items():
         ids = [key for key, _ in pairs]
         if topic != IDS:
             ids = contents.ids_of((ClientRecord(0, 0, *pair, ()) for pair in pairs), topic, execution.schemas).found
-        found[topic] = list(filter(None, contents.hashes(ids)))
-    return found
+        ids_by_topic[topic] = list(filter(None, contents.hashes(ids)))
+    return ids_by_topic

@@ -55,22 +55,24 @@ def whole_body(response: http.client.HTTPResponse) -> bytes:
 
 
 def advice_for(response: http.client.HTTPResponse, may_quote: bool) -> str:
-    """Say which key of a feed a failure points at, with the start of the response."""
+    """Return which setting of an HTTP feed to check after this error response, and quote the start of the response."""
     advice = _ADVICE.get(
         response.status, "check body" if response.status < 500 else "check body and the service's output"
     )
     text = re.sub(
         r"(?s)<(style|script)\b.*?(?:</\1>|$)|<[^<>]*>", " ", response.read1(_QUOTED_BYTES).decode(errors="replace")
     )
-    said = "".join(last_lines(" ".join(text.split()))) if may_quote else ""
-    return f"it answered: {said:.200}; {advice}" if said else advice
+    quoted = "".join(last_lines(" ".join(text.split()))) if may_quote else ""
+    return f"it answered: {quoted:.200}; {advice}" if quoted else advice
 
 
 @contextlib.contextmanager
 def response_to(
     address: Address, request: HttpRequest, timeout_s: float, clock: Clock | None = None
 ) -> Iterator[http.client.HTTPResponse]:
-    """Yield the response. A login in the address is sent as basic authentication. Raises NoResponseError.
+    """Send an HTTP request, and yield its response. Raises NoResponseError.
+
+    A login in the address is sent as basic authentication.
 
     clock: that of the timeout; by default the real one.
     """

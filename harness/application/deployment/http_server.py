@@ -16,7 +16,7 @@ _LINE_BYTES = 1_000
 
 
 class HttpServer(socketserver.ThreadingTCPServer):
-    """Answers in other threads until it is closed. Each connection takes one request. Raises InputError."""
+    """An HTTP server in background threads, with one request for each connection. Raises InputError."""
 
     daemon_threads = allow_reuse_address = True
     request_queue_size = 128
@@ -30,7 +30,7 @@ class HttpServer(socketserver.ThreadingTCPServer):
         self.url = f"http://{Address(listener.advertised_host, self.server_address[1])}"
         #: Any other name in a request may be that of a web page which resolves to this machine.
         self.names = {
-            one.lower() for one in (LOOPBACK, "localhost", listener.host, listener.advertised_host, *listener.aliases)
+            host.lower() for host in (LOOPBACK, "localhost", listener.host, listener.advertised_host, *listener.aliases)
         }
         self._is_closing = False
         self._thread = threading.Thread(target=self._serve, name=f"fencepost {title}", daemon=True)
@@ -44,7 +44,7 @@ class HttpServer(socketserver.ThreadingTCPServer):
         self.server_close()
 
     def _serve(self) -> None:
-        """Most runs seldom use it, so it does not poll as `serve_forever` would."""
+        """Handle requests until `close`. Unlike `serve_forever` this does not poll, because most runs send few."""
         while not self._is_closing:
             self.handle_request()
 
@@ -58,7 +58,7 @@ class HttpHandler(BaseHTTPRequestHandler):
     wbufsize = 1 << 16
 
     def log_message(self, *_: Any) -> None:
-        """Print nothing."""
+        """Do not log HTTP requests."""
 
     def handle(self) -> None:
         with contextlib.suppress(OSError):  # a fault may have killed the client

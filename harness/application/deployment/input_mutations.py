@@ -1,4 +1,7 @@
-"""How a script writes input that a topic gets in production and seldom in a test. `sweep.input_cases` has the kinds."""
+"""Changes a test record into one that production has and tests seldom do, such as a tombstone or a duplicate.
+
+`sweep.input_cases` lists the kinds.
+"""
 
 import base64
 import hashlib
@@ -12,7 +15,7 @@ from fencepost.harness.wire.payloads import framing
 
 @dataclass(frozen=True, slots=True)
 class InputMutation:
-    """What happens to one record of a feed.
+    """One way to make an input record unusual, such as malformed, very large, repeated or aborted.
 
     name: its value for `--never`, and in a stored script.
     damage: returns the record to write in its place, which needs no output. It must be picklable.

@@ -79,7 +79,7 @@ return lines"""
 
 
 class Wanted(NamedTuple):
-    """What the user has said about a server.
+    """The user's settings for a database that Fencepost starts.
 
     port: the placeholder by which other commands know it.
     """
@@ -91,7 +91,7 @@ class Wanted(NamedTuple):
 
 
 class KnownServer(NamedTuple):
-    """What the user would otherwise write into `[dependency.NAME]`.
+    """The built-in commands for one kind of database, which the user need not write into `[dependency.NAME]`.
 
     client: runs a script from its standard input, with all rights.
     opening: lets the application in, after the scripts.
@@ -108,7 +108,7 @@ class KnownServer(NamedTuple):
 
 
 def postgresql_program(name: str) -> Path:
-    """Return the one on the PATH, or else that of the newest release."""
+    """Return the path of a PostgreSQL program: from the PATH, or else from the newest installed release."""
     paths = sorted(path for folder in _POSTGRESQL_FOLDERS for path in glob.glob(f"{folder}/{name}"))
     if (path := shutil.which(name) or max(reversed(paths), key=len, default=None)) is None:
         raise InputError(f"{name} was not found; install PostgreSQL, for example with `apt-get install postgresql`")

@@ -22,7 +22,7 @@ from fencepost.harness.wire.codec.batches import ClientRecord
 
 
 class SentRequest(NamedTuple):
-    """An HTTP request of a feed.
+    """An HTTP request that was sent to the application as test input.
 
     id: None if only the response would have had it.
     is_accepted: it has succeeded, and has an id. Any other may have taken effect or not.
@@ -41,7 +41,7 @@ class SentRequest(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class FeedRecord:
-    """The input that the feeds have given.
+    """The test input that one run has given to the application.
 
     written_us: its amount, as a time at their own rate.
     records: each with its `${id}` and its topic.
@@ -69,7 +69,7 @@ class FeedRecord:
 
 @dataclass(frozen=True, slots=True)
 class UnusualRecord:
-    """The unusual input that was written.
+    """The input that a run has made unusual on purpose, such as a tombstone or a duplicate.
 
     droppable: the records that need no output.
     added_keys: the key of each record that a run without it does not have.
@@ -82,7 +82,7 @@ class UnusualRecord:
 
 @dataclass(frozen=True, slots=True)
 class ScriptRecord:
-    """What a script has done.
+    """What has happened in a run whose input and faults follow a script.
 
     disturbed_us, early_requests: when it first disturbed the application, and the requests until then.
     has_spare: it starts a further instance.
@@ -102,7 +102,7 @@ class ScriptRecord:
 
 @dataclass(frozen=True, slots=True)
 class FoundIds:
-    """The hashed ids that tokens have given to the records of declared pipelines, and to their unusual input."""
+    """The hashed ids of records in which `--key` finds none, and which were matched with an input by their content."""
 
     by_batch: Mapping[str, Sequence[str | None]] = field(default_factory=dict)
     droppable: Sequence[str | None] = ()
@@ -121,7 +121,7 @@ class Verification(NamedTuple):
 
 
 class Confirmation(StrEnum):
-    """What real time has shown of a failure with skipped waits."""
+    """The result of repeating in real time a run that has failed with `--skip-waits`."""
 
     FAILED = "failed"
     PASSED = "passed"
@@ -131,7 +131,7 @@ class Confirmation(StrEnum):
 
 
 class Durations(NamedTuple):
-    """How long a run took whose waits were skipped.
+    """How long a run with `--skip-waits` took, on the programs' clock and on the real one.
 
     clock_us: on the clock of its programs.
     real_us: on that of the machine.

@@ -40,7 +40,7 @@ _KINDS_OF_CALL = 2 * MOST_PLACES
 
 
 class ScenarioAim(NamedTuple):
-    """The part of the application whose steps trigger a scenario. By default, the steps of every part do.
+    """The service, group or topic whose requests trigger a scenario's faults. By default, any request can.
 
     label: the name of the service or the group, if the scenario is run for several.
     service: only the requests of this service count.
@@ -62,7 +62,7 @@ class ScenarioAim(NamedTuple):
     only_calls: bool = False
 
     def narrowed(self, step: str) -> str:
-        """Return a step of the application with the topic or the group that it is to concern."""
+        """Return a failpoint narrowed to this topic or group, such as `fetched:orders` for `fetched`."""
         if step == "working" and self.only_calls:
             return f"calling:{self.dependency}"
         if step == "working" and (self.input or self.output):
@@ -76,7 +76,7 @@ class ScenarioAim(NamedTuple):
 
 
 class RunLayout(NamedTuple):
-    """What a scenario needs to know of a run.
+    """The node ids and timeouts of a run, from which a scenario builds its faults.
 
     brokers: their node ids.
     hosts: the node ids of the instances that it is aimed at.
@@ -96,7 +96,7 @@ class RunLayout(NamedTuple):
 
 
 class RequestUsage(NamedTuple):
-    """Something that an application does if it sends one of these requests.
+    """An activity that a scenario needs, such as committing offsets, and the Kafka requests that show it.
 
     not_applicable: the reason that is printed if a scenario is skipped because the application does not do it.
     """
@@ -119,7 +119,7 @@ class Scenario(NamedTuple):
     instances: the fewest instances of the application that it needs.
     has_happened: whether a history shows the scenario's effect, if its faults alone do not prove it.
     aftermath_us: its faults go on for so long after the application has ended.
-    requires: it cannot apply to an application without this habit.
+    requires: it cannot apply to an application that sends none of these requests.
     kills: it stops an instance, so Fencepost must control the application's processes.
     takes_time: it has several stages, and a short-lived application may exit before the last one.
     outlasts_timeouts: its faults last longer than the clients' timeouts, so it needs `RunLayout.timeout_us`.
@@ -144,14 +144,14 @@ class Scenario(NamedTuple):
 
     @property
     def why_not_applicable(self) -> str | None:
-        """Why it may fail to happen to an application that has the habit, or None."""
+        """Why the scenario may not happen even though the application sends the required requests, or None."""
         if self.deletes_input:
             return "its consumers have no backlog"
         return "it ends before the scenario does" if self.takes_time else None
 
     @property
     def hits_brokers(self) -> bool:
-        """Whether it stops a broker or deletes records."""
+        """Whether the scenario stops a broker or deletes records."""
         # Build the faults for a dummy layout, in which node 1 is the broker and node 0 the application.
         faults = self.faults(RunLayout([1], [0]))
         of_application = ({"role": "peer"}, {"role": "node", "id": 0})
@@ -161,13 +161,13 @@ class Scenario(NamedTuple):
         )
 
     def point(self, aim: ScenarioAim) -> str:
-        """Return the step of the application that it waits for."""
+        """Return the failpoint that triggers the scenario, such as `application:fetched:orders`."""
         step = _step_trigger(self.faults(RunLayout([1], [0], aim))[0]).point.removeprefix(APPLICATION)
         return APPLICATION + aim.narrowed(step)
 
 
 class Occurrence(NamedTuple):
-    """A scenario that hits one occurrence of its step.
+    """A scenario that is triggered by the n-th request of its kind, such as the 17th commit.
 
     number: 1 is the first.
     timeout_us: as in `RunLayout`.
@@ -180,7 +180,7 @@ class Occurrence(NamedTuple):
     aim: ScenarioAim | None = None
 
     def faults(self, layout: RunLayout) -> Faults:
-        """Return its faults, with the first one aimed at its occurrence."""
+        """Return the scenario's faults, with the first triggered by the chosen request."""
         scenario = SCENARIOS[self.name]
         first, *rest = scenario.faults(layout._replace(timeout_us=self.timeout_us or layout.timeout_us))
         trigger = replace(_step_trigger(first), point=scenario.point(layout.aim), count=self.number)
@@ -218,7 +218,10 @@ def _crash_before_commit(layout: RunLayout) -> Faults:
 
 
 def _crash_before_send(layout: RunLayout) -> Faults:
-    """The writes have no effect, and their error would come only after the kill. An auto-commit comes before it."""
+    """Hold back the application's writes, and kill it after its next auto-commit.
+
+    The writes have no effect, and their error would come only after the kill.
+    """
     name = f"{layout.prefix}held"
     error = Fault("fail", duration="6100ms", request="Produce", error=NOT_LEADER_OR_FOLLOWER, delay="7s", name=name)
     return [
@@ -243,19 +246,22 @@ def _unreplicated_tail(layout: RunLayout) -> Faults:
 
 
 def _rolling_restart(layout: RunLayout) -> Faults:
-    """Each broker waits until the one before it is back in an ISR."""
+    """Restart the brokers one by one. Each waits until the one before it is back in an ISR."""
     faults, when = [], _at("working")
-    for place, broker in enumerate(layout.brokers):
-        faults.append(_fault("shutdown", when, f"node {broker}", "1500ms", name=f"{layout.prefix}{place}"))
-        when = Trigger("broker.isr-committed", after=f"{layout.prefix}{place}", delay_us=300_000)
+    for position, broker in enumerate(layout.brokers):
+        faults.append(_fault("shutdown", when, f"node {broker}", "1500ms", name=f"{layout.prefix}{position}"))
+        when = Trigger("broker.isr-committed", after=f"{layout.prefix}{position}", delay_us=300_000)
     return faults
 
 
 def _deploy(layout: RunLayout) -> Faults:
-    """An instance is replaced when it has exited, or is killed after its grace period. The next follows in a second."""
+    """Restart the application's instances one by one, as a rolling deployment does.
+
+    An instance is replaced when it has exited, or is killed after its grace period. The next follows in a second.
+    """
     faults, when = [], _at("working")
-    for place, host in enumerate(layout.hosts):
-        name = f"{layout.prefix}{place}"
+    for position, host in enumerate(layout.hosts):
+        name = f"{layout.prefix}{position}"
         exited = Trigger(EXITED, peers=(host,), delay_us=1_000_000)
         faults.append(_fault("shutdown", when, f"node {host}", f"{layout.grace_us}us", name=name, until=exited))
         when = _after(name, "ended", "1s")
@@ -273,7 +279,10 @@ def _outage(layout: RunLayout) -> Faults:
 
 
 def _retention(layout: RunLayout) -> Faults:
-    """The instance is killed, because a running client has fetched ahead and would not notice."""
+    """Delete the records that a consumer has not committed, while that consumer is down.
+
+    The instance is killed, because a running client has fetched ahead and would not notice.
+    """
     name = f"{layout.prefix}away"
     return [
         _fault("kill", _at("committed"), "peer", "2s", name=name),
@@ -296,7 +305,10 @@ def _of_calls(kind: str, layout: RunLayout, duration: str, **fields: Any) -> Fau
 
 
 def _from_next_call(kind: str, layout: RunLayout, duration: str, **fields: Any) -> Faults:
-    """The duration counts from the first call that is hit, because an application may collect its writes."""
+    """Return faults that hit the calls to a dependency for a while.
+
+    The duration counts from the first call that is hit, because an application may collect its writes.
+    """
     name = f"{layout.prefix}first"
     # `draws` marks a fault as generated, so the verdict does not demand that it happens.
     rest = triggered(_of_calls(kind, layout, duration, draws=0, **fields), _after(name, "ended", "0s"))
@@ -304,11 +316,14 @@ def _from_next_call(kind: str, layout: RunLayout, duration: str, **fields: Any) 
 
 
 def _lost_answers(layout: RunLayout) -> Faults:
-    """The proxy cannot tell which call commits, so each loss hits another kind of call. Only the first must happen."""
+    """Return faults that drop several answers of a dependency, one after the other.
+
+    The proxy cannot tell which call commits, so each loss hits another kind of call. Only the first must happen.
+    """
     faults = [_of_calls("lose-answers", layout, _LONGEST, name=f"{layout.prefix}0", times=1)]
-    for place in range(1, _KINDS_OF_CALL):
+    for position in range(1, _KINDS_OF_CALL):
         # `untried` selects a kind of call that has lost no answer yet. `draws` makes the fault optional.
-        loss = replace(faults[0], name=f"{layout.prefix}{place}", untried=True, draws=place)
+        loss = replace(faults[0], name=f"{layout.prefix}{position}", untried=True, draws=position)
         faults.append(triggered(loss, _after(faults[-1].name, "ended", "2s")))
     return faults
 
@@ -320,7 +335,7 @@ def _has_rebalanced(events: Sequence[Event]) -> bool:
     answers = [event for event in events if event.type == OK and isinstance(event, AppRequest)]
     instances = [event.instance for event in answers if event.client_id != OWN_CLIENT_ID]
     # The late instance has the highest number, so this is an answer to an earlier instance after one to it.
-    return any(one > other for one, other in pairwise(instances))
+    return any(earlier > other for earlier, other in pairwise(instances))
 
 
 def _has_passed_a_consumer(events: Sequence[Event]) -> bool:
@@ -480,10 +495,10 @@ class Schedule(NamedTuple):
 
     @property
     def title(self) -> str:
-        """Its name, with the service or the group that it is aimed at."""
+        """The schedule's name, with the service or the group that it is aimed at."""
         return f"{self.name}:{self.aim.label}" if self.aim.label else self.name
 
     @property
     def instances(self) -> int:
-        """The fewest instances that it needs."""
+        """The fewest instances of the application that the schedule needs."""
         return SCENARIOS[self.name].instances if self.name in SCENARIOS else 1

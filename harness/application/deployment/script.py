@@ -23,7 +23,7 @@ LONGEST_FAULT_US = 1_000_000_000
 
 
 class Action(StrEnum):
-    """What a step does."""
+    """What one step of a scripted run does: write input, inject faults, add an instance, or wait."""
 
     #: Let the feeds write `amount_us` of their input: at their rate, faster, or at once.
     FEED = "feed"
@@ -71,12 +71,12 @@ class Restart(StrEnum):
 
 
 class Script(NamedTuple):
-    """What happens in a run once its services are ready.
+    """The fixed order of input, faults and waits in one run of a sweep.
 
     service: the one that it tests.
     unusual, topic: the input that is to be among the first burst for that topic.
     dead_letters: the topic in which the service must set that input aside, or nothing.
-    keepers: all places that keep that input without the fault.
+    keepers: all topics, tables and files that keep that input without the fault.
     """
 
     steps: Sequence[ScriptStep] = ()
@@ -89,11 +89,11 @@ class Script(NamedTuple):
 
     @property
     def has_spare(self) -> bool:
-        """Whether the last instance of the service waits for its step."""
+        """Whether the service's last instance starts only at the step JOIN, to cause a rebalance."""
         return any(step.action is Action.JOIN for step in self.steps)
 
     def applied_to(self, deployment: Deployment) -> Deployment:
-        """Return the deployment with the tokens' lifetime, the restarts, and time for the faults."""
+        """Return the deployment with the OAuth token lifetime, the restarts and the timeout that this script needs."""
         if lifetime_us := next((step.period_us for step in self.steps if step.action is Action.OUTLIVE_TOKEN), 0):
             deployment = replace(deployment, cluster=replace(deployment.cluster, token_lifetime_us=lifetime_us))
         if self.restart is Restart.NEVER:
@@ -104,7 +104,9 @@ class Script(NamedTuple):
             "backoff_us": min(_BACKOFF_US, limit_us // 10) if limit_us else _BACKOFF_US,
             "must_stay_up": self.restart is Restart.ALWAYS,
         }
-        services = tuple(replace(one, command=one.command._replace(**policy)) for one in deployment.services)
+        services = tuple(
+            replace(service, command=service.command._replace(**policy)) for service in deployment.services
+        )
         return replace(deployment, services=services, timeout_us=deployment.timeout_us + LONGEST_FAULT_US)
 
 
@@ -117,12 +119,18 @@ def script_to_json(script: Script) -> Sequence[Any]:
 
 def script_from_json(data: Sequence[Any], kinds: Mapping[str, InputMutation]) -> Script:
     """Return a script that JSON has turned into lists. Raises KeyError, TypeError or ValueError for other data."""
-    steps, service, restart, unusual, topic, *aside = data
+    steps, service, restart, mutation_name, topic, *aside = data
     read = [
         ScriptStep(Action(action), int(amount_us), faults_from_json(faults), *map(int, rest))
         for action, amount_us, faults, *rest in steps
     ]
     dead_letters, *keepers = map(str, aside or [""])
     return Script(
-        read, str(service), Restart(restart), unusual and kinds[unusual], str(topic), dead_letters, tuple(keepers)
+        read,
+        str(service),
+        Restart(restart),
+        mutation_name and kinds[mutation_name],
+        str(topic),
+        dead_letters,
+        tuple(keepers),
     )

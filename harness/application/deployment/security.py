@@ -35,21 +35,21 @@ class Users:
     passwords: dict[str, str] = field(repr=False)
     names: tuple[str, ...]
 
-    def hidden_in(self, words: Sequence[str]) -> list[str]:
+    def hidden_in(self, argv: Sequence[str]) -> list[str]:
         """Return a command line in which `--user` has only the name, and other words have stars for the passwords."""
         names = {f"{name}:{password}": name for name, password in self.passwords.items()}
         options = {f"--user={given}": f"--user={name}" for given, name in names.items()}
         secrets = sorted(self.passwords.values(), key=len, reverse=True)
         # A short password is hidden only as a whole word, or it would garble the line.
-        forms = [re.escape(form) for one in secrets for form in printed_forms(one)]
-        secret = re.compile("|".join([*forms, *(rf"(?<![\w-]){re.escape(one)}(?![\w-])" for one in secrets)]))
+        forms = [re.escape(form) for secret in secrets for form in printed_forms(secret)]
+        secret = re.compile("|".join([*forms, *(rf"(?<![\w-]){re.escape(secret)}(?![\w-])" for secret in secrets)]))
 
         def hidden(before: str, word: str) -> str:
             if before == "--user" and (word in names or word in self.names):
                 return names.get(word, word)
             return options.get(word) or secret.sub("***", word)
 
-        return [hidden(before, word) for before, word in pairwise(["", *words])]
+        return [hidden(before, word) for before, word in pairwise(["", *argv])]
 
 
 #: `NAME:PASSWORD` or `NAME`, several of them, or a mapping from names to passwords.
@@ -57,7 +57,10 @@ GivenUsers = Users | str | Iterable[str] | Mapping[str, str]
 
 
 def read_users(given: GivenUsers) -> Users:
-    """Return the users. A name alone takes its password from the environment. Raises InputError, which has none."""
+    """Parse the SASL users. A name alone takes its password from the environment.
+
+    Raises InputError, whose message has no password.
+    """
     if isinstance(given, Users):
         return given
     texts = [given] if isinstance(given, str) else given
@@ -86,10 +89,10 @@ def _pair(text: str) -> tuple[str, str]:
 
 
 class Security:
-    """What clients need to connect.
+    """The security protocol and the certificates that clients need to connect to the cluster.
 
     hosts: the cluster's names.
-    variables: for the environment of those commands; they have no password.
+    variables: for the environment of the user's commands; they have no password.
     Raises InputError.
     """
 
@@ -105,14 +108,16 @@ class Security:
 
     def client_properties(self, token_url: str | None) -> dict[str, str]:
         """Return the properties with which a client connects as the first user, by librdkafka's names."""
-        found = {} if self.protocol == "PLAINTEXT" else {"security.protocol": self.protocol}
+        properties = {} if self.protocol == "PLAINTEXT" else {"security.protocol": self.protocol}
         if "ca_file" in self.fields:
-            found["ssl.ca.location"] = self.fields["ca_file"]
+            properties["ssl.ca.location"] = self.fields["ca_file"]
         if "client_cert_file" in self.fields:
-            found |= dict.fromkeys(("ssl.certificate.location", "ssl.key.location"), self.fields["client_cert_file"])
+            properties |= dict.fromkeys(
+                ("ssl.certificate.location", "ssl.key.location"), self.fields["client_cert_file"]
+            )
         if token_url is not None:
             client_id, secret = self._first_user or ("driver", "any-secret-will-do")
-            found |= {
+            properties |= {
                 "sasl.mechanism": OAUTHBEARER,
                 "sasl.oauthbearer.method": "oidc",
                 "sasl.oauthbearer.token.endpoint.url": token_url,
@@ -120,15 +125,15 @@ class Security:
                 "sasl.oauthbearer.client.secret": secret,
             }
         elif self._first_user is not None:
-            found |= {
+            properties |= {
                 "sasl.mechanism": PLAIN,
                 "sasl.username": self._first_user[0],
                 "sasl.password": self._first_user[1],
             }
-        return found
+        return properties
 
     def close(self) -> None:
-        """Delete the files."""
+        """Delete the certificates and their keys."""
         if self.authority is not None:
             self.authority.close()
 

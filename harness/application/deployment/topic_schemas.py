@@ -17,7 +17,7 @@ _FORMATS = {".avsc": Format.AVRO, ".avro": Format.AVRO, ".proto": Format.PROTOBU
 
 @dataclass(frozen=True, slots=True)
 class TopicSchema:
-    """The schema of one part of a topic's records.
+    """The schema of a topic's keys or of its values.
 
     part: key or value.
     is_framed: the records have the framing of a schema registry.
@@ -30,12 +30,12 @@ class TopicSchema:
 
     @property
     def subject(self) -> str:
-        """Its name in a registry."""
+        """The schema's subject in a registry, such as `orders-value`."""
         return f"{self.topic}-{self.part}"
 
 
 def read_schemas(given: object, folder: Path, outer: Collection[str]) -> Iterator[TopicSchema]:
-    """Read the tables.
+    """Parse the `[schema.TOPIC]` tables, and load the files that they name.
 
     outer: the keys that belong at the top of the file.
     """
@@ -60,7 +60,7 @@ def _read_schema(path: Path, message: str, folder: Path) -> PayloadSchema:
         if kind is Format.PROTOBUF:
             from fencepost.harness.wire.payloads.protobuf import indexes_of
 
-            roots = [path.parent, *(one for one in path.parents if one.is_relative_to(folder))]
+            roots = [path.parent, *(parent for parent in path.parents if parent.is_relative_to(folder))]
             indexes_of(schema := replace(_with_imports(path, roots, {}), message=message))
         else:
             normalized(schema := PayloadSchema(kind, values.read_text(path)))
@@ -77,10 +77,10 @@ def _with_imports(path: Path, roots: list[Path], read: dict[str, PayloadSchema],
         raise InputError(f"its imports form a cycle, or are nested more than {MOST_NESTED} deep")
     source, references = values.read_text(path), []
     for name in imports_in(source):
-        if (found := next((root / name for root in roots if (root / name).is_file()), None)) is None:
+        if (imported_path := next((root / name for root in roots if (root / name).is_file()), None)) is None:
             raise InputError(f"the import {name!r:.80} was not found; put it beside the schema")
         if name not in read:
-            read[name] = _with_imports(found, roots, read, depth + 1)
+            read[name] = _with_imports(imported_path, roots, read, depth + 1)
         if len(read) > _MOST_FILES:
             raise InputError(f"it imports more than {_MOST_FILES} files; give a schema with fewer")
         references.append((name, read[name]))

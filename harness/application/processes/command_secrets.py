@@ -48,19 +48,21 @@ def secrets_in_command(command: str | Sequence[str], environment: Mapping[str, s
 
     environment: has the value of a secret that is written as `$NAME`.
     """
-    found = []
+    secret_texts = []
     for written in _in_words(_split(command) if isinstance(command, str) else command, _MOST_NESTED):
         if not _VARIABLE.fullmatch(written):
-            found += [written, unquote(written)]
-        found.append(_VARIABLE.sub(lambda one: environment.get(one[1] or one[2]) or one[3] or "", written))
-    return [one for one in dict.fromkeys(found) if not _NO_SECRET.fullmatch(one)]
+            secret_texts += [written, unquote(written)]
+        secret_texts.append(
+            _VARIABLE.sub(lambda match: environment.get(match[1] or match[2]) or match[3] or "", written)
+        )
+    return [secret for secret in dict.fromkeys(secret_texts) if not _NO_SECRET.fullmatch(secret)]
 
 
-def without_command_secrets(words: Sequence[str]) -> list[str]:
+def without_command_secrets(argv: Sequence[str]) -> list[str]:
     """Return a program's arguments with stars for their secrets."""
-    secrets = "|".join(map(re.escape, sorted(secrets_in_command(words, {}), key=len, reverse=True)))
+    secrets = "|".join(map(re.escape, sorted(secrets_in_command(argv, {}), key=len, reverse=True)))
     whole = re.compile(rf"(?:(?<![^\W_])|(?<=-[pPa]))(?:{secrets})(?![^\W_])")
-    return [whole.sub("***", word) if secrets else word for word in words]
+    return [whole.sub("***", word) if secrets else word for word in argv]
 
 
 def _split(line: str) -> list[str]:
@@ -76,9 +78,9 @@ def _is_secret_name(name: str) -> bool:
     return bool(re.fullmatch(r"[\w.-]+", name) and _SECRET_NAME.search(name) and not _ABOUT_A_SECRET.search(name))
 
 
-def _in_words(words: Sequence[str], depth: int) -> Iterator[str]:
+def _in_words(argv: Sequence[str], depth: int) -> Iterator[str]:
     short_option = None
-    for before, word in pairwise(["", *words]):
+    for before, word in pairwise(["", *argv]):
         short_option = None if before in (";", "&&", "||", "|") else short_option
         short_option = _SHORT_OPTIONS.get(os.path.basename(before), short_option)
         name, _, value = word.partition("=")

@@ -22,7 +22,7 @@ _INTERVAL_S = 0.3
 
 @dataclass(slots=True)
 class Footprint:
-    """What Fencepost and all its processes have used.
+    """The CPU, memory, files and ports that Fencepost and its child processes have used.
 
     began_ns: the wall-clock time of the start.
     cpus: the CPU time for each second.
@@ -40,21 +40,21 @@ class Footprint:
     chosen: set[int] = field(default_factory=set)
 
     def look(self) -> None:
-        """Add what they use now."""
-        own, *others = with_descendants([os.getpid()])
-        self.memory_bytes = max(self.memory_bytes, sum(map(_memory_bytes, [own, *others])))
+        """Add the memory, files and ports that the processes use at this moment."""
+        own_pid, *others = with_descendants([os.getpid()])
+        self.memory_bytes = max(self.memory_bytes, sum(map(_memory_bytes, [own_pid, *others])))
         self.written += {path for pid in others for path in files_written_by(pid)}.difference(self.written)
-        sockets = list(sockets_of([own, *others]))
+        sockets = list(sockets_of([own_pid, *others]))
         for pid, port, peer_port in sockets:
             if not peer_port and port not in self.listening:
                 self.listening.add(port)
-                self.chosen |= {port} if pid != own and _has_chosen(pid, port) else set()
-        self.called |= {peer_port for pid, port, peer_port in sockets if pid != own and port not in self.listening}
+                self.chosen |= {port} if pid != own_pid and _has_chosen(pid, port) else set()
+        self.called |= {peer_port for pid, port, peer_port in sockets if pid != own_pid and port not in self.listening}
 
 
 @contextlib.contextmanager
 def watching_footprint() -> Iterator[Footprint | None]:
-    """Yield the footprint of the block, which is complete after it; None if the system does not show it."""
+    """Measure the CPU, memory, files and ports that are used during the block. Yields None without /proc."""
     if not (PROC / "net/tcp").exists():
         yield None
         return
@@ -84,9 +84,9 @@ def files_written_by(pid: int) -> Iterator[Path]:
     with contextlib.suppress(OSError), os.scandir(PROC / f"{pid}/fd") as descriptors:
         for descriptor in descriptors:
             with contextlib.suppress(OSError):
-                target = os.readlink(descriptor)
-                if target.startswith("/") and descriptor.stat(follow_symlinks=False).st_mode & stat.S_IWUSR:
-                    yield Path(target)
+                opened_path = os.readlink(descriptor)
+                if opened_path.startswith("/") and descriptor.stat(follow_symlinks=False).st_mode & stat.S_IWUSR:
+                    yield Path(opened_path)
 
 
 def _memory_bytes(pid: int) -> int:

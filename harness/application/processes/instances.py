@@ -73,7 +73,7 @@ class Instance:
 
     @property
     def is_running(self) -> bool:
-        """Whether its process has not ended."""
+        """Whether the instance has a process that has not ended."""
         return self.process is not None and self.process.poll() is None
 
 
@@ -86,7 +86,7 @@ class CpuUse(NamedTuple):
 
 
 class Supervisor(ABC):
-    """Runs a command on the instances with these numbers. No process is left after `close`.
+    """Starts, signals and restarts the processes of one service. No process is left after `close`.
 
     failures: how they failed, a line each.
     variables: further ones for the environment.
@@ -132,34 +132,36 @@ class Supervisor(ABC):
 
     @property
     def service(self) -> str:
-        """The name of its service, or nothing."""
+        """The name of the supervised service; empty if it has none."""
         return self._command.service
 
     @property
     def started(self) -> list[int]:
         """The instances that have had a process."""
-        return [one.number for one in self._instances.values() if one.starts]
+        return [instance.number for instance in self._instances.values() if instance.starts]
 
     @property
     def running(self) -> list[int]:
         """The instances that have a process which is not paused."""
-        return [one.number for one in self._instances.values() if one.is_running and not one.is_paused]
+        return [
+            instance.number for instance in self._instances.values() if instance.is_running and not instance.is_paused
+        ]
 
     @property
     def hosts(self) -> Sequence[tuple[str, str]]:
-        """As those of its command."""
+        """The program's hard-coded addresses, each with the placeholder of the address that replaces it."""
         return self._command.hosts
 
     def cpu_use(self) -> dict[int, CpuUse]:
-        """Return the CPU time of each running instance, if the system shows that and its clock follows it."""
+        """Return the CPU time of each running instance; nothing if it cannot be measured on this system or clock."""
         return {}
 
     def peers(self) -> list[tuple[str, int]]:
-        """Return the servers to which its processes have a connection or are opening one, if the system shows that."""
+        """Return the servers to which the service is connected or is connecting, if the system shows that."""
         return []
 
     def ports(self) -> set[int]:
-        """Return those on which its processes listen, if the system shows that."""
+        """Return the ports on which the service's processes listen, if the system shows that."""
         return set()
 
     def run_for(self, number: int, command: ShellCommand, limit_s: float) -> str | None:
@@ -168,15 +170,15 @@ class Supervisor(ABC):
         finished = command.run(values, limit_s, environment={**os.environ, **variables}, merges_output=True)
         if finished.code == 0:
             return None
-        said = "".join(f" (its last line: {line.strip()})" for line in last_lines(finished.stdout)[-1:])
-        return f"{command.option}: the command {finished.no_result or f'exited with code {finished.code}'}{said}"
+        last_line = "".join(f" (its last line: {line.strip()})" for line in last_lines(finished.stdout)[-1:])
+        return f"{command.option}: the command {finished.no_result or f'exited with code {finished.code}'}{last_line}"
 
     def retire(self) -> None:
         """From now on, do not start an instance again."""
         self._is_retiring = True
 
     def shorten_grace(self, most_us: int) -> None:
-        """Give the processes at most this time to end."""
+        """Limit the time between SIGTERM and SIGKILL to `most_us`."""
         self._command = self._command._replace(grace_us=min(most_us, self._command.grace_us))
 
     def give_up(self, failure: str) -> None:
@@ -184,7 +186,7 @@ class Supervisor(ABC):
         self.failures.append(failure)
 
     def finish(self, stuck: Sequence[int]) -> None:
-        """Like `close`, but first ask these stalled instances where they wait."""
+        """Take the stack traces of these stalled instances, and then stop all processes."""
         self._stuck = stuck
         self.close()
 
@@ -222,14 +224,14 @@ class Supervisor(ABC):
 
     @abstractmethod
     def wait(self, limit_s: float) -> bool:
-        """Wait until `has_ended`, for at most this time, and return it."""
+        """Wait at most this long until an instance fails or all have ended. Return whether that has happened."""
 
     @abstractmethod
     def close(self) -> None:
         """Ask the processes to end, then kill what is left. From now on, faults do not reach them."""
 
     @abstractmethod
-    def _spawn(self, instance: Instance, words: list[str], variables: Mapping[str, str]) -> SupervisedProcess:
+    def _spawn(self, instance: Instance, argv: list[str], variables: Mapping[str, str]) -> SupervisedProcess:
         """Start a process with these further environment variables. Raises InputError."""
 
     @abstractmethod
@@ -273,7 +275,10 @@ class Supervisor(ABC):
             self._signal(instance, number)
 
     def _note_fault(self, instance: Instance, event: Event) -> None:
-        """An instance that is about to start again after a fault counts as hit, because the new fault delays that."""
+        """Record a kill, stop or pause, and whether the instance had a process to hit.
+
+        An instance that is about to start again after a fault counts as hit, because the new fault delays that.
+        """
         has_process = instance.is_running or instance.is_killed
         instance.fault = Signalled(event.index, instance.number, None if has_process else Miss.NO_PROCESS)
         self._signalled.append(instance.fault)
@@ -344,17 +349,17 @@ class Supervisor(ABC):
     def _context_of(self, number: int) -> tuple[dict[str, str], dict[str, str]]:
         """Return the values of an instance's placeholders, and its further environment variables."""
         command, servers = self._command, self._server.bootstrap_servers(number)
-        own = {**self._variables, "KAFKA_BOOTSTRAP_SERVERS": servers, "FENCEPOST_INSTANCE": str(number)}
+        instance_variables = {**self._variables, "KAFKA_BOOTSTRAP_SERVERS": servers, "FENCEPOST_INSTANCE": str(number)}
         host, port = self._server.entry(number)
-        own |= zip(
+        instance_variables |= zip(
             ENTRY.values(), (f"[{host}]:{port}" if ":" in host else f"{host}:{port}", host, str(port)), strict=True
         )
-        own |= {"FENCEPOST_SERVICE": command.service} if command.service else {}
-        own |= command.variables[number] if command.variables else {}
-        return placeholders_in(own), own | command.environment.filled(own)
+        instance_variables |= {"FENCEPOST_SERVICE": command.service} if command.service else {}
+        instance_variables |= command.variables[number] if command.variables else {}
+        return placeholders_in(instance_variables), instance_variables | command.environment.filled(instance_variables)
 
     def _start(self, instance: Instance) -> None:
-        if not any(one.is_running for one in self._instances.values()):
+        if not any(instance.is_running for instance in self._instances.values()):
             self.uncaught = Uncaught()
         values, variables = self._context_of(instance.number)
         for file in self._command.settings:
@@ -392,10 +397,10 @@ class Supervisor(ABC):
             self._read_last_lines(instance)
 
 
-def start_program(words: Sequence[str], variables: Mapping[str, str], **options: Any) -> "subprocess.Popen[bytes]":
+def start_program(argv: Sequence[str], variables: Mapping[str, str], **options: Any) -> "subprocess.Popen[bytes]":
     """Start a program with further environment variables, and these options of `Popen`. Raises InputError."""
     try:
-        return subprocess.Popen(words, env={"PYTHONUNBUFFERED": "1", **os.environ, **variables}, **options)
+        return subprocess.Popen(argv, env={"PYTHONUNBUFFERED": "1", **os.environ, **variables}, **options)
     except (OSError, ValueError) as error:
-        name, why = " ".join(last_lines(words[0])), getattr(error, "strerror", None) or error
+        name, why = " ".join(last_lines(argv[0])), getattr(error, "strerror", None) or error
         raise InputError(f"{name}: the command cannot be started: {why}") from None

@@ -64,7 +64,7 @@ class ProcessRecord:
 
     @property
     def signalled(self) -> list[Signalled] | None:
-        """None if Fencepost has not started the application."""
+        """Each kill, stop or pause, and whether it hit; None if Fencepost has not started the application."""
         return [fault for record in self.supervisors for fault in record.signalled] if self.supervisors else None
 
     @property
@@ -77,7 +77,7 @@ class ProcessRecord:
 
     @property
     def logged(self) -> dict[str, list[Logged]]:
-        """By service."""
+        """The errors that the processes have printed, by service."""
         errors: dict[str, list[Logged]] = {}
         for record in self.supervisors:
             errors.setdefault(record.service, []).extend(record.logged)

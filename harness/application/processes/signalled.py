@@ -31,13 +31,13 @@ class Miss(Enum):
 
     @property
     def is_idle(self) -> bool:
-        """Whether there was no client to hit. Otherwise a client went on, or may have."""
+        """Whether the fault missed because no Kafka client was running. Otherwise a client may have survived it."""
         return self in (Miss.NO_PROCESS, Miss.NEVER_CONNECTED)
 
 
 @dataclass(slots=True, eq=False)
 class Signalled:
-    """One fault on one instance of one command.
+    """A kill, stop or pause of one instance, and whether it has reached the Kafka client.
 
     event: the index of the fault's event.
     miss: None as long as nothing speaks against a hit.

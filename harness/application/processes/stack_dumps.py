@@ -20,14 +20,17 @@ _GO_NOTE, _NOTES_BYTES = b"\x04\0\0\0Go\0\0", 1 << 16
 
 
 def with_probe(variables: Mapping[str, str]) -> dict[str, str]:
-    """Return these further environment variables with one that makes Python load the probe."""
+    """Return these environment variables with a PYTHONPATH that loads Fencepost's `sitecustomize` into Python."""
     path = variables.get("PYTHONPATH", os.environ.get("PYTHONPATH"))
     return {**variables, "PYTHONPATH": os.pathsep.join(filter(None, (str(PROBE.parent), path)))}
 
 
 @contextlib.contextmanager
 def listing_files(variable: str, paths: list[Path]) -> Iterator[None]:
-    """After the block, add the files that the probes of its programs have listed under this environment variable."""
+    """Collect into `paths` the files that Python programs report to have opened during the block.
+
+    variable: the environment variable that tells them where to report.
+    """
     with tempfile.NamedTemporaryFile(prefix="fencepost-files-") as file:
         os.environ[variable] = file.name
         try:
@@ -38,7 +41,7 @@ def listing_files(variable: str, paths: list[Path]) -> Iterator[None]:
 
 
 def dump_stacks(group: int, tail: OutputTail, clock: Clock) -> str:
-    """Return what the processes of a group print when they are asked. A Go program exits with that."""
+    """Signal a process group to print its stack traces, and return them. A Go program exits at that signal."""
     with tail.diverted() as dump, contextlib.suppress(OSError):
         os.killpg(group, signal.SIGURG)
         if PROC.exists():
@@ -53,7 +56,10 @@ def dump_stacks(group: int, tail: OutputTail, clock: Clock) -> str:
 
 
 def _dumps_on_quit(pid: int) -> bool:
-    """Whether it is a JVM or a Go program. SIGQUIT would end any other without a word. `go run` ignores it."""
+    """Whether a process prints its stacks at SIGQUIT, as the JVM and Go do.
+
+    Any other would end silently. `go run` ignores the signal.
+    """
     with contextlib.suppress(OSError):
         return is_go(PROC / f"{pid}/exe") or b"/libjvm.so" in (PROC / f"{pid}/maps").read_bytes()
     return False

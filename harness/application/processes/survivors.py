@@ -41,7 +41,7 @@ _READ_BYTES, _MOST_READS = 1 << 20, 64
 
 @dataclass(slots=True, eq=False)
 class _Kill:
-    """A kill whose connections are watched.
+    """A kill of an instance, whose connections are watched to see whether the client has really died.
 
     has_process: the group got SIGKILL.
     latest_s: until when the group may take to exit.
@@ -61,7 +61,7 @@ class _Kill:
 
 @dataclass(slots=True)
 class _Pause:
-    """A pause that lasts.
+    """A pause of an instance that has not ended yet.
 
     is_drained: the cluster has read all that the client had sent before it.
     """
@@ -72,7 +72,7 @@ class _Pause:
 
 
 class SurvivorWatch:
-    """Watches the connections of one instance. Call it with the cluster's lock.
+    """Watches an instance's connections, to see whether kills and pauses reach its client. Hold the cluster's lock.
 
     mark: the variable that the program's processes have in their environment.
     controls: the user's commands that are run beside the signals.
@@ -106,7 +106,7 @@ class SurvivorWatch:
         self._down = self._group = self._pause = None
 
     def stop_holding(self) -> None:
-        """Keep no further connection open, because the run ends."""
+        """Stop keeping the connections of a killed instance open, because the run ends."""
         self._down = None
 
     def on_kill(self, fault: Signalled, has_process: bool) -> None:
@@ -124,7 +124,7 @@ class SurvivorWatch:
             self.on_connection(connection)
 
     def on_pause(self, fault: Signalled) -> None:
-        """Note that the group has got SIGSTOP."""
+        """Note that the process group has got SIGSTOP, and check that the Kafka client is in that group."""
         self._pause = _Pause(fault, self._server.monotonic_s())
         if self._controls.pause is not None:
             self._check_own_pause(fault)
@@ -137,11 +137,11 @@ class SurvivorWatch:
             self._examines_next = True
 
     def on_resume(self) -> None:
-        """Note that the group has got SIGCONT."""
+        """Note that the process group has got SIGCONT."""
         self._pause = None
 
     def on_connection(self, connection: socket.socket) -> None:
-        """Keep a connection open if it was made before the next process starts."""
+        """Keep a killed instance's connection open on our side, to see whether its client closes it."""
         kill = self._down
         if kill is not None and kill.fault.miss is None:
             with contextlib.suppress(OSError):
@@ -149,7 +149,7 @@ class SurvivorWatch:
             kill.deadline_s = self._server.monotonic_s() + _GRACE_S
 
     def on_data(self, connection: socket.socket) -> None:
-        """Note that a client has sent something."""
+        """Note that a client has sent bytes, which a paused client cannot do."""
         if self._group is None or self._down is not None or not (self._examines_next or self._pause):
             return
         holder = self._holder(connection)
@@ -165,7 +165,7 @@ class SurvivorWatch:
             pause.fault.miss = Miss.NOT_REACHED
 
     def look(self) -> None:
-        """Check the kills and the pause that are not yet decided."""
+        """Check whether killed clients have closed their connections, and whether a paused one has fallen silent."""
         for kill in self._kills:
             if kill.held:
                 self._check(kill)
@@ -175,19 +175,21 @@ class SurvivorWatch:
 
     @property
     def needs_looks(self) -> bool:
-        """Whether `look` may find something before the next fault. It needs no lock."""
+        """Whether a kill or a pause still needs polling to show that it has reached the client. This needs no lock."""
         pause = self._pause
         return self._down is not None or self.is_waiting or (pause is not None and not pause.is_drained)
 
     @property
     def is_waiting(self) -> bool:
-        """Whether a kill is not yet decided."""
+        """Whether a connection of a killed instance is still open, so that its client may have survived."""
         return any(kill.held for kill in self._kills)
 
     @property
     def is_connected(self) -> bool:
         """Whether a connection is open that is not the test's own."""
-        return any(self._holder(one) is not Holder.TEST for one in self._server.sockets_of(self._instance))
+        return any(
+            self._holder(connection) is not Holder.TEST for connection in self._server.sockets_of(self._instance)
+        )
 
     def miss_of(self, fault: Signalled) -> Miss | None:
         """Return why a fault is not known to have hit the client, by the evidence so far."""
@@ -204,12 +206,16 @@ class SurvivorWatch:
         return Miss.NOT_REACHED if is_unseen and Holder.OUTSIDE in self._seen else None
 
     def close(self) -> None:
-        """Stop watching."""
+        """Stop watching the instance's connections."""
         self._server.watchers[self._instance].remove(self)
 
     def _check_own_pause(self, fault: Signalled) -> None:
-        """The user's command has ended, so the client must stand still as soon as it gets a CPU."""
-        outside = [one for one in self._server.sockets_of(self._instance) if self._holder(one) is Holder.OUTSIDE]
+        """Check that the user's `pause` command has stopped the client, and else mark the fault as missed."""
+        outside = [
+            connection
+            for connection in self._server.sockets_of(self._instance)
+            if self._holder(connection) is Holder.OUTSIDE
+        ]
         deadline_s = time.monotonic() + _STOP_S
         while any(map(is_seen_running, outside)):
             if time.monotonic() > deadline_s:

@@ -9,7 +9,7 @@ _END_OF_TRACEBACK = re.compile(rf"(?:  \| )?{_CLASS}(?::|$)")
 
 
 class Uncaught:
-    """Reads a program's output.
+    """Collects the uncaught exceptions that a program's output shows.
 
     classes: the names of those exceptions, without their modules. Of a chain, it has the first.
     """
@@ -19,14 +19,14 @@ class Uncaught:
         self._is_announced = self._is_in_traceback = False
 
     def read(self, text: str) -> None:
-        """Take the next whole lines."""
+        """Scan the next whole lines of the program's output for uncaught exceptions."""
         for line in text.splitlines():
-            if found := _OF_JVM.match(line):
-                self.classes.add(found[1])
-            elif any(words in line for words in _BEFORE_TRACEBACK):
+            if match := _OF_JVM.match(line):
+                self.classes.add(match[1])
+            elif any(phrase in line for phrase in _BEFORE_TRACEBACK):
                 self._is_announced = True
             elif self._is_announced and line.endswith("Traceback (most recent call last):"):
                 self._is_in_traceback = True
-            elif self._is_in_traceback and (found := _END_OF_TRACEBACK.match(line)):
-                self.classes.add(found[1])
+            elif self._is_in_traceback and (match := _END_OF_TRACEBACK.match(line)):
+                self.classes.add(match[1])
                 self._is_announced = self._is_in_traceback = False

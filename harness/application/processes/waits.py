@@ -32,7 +32,10 @@ _GO_FRAME = re.compile(r"^(.*)\(.*\)\n\t(.*):(\d+)", re.MULTILINE)
 
 
 class _Rank(IntEnum):
-    """The order of the lines. A thread that runs tasks says less than they do."""
+    """The order in which a stalled program's stacks are shown.
+
+    An asyncio task says more than the thread that runs it.
+    """
 
     DEAD_TASK = 0
     TASK = 1
@@ -41,7 +44,7 @@ class _Rank(IntEnum):
 
 
 class _Frame(NamedTuple):
-    """One call.
+    """One frame of a stack trace.
 
     is_own: it is the user's code.
     is_client: it is a Kafka client's.
@@ -54,7 +57,7 @@ class _Frame(NamedTuple):
 
 
 class _Stack(NamedTuple):
-    """A task or a thread.
+    """The stack trace of a thread or an asyncio task.
 
     statement: such as "a task waits".
     frames: the innermost first.
@@ -68,7 +71,7 @@ class _Stack(NamedTuple):
 
 
 def waits_in(dump: str) -> list[str]:
-    """Return the dead tasks, then the waits in the user's code, then those in its Kafka client."""
+    """Summarise a stack dump in lines: the dead tasks, the waits in the user's code, and those in its Kafka client."""
     stacks = [*_python_stacks(dump), *_jvm_stacks(dump), *_go_stacks(dump)]
     lines = sorted(set(filter(None, map(_ranked_line, stacks))))
     return [shown for _, line in lines[:_MOST_LINES] for shown in last_lines(line)]
@@ -77,14 +80,16 @@ def waits_in(dump: str) -> list[str]:
 def exceptions_in(dump: str) -> set[str]:
     """Return the classes of the exceptions that have ended a task of the user's code."""
     return {
-        one.exception for one in _python_stacks(dump) if one.exception and any(frame.is_own for frame in one.frames)
+        stack.exception
+        for stack in _python_stacks(dump)
+        if stack.exception and any(frame.is_own for frame in stack.frames)
     }
 
 
 def _ranked_line(stack: _Stack) -> tuple[_Rank, str] | None:
     """Return "a thread waits for poll at app.py:7 in main"; None if neither the user nor a client has a frame."""
-    own = [frame for frame in stack.frames if frame.is_own]
-    shown = own or [frame for frame in stack.frames if frame.is_client]
+    user_frames = [frame for frame in stack.frames if frame.is_own]
+    shown = user_frames or [frame for frame in stack.frames if frame.is_client]
     if not shown:
         return None
     statement = stack.statement
@@ -92,7 +97,7 @@ def _ranked_line(stack: _Stack) -> tuple[_Rank, str] | None:
     if called and stack.rank != _Rank.DEAD_TASK:
         statement += f" for {called[-1].function}"
     callers = ", from ".join(f"{frame.place} in {frame.function}" for frame in shown[:_MOST_FRAMES])
-    return stack.rank if own else _Rank.CLIENT, f"{statement} at {callers}"
+    return stack.rank if user_frames else _Rank.CLIENT, f"{statement} at {callers}"
 
 
 def _python_stacks(dump: str) -> Iterator[_Stack]:
@@ -115,8 +120,8 @@ def _python_stacks(dump: str) -> Iterator[_Stack]:
 def _jvm_stacks(dump: str) -> Iterator[_Stack]:
     for name, text in _JVM_STACK.findall(dump):
         frames = [
-            _Frame(".".join(method.split(".")[-2:]), place, not _JVM_LIBRARY.match(method), "kafka" in method)
-            for method, place in _JVM_FRAME.findall(text)
+            _Frame(".".join(method.split(".")[-2:]), location, not _JVM_LIBRARY.match(method), "kafka" in method)
+            for method, location in _JVM_FRAME.findall(text)
         ]
         yield _Stack(_Rank.THREAD, f"thread {name.rpartition('.')[2]:.60} waits", frames)
 

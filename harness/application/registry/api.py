@@ -58,14 +58,16 @@ class _RequestData:
         is_compiled = self._is_serialized and entry.schema.format is Format.PROTOBUF
         schema = normalized(entry.schema) if is_compiled else entry.schema
         data = {"id": entry.id, "guid": str(entry.guid), "schemaType": schema.format, "schema": schema.text}
-        return data | ({"references": [one._asdict() for one in entry.references]} if entry.references else {})
+        return data | (
+            {"references": [reference._asdict() for reference in entry.references]} if entry.references else {}
+        )
 
     def of_version(self, version: Version) -> dict[str, Any]:
         return {"subject": version.subject, "version": version.number, **self.of_entry(version.entry)}
 
 
 class RegistryApi:
-    """The registry of one run. Any thread may ask."""
+    """The REST API of the built-in schema registry. Any thread may call it."""
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
@@ -104,7 +106,7 @@ class RegistryApi:
         return entry
 
     def notes(self) -> list[str]:
-        """Return sentences about what it has refused, and about what it has accepted without its effect."""
+        """Return a sentence for each schema that the registry has refused, and one for the fields that it ignores."""
         with self._lock:
             notes, names = list(self._subjects.notes), ", ".join(self._without_effect)
         if len(notes) > _MOST_NAMED:
@@ -117,12 +119,16 @@ class RegistryApi:
             case [method, "subjects", subject, *rest]:
                 return self._of_subject([method, *rest], subject, given)
             case ["GET", "subjects"]:
-                live = {one.subject for one in subjects.all()} if (only_deleted := given.flag("deletedOnly")) else set()
+                live = (
+                    {version.subject for version in subjects.all()}
+                    if (only_deleted := given.flag("deletedOnly"))
+                    else set()
+                )
                 given.with_deleted |= only_deleted
-                return given.page(sorted({one.subject for one in self._listed(given)} - live))
+                return given.page(sorted({version.subject for version in self._listed(given)} - live))
             case ["GET", "schemas"]:
                 versions = self._listed(given)
-                latest = {one.subject: one for one in versions}.values()
+                latest = {version.subject: version for version in versions}.values()
                 return given.page(map(given.of_version, latest if given.flag("latestOnly") else versions))
             case ["GET", "schemas", "types"]:
                 return list(Format)
@@ -140,7 +146,9 @@ class RegistryApi:
             case ["GET" | "PUT" | "DELETE" as method, "mode", *scope] if len(scope) <= 1:
                 return {"mode": _of_setting(method, subjects.mode, "".join(scope), given.take("mode"), given)}
             case ["GET", "contexts"]:
-                named = {one.subject.split(":")[1] for one in subjects.all() if one.subject.startswith(":.")}
+                named = {
+                    version.subject.split(":")[1] for version in subjects.all() if version.subject.startswith(":.")
+                }
                 return given.page(sorted({".", *named}))
             case ["GET", "associations", *_]:  # serializers ask for these first, and there are none to filter
                 given.unused.clear()
@@ -158,19 +166,21 @@ class RegistryApi:
                 return given.of_version(subjects.register(subject, self._entry_of(given)))
             case ["POST"]:
                 subjects.existing(subject, with_deleted)
-                if (found := subjects.find(subject, self._entry_of(given), with_deleted)) is None:
+                if (registered := subjects.find(subject, self._entry_of(given), with_deleted)) is None:
                     raise RegistryError(Code.NO_SCHEMA, "the subject lacks this schema")
-                return given.of_version(found)
+                return given.of_version(registered)
             case ["GET", "versions"] if given.flag("deletedOnly"):
-                return given.page(one.number for one in subjects.existing(subject, True) if one.is_deleted)
+                return given.page(version.number for version in subjects.existing(subject, True) if version.is_deleted)
             case ["GET", "versions"]:
-                return given.page(one.number for one in subjects.existing(subject, with_deleted))
+                return given.page(version.number for version in subjects.existing(subject, with_deleted))
             case ["GET", "versions", number]:
                 return given.of_version(subjects.version(subject, number, with_deleted))
             case ["GET", "versions", number, "schema"]:
                 return given.of_version(subjects.version(subject, number, with_deleted))["schema"]
             case ["GET", "versions", number, "referencedby"]:
-                return given.page(one.entry.id for one in subjects.referrers(subjects.version(subject, number, True)))
+                return given.page(
+                    referrer.entry.id for referrer in subjects.referrers(subjects.version(subject, number, True))
+                )
             case ["DELETE"]:
                 return subjects.delete(subject, None, given.flag("permanent"))
             case ["DELETE", "versions", number]:
@@ -178,31 +188,32 @@ class RegistryApi:
         raise _UnknownRequestError
 
     def _of_schema(self, rest: list[str], entry: RegisteredSchema, given: _RequestData) -> Any:
-        if not (uses := [one for one in self._subjects.all(with_deleted=True) if one.entry is entry]):
+        if not (uses := [version for version in self._subjects.all(with_deleted=True) if version.entry is entry]):
             raise RegistryError(Code.NO_SCHEMA, "the schema was deleted permanently")
-        uses = [one for one in uses if given.with_deleted or not one.is_deleted]
+        uses = [use for use in uses if given.with_deleted or not use.is_deleted]
         match rest:
             case []:
                 return given.of_entry(entry)
             case ["schema"]:
                 return given.of_entry(entry)["schema"]
             case ["subjects"]:
-                return given.page(dict.fromkeys(one.subject for one in uses))
+                return given.page(dict.fromkeys(use.subject for use in uses))
             case ["versions"]:
-                return given.page({"subject": one.subject, "version": one.number} for one in uses)
+                return given.page({"subject": use.subject, "version": use.number} for use in uses)
             case ["ids"]:
                 return [{"context": ".", "id": entry.id}]
         raise _UnknownRequestError
 
     def _listed(self, given: _RequestData) -> list[Version]:
         prefix = str(given.take("subjectPrefix", "")).removeprefix(":*:")  # that stands for any context
-        return [one for one in self._subjects.all(given.with_deleted) if one.subject.startswith(prefix)]
+        return [version for version in self._subjects.all(given.with_deleted) if version.subject.startswith(prefix)]
 
     def _entry_of(self, given: _RequestData) -> RegisteredSchema:
         try:
             listed = given.take("references", ())
             references = tuple(
-                SchemaReference(str(one["name"]), str(one["subject"]), int(one["version"])) for one in listed
+                SchemaReference(str(reference["name"]), str(reference["subject"]), int(reference["version"]))
+                for reference in listed
             )
             kind, text = Format(given.take("schemaType", Format.AVRO)), str.strip(given.take("schema"))
         except (ArithmeticError, KeyError, TypeError, ValueError):
@@ -211,7 +222,7 @@ class RegistryApi:
 
 
 def _of_setting(method: str, setting: RegistrySetting, subject: str, value: object, given: _RequestData) -> str:
-    """Set, read or delete the value of a subject, and return it."""
+    """Set, read or delete a subject's compatibility level or mode, and return it."""
     may_inherit = given.flag("defaultToGlobal") or subject == GLOBAL or method == "PUT"
     if not may_inherit and subject not in setting.own:
         raise RegistryError(setting.missing if method == "GET" else Code.NO_SUBJECT, "the subject has no such setting")
@@ -219,7 +230,7 @@ def _of_setting(method: str, setting: RegistrySetting, subject: str, value: obje
         if str(value).upper() not in setting.values:
             raise RegistryError(setting.invalid, f"the value must be one of {', '.join(setting.values)}")
         setting.own[subject] = str(value).upper()
-    found = setting.of(subject)
+    effective = setting.of(subject)
     if method == "DELETE":
         setting.own.pop(subject, None)
-    return found
+    return effective

@@ -30,12 +30,12 @@ _TIMEOUT_S = 10
 
 
 class Registry:
-    """The registry of one run. It still answers Fencepost after `close`. Raises InputError.
+    """The schema registry of one run, built in or real. Fencepost can still use it after `close`. Raises InputError.
 
     address: that of a real one; None for the built-in one, which begins with `schemas`.
     listens: the built-in one serves the user's commands.
     listener: where it does so; by default on a free port of loopback.
-    variables: lead these to it.
+    variables: give its URL to those commands.
     """
 
     def __init__(
@@ -48,8 +48,8 @@ class Registry:
         #: Why the real one cannot be reached. Each further attempt could take the whole timeout.
         self._outage: str | None = None
         if address is None:
-            for one in schemas:
-                self.encoder(one)
+            for schema in schemas:
+                self.encoder(schema)
         self._server = RegistryServer(self._api, listener or Listener()) if listens and address is None else None
         if address:
             url = address.whole
@@ -65,7 +65,7 @@ class Registry:
             self._server.close()
 
     def notes(self) -> list[str]:
-        """Return what the built-in one has refused, or has accepted without its effect."""
+        """Return sentences about the schemas that the built-in registry has refused, and the fields that it ignores."""
         return self._api.notes()
 
     def fetch(self, key: str) -> PayloadSchema:
@@ -78,7 +78,10 @@ class Registry:
             raise PayloadError(f"the answer of {self._address} for schema {key} is not that of a registry") from None
 
     def encoder(self, given: TopicSchema) -> Encoder:
-        """Return what writes the records of a feed. Raises InputError if a real registry lacks the schema."""
+        """Return the serializer for test input with this schema.
+
+        Raises InputError if a real registry lacks the schema.
+        """
         if not given.is_framed:
             return Encoder(given.schema, None)
         with inside(f"schema.{given.topic}"):
@@ -93,20 +96,23 @@ class Registry:
         if depth > MOST_NESTED:
             raise PayloadError(f"the references of {what} are nested more than {MOST_NESTED} deep")
         data, references = self._ask("GET", path, {}, what), []
-        for one in data.get("references") or ():
-            version = f"{_path_of(one['subject'])}/versions/{int(one['version'])}"
+        for reference in data.get("references") or ():
+            version = f"{_path_of(reference['subject'])}/versions/{int(reference['version'])}"
             if version not in self._schemas:
                 self._schemas[version] = self._read(version, what, depth + 1)
-            references.append((str(one["name"]), self._schemas[version]))
+            references.append((str(reference["name"]), self._schemas[version]))
         return PayloadSchema(Format(data.get("schemaType") or Format.AVRO), str(data["schema"]), tuple(references))
 
     def _registered(self, subject: str, schema: PayloadSchema) -> Any:
-        """A reference has its name as its subject, as with Confluent's serializers."""
+        """Return the registry's id and version of a schema under a subject.
+
+        A reference has its name as its subject, as with Confluent's serializers.
+        """
         if (subject, schema) in self._versions:
             return self._versions[subject, schema]
         references = [
-            {"name": name, "subject": name, "version": self._registered(name, one)["version"]}
-            for name, one in schema.references
+            {"name": name, "subject": name, "version": self._registered(name, referenced)["version"]}
+            for name, referenced in schema.references
         ]
         body = {"schemaType": schema.format, "schema": schema.text, "references": references}
         path = _path_of(subject) + ("/versions" if self._address is None else "")

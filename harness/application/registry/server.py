@@ -15,7 +15,7 @@ CONTENT_TYPE = "application/vnd.schemaregistry.v1+json"
 
 
 class RegistryServer(HttpServer):
-    """Serves a registry until it is closed. Raises InputError."""
+    """Serves the built-in schema registry over HTTP until it is closed. Raises InputError."""
 
     def __init__(self, api: RegistryApi, listener: Listener) -> None:
         self.api = api

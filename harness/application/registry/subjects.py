@@ -24,7 +24,7 @@ LATEST = ("latest", "-1")
 
 
 class Code(IntEnum):
-    """Confluent's error codes (Errors.java). Each begins with the status."""
+    """The error codes of Confluent's schema registry (Errors.java). Each begins with the HTTP status."""
 
     NO_SUBJECT = 40401
     NO_VERSION = 40402
@@ -45,7 +45,7 @@ class Code(IntEnum):
 
 
 class RegistryError(PayloadError):
-    """An error of the API."""
+    """An error response of the schema registry's API."""
 
     def __init__(self, code: int, message: str) -> None:
         super().__init__(message)
@@ -53,7 +53,7 @@ class RegistryError(PayloadError):
 
 
 class SchemaReference(NamedTuple):
-    """Another schema, with the name under which one uses it."""
+    """A reference from one schema to a version of another, with the name by which it is imported."""
 
     name: str
     subject: str
@@ -91,7 +91,7 @@ class Version:
 
 
 class RegistrySetting:
-    """The compatibility level or the mode.
+    """A setting of the schema registry that each subject can override: the compatibility level or the mode.
 
     values: the possible ones, with the default first.
     own: the value of each subject that has one, and that of `GLOBAL`.
@@ -102,12 +102,12 @@ class RegistrySetting:
         self.own: dict[str, str] = {}
 
     def of(self, subject: str) -> str:
-        """Return the value that applies."""
+        """Return the subject's own value of this setting, or else the global one, or else the default."""
         return self.own.get(subject) or self.own.get(GLOBAL) or self.values[0]
 
 
 class Subjects:
-    """The schemas of one run. Its methods raise RegistryError.
+    """The subjects and schemas of the built-in registry. Its methods raise RegistryError.
 
     notes: a sentence for each schema that it has refused, or has taken without a check.
     """
@@ -123,11 +123,11 @@ class Subjects:
 
     def all(self, with_deleted: bool = False) -> list[Version]:
         """Return the versions of all subjects."""
-        return [one for subject in sorted(self._versions) for one in self.versions(subject, with_deleted)]
+        return [version for subject in sorted(self._versions) for version in self.versions(subject, with_deleted)]
 
     def versions(self, subject: str, with_deleted: bool = False) -> list[Version]:
         """Return the versions of a subject, which need not exist."""
-        return [one for one in self._versions.get(subject, ()) if with_deleted or not one.is_deleted]
+        return [version for version in self._versions.get(subject, ()) if with_deleted or not version.is_deleted]
 
     def existing(self, subject: str, with_deleted: bool = False) -> list[Version]:
         """Return the versions of a subject, which must have one."""
@@ -141,25 +141,31 @@ class Subjects:
             return (self.versions(subject) or self.existing(subject, with_deleted))[-1]
         if not number.lstrip("0").isdecimal():
             raise RegistryError(Code.INVALID_VERSION, "a version is a number from 1, or latest")
-        for one in self.existing(subject, with_deleted):
-            if str(one.number) == number:
-                return one
+        for version in self.existing(subject, with_deleted):
+            if str(version.number) == number:
+                return version
         raise RegistryError(Code.NO_VERSION, f"the subject has no version {number!r:.20}")
 
     def find(self, subject: str, entry: RegisteredSchema, with_deleted: bool = False) -> Version | None:
-        """Return the version that has this schema."""
+        """Return the version of a subject that has this schema, or None."""
         versions = reversed(self.versions(subject, with_deleted))
-        return next((one for one in versions if one.entry.canonical == entry.canonical), None)
+        return next((version for version in versions if version.entry.canonical == entry.canonical), None)
 
     def referrers(self, version: Version) -> list[Version]:
         """Return the versions that have a reference to this one."""
-        place = version.subject, version.number
-        return [one for one in self.all() if any((to.subject, to.version) == place for to in one.entry.references)]
+        subject_and_number = version.subject, version.number
+        return [
+            referrer
+            for referrer in self.all()
+            if any((to.subject, to.version) == subject_and_number for to in referrer.entry.references)
+        ]
 
     def entry_of(self, kind: Format, text: str, references: tuple[SchemaReference, ...]) -> RegisteredSchema:
         """Return a schema with its id, without registering it."""
-        used = {one.name: self.version(one.subject, str(one.version)).entry for one in references}
-        schema = PayloadSchema(kind, text, tuple((name, one.schema) for name, one in used.items()))
+        used = {
+            reference.name: self.version(reference.subject, str(reference.version)).entry for reference in references
+        }
+        schema = PayloadSchema(kind, text, tuple((name, referenced.schema) for name, referenced in used.items()))
         doubt = canonical = ""
         try:
             text = normalized(schema).text
@@ -176,12 +182,12 @@ class Subjects:
                 doubt = str(error)
         if doubt and kind is Format.JSON:
             raise RegistryError(Code.INVALID_SCHEMA, "the schema is not JSON")
-        content = ascii([kind.value, text, sorted((name, one.id) for name, one in used.items())])
+        content = ascii([kind.value, text, sorted((name, referenced.id) for name, referenced in used.items())])
         guid = uuid.UUID(bytes=hashlib.sha256(content.encode()).digest()[:16])
         return self.entries.get(str(guid)) or RegisteredSchema(schema, references, guid, canonical or str(guid), doubt)
 
     def register(self, subject: str, entry: RegisteredSchema) -> Version:
-        """Return the version with this schema. A new one must be compatible."""
+        """Register a schema under a subject unless it is there, and return its version. It must be compatible."""
         if known := self.find(subject, entry):
             return known
         self.require_writable(subject)
@@ -204,13 +210,13 @@ class Subjects:
         """Return why the subject's level forbids a schema after these versions (CompatibilityChecker.java)."""
         if (level := self.level.of(subject)) == "NONE":
             return []
-        found = []
+        reasons = []
         for old in reversed(earlier if level.endswith("TRANSITIVE") else earlier[-1:]):
             pairs = {"BACKWARD": (entry.schema, old.entry.schema), "FORWARD": (old.entry.schema, entry.schema)}
             for direction, (reader, writer) in pairs.items():
                 if level.startswith((direction, "FULL")) and (why := self._why_unreadable(subject, reader, writer)):
-                    found.append(f"it is not {direction} compatible with version {old.number} ({why})")
-        return found
+                    reasons.append(f"it is not {direction} compatible with version {old.number} ({why})")
+        return reasons
 
     def _why_unreadable(self, subject: str, reader: PayloadSchema, writer: PayloadSchema) -> str | None:
         if reader.format is not writer.format:
@@ -233,23 +239,23 @@ class Subjects:
         else:
             versions = [self.version(subject, number, with_deleted=True)]
             too_early, again = Code.VERSION_NOT_DELETED, Code.VERSION_DELETED
-        live = [one for one in versions if not one.is_deleted]
+        live = [version for version in versions if not version.is_deleted]
         if is_permanent and live:
             raise RegistryError(too_early, "delete it without permanent=true first")
         if not is_permanent and not live:
             raise RegistryError(again, "it is deleted already")
         if any(map(self.referrers, versions)):
             raise RegistryError(Code.IS_REFERENCED, "another schema refers to it")
-        for one in versions:
-            one.is_deleted = True
+        for version in versions:
+            version.is_deleted = True
             if is_permanent:
-                self._versions[subject].remove(one)
+                self._versions[subject].remove(version)
         if not self.versions(subject):
             self.level.own.pop(subject, None)
             self.mode.own.pop(subject, None)
-        return [one.number for one in live or versions]
+        return [version.number for version in live or versions]
 
     def require_writable(self, subject: str) -> None:
-        """Refuse a change in a mode for reading."""
+        """Raise RegistryError if the subject is in read-only mode."""
         if self.mode.of(subject).startswith("READONLY") or self.mode.of(GLOBAL) == "READONLY_OVERRIDE":
             raise RegistryError(Code.NOT_PERMITTED, "the subject is in read-only mode")

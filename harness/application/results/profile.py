@@ -89,10 +89,10 @@ class Profile:
 
 def profile_of(result: ApplicationResult) -> Profile:
     """Read the profile from a run's history."""
-    facts, events = ApplicationHeader.of(result.run.header), result.events
+    app_header, events = ApplicationHeader.of(result.run.header), result.events
     requests = [
         event
-        for event in events[facts.first_event : facts.last_event]
+        for event in events[app_header.first_event : app_header.last_event]
         if isinstance(event, AppRequest) and event.client_id != OWN_CLIENT_ID
     ]
     # A request with several partitions has an event for each, and reaches a point once.
@@ -104,7 +104,9 @@ def profile_of(result: ApplicationResult) -> Profile:
     for topic, kinds in internal.items():
         if any(isinstance(one, kinds) for one in requests):
             used |= {key for key in leaders if key.startswith(topic)}
-    at_work = [request for request in requests if not facts.was_stopped or request.time_us <= (facts.ended_us or 0)]
+    at_work = [
+        request for request in requests if not app_header.was_stopped or request.time_us <= (app_header.ended_us or 0)
+    ]
     return Profile(
         points=dict(points),
         partitions=tuple(sorted(used)),

@@ -39,7 +39,7 @@ class Alarms:
             return min(self._due_ns.values(), default=NEVER)
 
     def ring(self, now_ns: int) -> None:
-        """Make the calls that are due."""
+        """Run the callbacks of the alarms that are due."""
         with self._lock:
             for ring in [ring for ring, due_ns in self._due_ns.items() if due_ns <= now_ns]:
                 del self._due_ns[ring]
@@ -52,7 +52,7 @@ class Alarms:
 
 
 class AlarmEvent(threading.Event):
-    """An event whose timeouts are alarms."""
+    """A `threading.Event` whose timeouts count on the clock of `--skip-waits`."""
 
     def __init__(self, alarms: Alarms) -> None:
         super().__init__()

@@ -21,7 +21,7 @@ _TIMER_SLACK_NS = 50_000_000
 
 
 class _Kind(Enum):
-    """What decides whether a system call waits only for the run.
+    """How to tell whether a blocked system call may end by a timeout in real time.
 
     NOTHING: it never has a timeout.
     FILE: the kind of file in its first argument decides.
@@ -82,7 +82,7 @@ def why_real_time(process: WatchedProcess, now_ns: int) -> str | None:
 
 
 def unknown_call(thread: Thread, has_socket_timeout: bool = False) -> str | None:
-    """Return words for the system call in which a thread sleeps, if real time may end it."""
+    """Return a description of the system call in which a thread sleeps, if real time may end it; else None."""
     call = thread.call()
     if _is_endless(call):
         return None
@@ -100,7 +100,7 @@ def unknown_call(thread: Thread, has_socket_timeout: bool = False) -> str | None
 
 @lru_cache(maxsize=1024)
 def _is_endless(call: bytes) -> bool:
-    """Whether the call's number and arguments alone show that it has no timeout."""
+    """Whether a system call's number and arguments alone show that it has no timeout."""
     number, *arguments = call.split() or [b""]
     match _KINDS.get(number):
         case _Kind.THIRD_ARGUMENT:
@@ -119,11 +119,11 @@ def _file_name(pid: int, file: int) -> str:
 
 
 def _is_alive(process: WatchedProcess) -> bool:
-    """Whether it is neither paused nor dead."""
+    """Whether the process is neither paused nor dead."""
     return any(thread.state() in b"RSD" for thread in process.threads.values())
 
 
 def _lacks_library(process: WatchedProcess) -> bool:
-    """Whether it sleeps without having mapped the clock's memory. One that still runs may be about to map it."""
+    """Whether a process sleeps without the preloaded clock library. One that still runs may be about to load it."""
     is_asleep = any(thread.state() == ASLEEP for thread in process.threads.values())
     return is_asleep and f"memfd:{NAME}".encode() not in read_proc(f"{process.pid}/maps")

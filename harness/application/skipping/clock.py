@@ -41,7 +41,9 @@ _OWN_WAIT = "Fencepost waited for a command"
 
 
 class SkippingClock(Clock):
-    """The clock of the calling thread, and of all threads and programs that are started from now on.
+    """A clock that jumps to the next deadline whenever all threads of a run sleep.
+
+    It applies to the calling thread, and to all threads and programs that are started from now on.
 
     library: the path of the compiled library.
     real_rate_ns: for how long it has run at the real rate, by the reason.
@@ -74,7 +76,7 @@ class SkippingClock(Clock):
     def on_dependencies(
         self, owes_answer: Callable[[], bool], databases: Collection[int] = (), ports: Iterable[int] = ()
     ) -> None:
-        """Note that the processes so far are other servers, which count only while one of them owes an answer.
+        """Mark the processes so far as dependencies, which keep the clock from jumping only while they owe an answer.
 
         databases: the processes of those that do all their work themselves. Once they sleep, an answer is complete.
         ports: those of their proxies.
@@ -89,7 +91,7 @@ class SkippingClock(Clock):
         self._mover.owes_answer = owes_answer
 
     def stop_jumping(self) -> None:
-        """Run at the real rate from now on."""
+        """Let the clock run at the real rate from now on."""
         if (mover := self._mover) is not None:
             mover.is_ending = True
 
@@ -137,7 +139,7 @@ class SkippingClock(Clock):
         return self._mover is not None and self._mover.jump_quietly(end_ns)
 
     def with_clock(self, variables: Mapping[str, str]) -> Mapping[str, str]:
-        """Return these environment variables with those that put a program on the clock."""
+        """Return these environment variables, and those that preload the clock library into a program."""
         others = variables.get("LD_PRELOAD", os.environ.get("LD_PRELOAD"))
         return {**variables, **self.mark, "LD_PRELOAD": ":".join(filter(None, (others, self._library)))}
 
@@ -147,7 +149,10 @@ class SkippingClock(Clock):
             page.ports[number] = Port.OF_CLUSTER
 
     def on_connection(self, connection: socket.socket) -> None:
-        """Note an accepted connection. While a client that is not on the clock is connected, it must not jump."""
+        """Note an accepted connection.
+
+        The clock must not jump while a client without the clock library is connected.
+        """
         if (mover := self._mover) is not None:
             with contextlib.suppress(OSError):
                 mover.strangers[connection] = connection.getpeername()[1]
@@ -156,7 +161,7 @@ class SkippingClock(Clock):
         if self._page is None or self._mover is None:
             return
         self._final_lead_ns = self._page.lead_ns = self.monotonic_ns() - time.monotonic_ns()
-        self.called_ports = {found.start() for found in re.finditer(bytes([Port.CALLED]), bytes(self._page.ports))}
+        self.called_ports = {match.start() for match in re.finditer(bytes([Port.CALLED]), bytes(self._page.ports))}
         self._mover.threads.close()
         self._page = self._mover = None  # the memory is unmapped with the last reference
         self._alarms.close()
@@ -176,7 +181,7 @@ def _now_ns(page: Page) -> int:
 
 
 class _Mover:
-    """Chooses the rate of the clock, and ends the waits that are due.
+    """Advances the clock of `--skip-waits`, and wakes the threads whose deadlines have come.
 
     strangers: the connections that are not known to come from a program on the clock, each with the client's port.
     owes_answer: whether a call to a dependency, such as a database, is under way.
@@ -206,7 +211,10 @@ class _Mover:
         self._is_quiet = False
 
     def jump_quietly(self, end_ns: int) -> bool:
-        """See `Clock.jump_quietly`."""
+        """Jump to this time without reading /proc, if all threads are known to sleep beyond it.
+
+        Return whether it did.
+        """
         if not self._quiet_until_ns or self.is_ending:
             return False
         self._is_quiet = end_ns >= self._quiet_until_ns
@@ -250,12 +258,15 @@ class _Mover:
                 selector.select(_REAL_RATE_NAP_S)
 
     def _deadlines(self) -> tuple[list[tuple[int, Thread]], int, int]:
-        """Return the programs' sleepers, the time of the next alarm, and the earliest of all."""
+        """Return the programs' sleeping threads, Fencepost's own next deadline, and the earliest deadline of all."""
         sleepers, alarm_ns = self.threads.sleepers(), self._alarms.next_ns()
         return sleepers, alarm_ns, min([alarm_ns, *[due_ns for due_ns, _ in sleepers]])
 
     def _await_sleep(self, selector: selectors.BaseSelector, most_ns: int) -> None:
-        """Wait until the thread that was last busy sleeps, or a socket is ready. That is much cheaper than a look."""
+        """Wait until the thread that was last busy sleeps, or a socket is ready.
+
+        That is cheaper than polling all threads.
+        """
         nap_s, end_ns = _SHORTEST_NAP_S, time.monotonic_ns() + most_ns
         while True:
             if nap_s < _REAL_RATE_NAP_S:
@@ -295,7 +306,7 @@ class _Mover:
             self.threads.wake(thread, due_ns)
 
     def _account(self) -> int:
-        """Return for how long the threads have worked since the last look.
+        """Return the CPU time that the run's threads have used since the last call.
 
         Ours count too. Otherwise a program that prints faster than we read would never reach a timeout.
         """
@@ -309,7 +320,7 @@ class _Mover:
         return min(worked_ns, passed_ns)
 
     def _is_idle(self) -> bool:
-        """Return whether all threads sleep in waits that are understood."""
+        """Return whether all threads sleep, each until a known deadline or until another thread of the run wakes it."""
         threads = self.threads
         if threads.is_busy():
             return False
@@ -376,7 +387,7 @@ class _Mover:
         return _OWN_WAIT if leader is not None and unknown_call(leader) else None
 
     def _set_reason(self, reason: str | None) -> None:
-        """Switch to the real rate, or back for None. The clock continues from its current time."""
+        """Switch the clock to the real rate for this reason, or back to jumping for None. Its time stays continuous."""
         if (reason is None) != (self._reason is None):
             now_ns = self._page.floor_ns = _now_ns(self._page)
             self._page.alone_until_ns = 0

@@ -42,9 +42,9 @@ class Port(IntEnum):
 
 
 class ThreadEntry(ctypes.Structure):
-    """What the library notes under the id of a thread. All but the first field are about a whole process.
+    """The shared memory in which the clock library notes a thread's deadline, and the timers of its process.
 
-    Those are stored under the process's id, which is also the id of its main thread.
+    All fields but the first are stored under the process's id, which is also the id of its main thread.
 
     due_ns: the end of the thread's wait, or NEVER; 0 if it is in no wait of the library.
     timers_end_ns: when the last of its timers in the kernel expires.
@@ -62,7 +62,7 @@ class ThreadEntry(ctypes.Structure):
 
 
 class Page(ctypes.Structure):
-    """The clock. Its monotonic time is the latest that the first three fields give.
+    """The shared memory of the `--skip-waits` clock. Its time is the latest that the first three fields give.
 
     floor_ns: how far Fencepost has moved it.
     latest_ns: the latest time that a program has read. The clock must not go back behind it.
@@ -83,7 +83,10 @@ class Page(ctypes.Structure):
 
 
 def new_page() -> tuple[Page, int]:
-    """Return a page and its file descriptor. The file has no name, so it ends with the last process that uses it."""
+    """Create the clock's shared memory, and return it with its file descriptor.
+
+    The file has no name, so it ends with the last process that uses it.
+    """
     # A Python that was built for an old glibc, as conda's is, has no os.memfd_create.
     file = ctypes.CDLL(None, use_errno=True).memfd_create(NAME.encode(), _MFD_CLOEXEC)
     if file < 0:

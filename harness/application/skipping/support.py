@@ -37,7 +37,7 @@ _MOST_NS, _MOST_REAL_RATE_NS = 300_000_000_000, 2_000_000_000
 
 
 def library() -> str | None:
-    """Return the path of the compiled library, or None."""
+    """Return the path of the compiled C library for `--skip-waits`, or None."""
     spec = find_spec("fencepost.harness.application.skipping._clock")
     return None if spec is None else spec.origin
 

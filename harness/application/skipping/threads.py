@@ -44,7 +44,9 @@ def _cpu_ns(task_id: int, kind: int) -> int:
 
 
 class Thread:
-    """One thread. Its files stay open, because they are read thousands of times a second. Raises OSError.
+    """A thread that is watched through /proc.
+
+    Its files stay open, because they are read thousands of times a second. Raises OSError.
 
     task: what the library notes about it.
     woken_for_ns: the last deadline for which it got the signal.
@@ -57,11 +59,11 @@ class Thread:
 
     @property
     def is_booked(self) -> bool:
-        """Whether it is in a wait of the library, and yet to be woken."""
+        """Whether the thread waits for a deadline that the clock library has noted, and has not been woken yet."""
         return self.task.due_ns not in (0, self.woken_for_ns)
 
     def state(self) -> bytes:
-        """Return the letter of its state."""
+        """Return the thread's state from /proc, such as R (running) or S (sleeping)."""
         try:
             # The file begins with "id (name) state", which fits into 40 bytes.
             return os.pread(self._stat, 40, 0).rpartition(b") ")[2][:1]
@@ -69,7 +71,7 @@ class Thread:
             return GONE
 
     def call(self) -> bytes:
-        """Return the system call that it is blocked in, as in proc_pid_syscall(5); nothing if that is hidden."""
+        """Return the system call in which the thread is blocked, as in proc_pid_syscall(5); empty if that is hidden."""
         try:
             if self._call is None:
                 self._call = os.open(f"/proc/{self.pid}/task/{self.tid}/syscall", os.O_RDONLY)
@@ -78,7 +80,7 @@ class Thread:
             return b""
 
     def close(self) -> None:
-        """Close its files."""
+        """Close the thread's files in /proc."""
         os.close(self._stat)
         if self._call is not None:
             os.close(self._call)
@@ -86,7 +88,7 @@ class Thread:
 
 @dataclass(slots=True)
 class WatchedProcess:
-    """One process.
+    """A process whose threads must all sleep before the clock may jump.
 
     task: what the library notes about it.
     cpu_ns: the CPU time that it had used at the last look.
@@ -101,7 +103,7 @@ class WatchedProcess:
 
     @property
     def name(self) -> str:
-        """The name of its program."""
+        """The name of the process's program."""
         return read_proc(f"{self.pid}/comm").decode(errors="replace").strip() or "a program"
 
 
@@ -150,7 +152,7 @@ class RunThreads:
         return os.pread(self._load, 128, 0).rpartition(b" ")[2]
 
     def find(self) -> bool:
-        """Bring the lists up to date, without the calling thread. Return whether they have changed. Raises OSError."""
+        """Scan /proc for the run's threads, except the caller. Return whether they have changed. Raises OSError."""
         pids, before = _ids_in("/proc"), set(self._all)
         self._other_processes &= pids
         for pid in sorted(pids - self._other_processes - self.programs.keys() - self._databases.keys()):
@@ -177,7 +179,10 @@ class RunThreads:
         return False
 
     def is_database_busy(self) -> bool:
-        """Like `is_busy`, for the databases. The newest processes come first, because they serve the connections."""
+        """Return whether a thread of a database can run.
+
+        The newest processes come first, because they serve connections.
+        """
         threads = (thread for process in reversed(self._databases.values()) for thread in process.threads.values())
         self._serving = next((thread for thread in threads if thread.state() in _BUSY), None)
         return self._serving is not None
@@ -201,11 +206,13 @@ class RunThreads:
     def sleepers(self) -> list[tuple[int, Thread]]:
         """Return (deadline, thread) for each thread that is yet to be woken."""
         return [
-            (due_ns, one) for one in self._of_programs if (due_ns := one.task.due_ns) and due_ns != one.woken_for_ns
+            (due_ns, thread)
+            for thread in self._of_programs
+            if (due_ns := thread.task.due_ns) and due_ns != thread.woken_for_ns
         ]
 
     def wake(self, thread: Thread, due_ns: int) -> None:
-        """End the wait with this deadline. A paused thread gets the signal when it continues."""
+        """Signal a thread that its deadline has come. A paused thread gets the signal when it continues."""
         thread.woken_for_ns = due_ns
         # `find` may have dropped it since `sleepers`. Its file or its id may be another's by now.
         if thread in self._all and thread.state() != GONE:
@@ -213,7 +220,7 @@ class RunThreads:
             self._suspect(thread)
 
     def close(self) -> None:
-        """Close all files."""
+        """Close the files in /proc of all watched threads."""
         for process in (self._own, *self.programs.values(), *self._databases.values()):
             self._set_threads(process, set())
         os.close(self._load)

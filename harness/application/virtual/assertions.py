@@ -70,9 +70,9 @@ def watching_assertions(
         end_thread(arguments)
 
     def report_and_warn(coroutine: "CoroutineType[Any, Any, Any]") -> None:
-        if (frame := coroutine.cr_frame) is not None and (place := assertion_after(frame, frame.f_lineno)):
+        if (frame := coroutine.cr_frame) is not None and (location := assertion_after(frame, frame.f_lineno)):
             on_failure(
-                f"AssertionError: {coroutine.__name__}() was never awaited, so the assertion at {place} did not run"
+                f"AssertionError: {coroutine.__name__}() was never awaited, so the assertion at {location} did not run"
             )
         warn_unawaited(coroutine)
 
@@ -89,7 +89,10 @@ def watching_assertions(
 
 
 def _report_raised(on_failure: Callable[[str], None], error: BaseException | None) -> None:
-    """Leave out a library's assertions about itself. Those of unittest and of `pytest.fail` are the user's."""
+    """Report an exception if it is a failed assertion of the user's code.
+
+    Leave out a library's assertions about itself. Those of unittest and of `pytest.fail` are the user's.
+    """
     if isinstance(error, AssertionError | pytest.fail.Exception) and (
         stack := list(traceback.walk_tb(error.__traceback__))
     ):
@@ -101,9 +104,11 @@ def _report_raised(on_failure: Callable[[str], None], error: BaseException | Non
 
 def _report(on_failure: Callable[[str], None], text: str, stack: Iterable[tuple[FrameType, int]]) -> None:
     """Report a failure with the user's frames, unless there is none or one of them expects an AssertionError."""
-    own = [(frame, line) for frame, line in stack if frames.is_own(frame.f_code.co_filename)]
-    if own and not any(_EXPECTS_FAILURE.search(_source(frame.f_code)) for frame, _ in own):
-        on_failure("".join([f"AssertionError: {text}\n", *traceback.StackSummary.extract(own).format()]).rstrip())
+    user_frames = [(frame, line) for frame, line in stack if frames.is_own(frame.f_code.co_filename)]
+    if user_frames and not any(_EXPECTS_FAILURE.search(_source(frame.f_code)) for frame, _ in user_frames):
+        on_failure(
+            "".join([f"AssertionError: {text}\n", *traceback.StackSummary.extract(user_frames).format()]).rstrip()
+        )
 
 
 def assertion_after(frame: FrameType, line: int) -> str | None:
@@ -113,7 +118,7 @@ def assertion_after(frame: FrameType, line: int) -> str | None:
     code, names = frame.f_code, {**frame.f_globals, **frame.f_locals}
     offset = code.co_firstlineno - 1
     statements = _statements_after(_tree(code), line - offset)
-    later = next((one.lineno for one in statements if _asserts(one, names, {code})), None)
+    later = next((statement.lineno for statement in statements if _asserts(statement, names, {code})), None)
     return None if later is None else f"{os.path.basename(code.co_filename)}:{later + offset}"
 
 
@@ -132,24 +137,26 @@ def _statements_after(parent: ast.AST, line: int) -> Iterator[ast.stmt]:
             yield node
         elif isinstance(node, ast.ExceptHandler):
             # A handler often starts the service again, whose assertions have run already.
-            yield from (one for one in _statements_after(node, line) if isinstance(one, ast.Assert))
+            yield from (inner for inner in _statements_after(node, line) if isinstance(inner, ast.Assert))
         else:
             yield from _statements_after(node, line)
 
 
-def _asserts(statement: ast.stmt, names: Mapping[str, Any], seen: set[CodeType]) -> bool:
+def _asserts(statement: ast.stmt, names: Mapping[str, Any], searched: set[CodeType]) -> bool:
     """Return whether a statement asserts, or calls a test's function that does. Follow only calls by a plain name.
 
     names: what the statement can see.
-    seen: the functions that were searched.
+    searched: the functions that were searched.
     """
     for node in ast.walk(statement):
         if isinstance(node, ast.Assert):
             return True
         called = names.get(node.func.id) if isinstance(node, ast.Call) and isinstance(node.func, ast.Name) else None
-        if isinstance(called, FunctionType) and called.__code__ not in seen and is_of_a_test(called.__globals__):
-            seen.add(called.__code__)
-            if any(_asserts(one, called.__globals__, seen) for one in _statements_after(_tree(called.__code__), 0)):
+        if isinstance(called, FunctionType) and called.__code__ not in searched and is_of_a_test(called.__globals__):
+            searched.add(called.__code__)
+            if any(
+                _asserts(inner, called.__globals__, searched) for inner in _statements_after(_tree(called.__code__), 0)
+            ):
                 return True
     return False
 

@@ -40,7 +40,7 @@ _MOST_UNHANDLED = 3
 class VirtualCluster(DeployedCluster):
     """A cluster whose application runs in virtual time.
 
-    prepared: what it begins with, or None.
+    prepared: the topics and records that the setup has left, or None.
     salt: the key of the hashes in the history.
     files: further files of the stored run, each with its writer.
     observed: what the processes have done so far.
@@ -101,7 +101,10 @@ class VirtualCluster(DeployedCluster):
         return supervisor
 
     def result(self, watch: ProgressListener = NO_PROGRESS) -> ApplicationResult:
-        """Add notes on unhandled exceptions. They must not change the verdict, because they would not in real time."""
+        """Return the verdict, with notes on the application's unhandled exceptions.
+
+        Those must not change the verdict, because they would not in real time.
+        """
         result = super().result(watch)
         notes = result.report["application"]["notes"]
         for what in self.observed.unhandled[:_MOST_UNHANDLED]:
@@ -115,7 +118,7 @@ class VirtualCluster(DeployedCluster):
         return VirtualServer(replace(spec, topics=tuple(self._prepared.topics) or spec.topics, contents=contents))
 
     def _serving_commands(self) -> contextlib.AbstractContextManager[str]:
-        """The commands may use any client, in real time. They get a copy of the cluster, so the run stays exact."""
+        """Serve a copy of the cluster in real time for `--verify` and the like, so that the run stays deterministic."""
         return serving_copy(self.server.execution, self._address)
 
     def _completed(self, run_record: RunRecord) -> RunRecord:

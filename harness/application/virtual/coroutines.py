@@ -46,15 +46,15 @@ _OUTCOMES: dict[str, type[BaseException]] = {
 
 
 class Ending(NamedTuple):
-    """How a coroutine has ended.
+    """How a test's coroutine has ended.
 
-    value: what it returned, or the arguments of its outcome.
-    error: the names of the exception's classes, or nothing.
-    text: it, and its traceback through the user's own code.
+    value: what it returned, or the arguments of `outcome`.
+    error: the names of the exception's classes; empty without an exception.
+    text: the exception, and its traceback through the user's code.
     is_unhandled: the exception has ended another task, a callback or a thread.
-    unreached: FILE:LINE of an assertion before which it was stopped.
-    waiting: of one before which another task was.
-    outcome: the function with which it has ended the test on purpose, such as `skip`.
+    unreached: FILE:LINE of an assertion that the coroutine had not reached when it was stopped.
+    waiting: FILE:LINE of an assertion that another task had not reached.
+    outcome: the function with which the coroutine has ended the test on purpose, such as `skip`.
     """
 
     value: Any = None
@@ -66,19 +66,19 @@ class Ending(NamedTuple):
     outcome: str | None = None
 
     def raise_outcome(self) -> None:
-        """End the example or the test, if the coroutine has asked for that."""
+        """Repeat in the test's process a call such as `pytest.skip` that the coroutine has made."""
         __tracebackhide__ = True
         if self.outcome is not None:
             raise _OUTCOMES[self.outcome](*self.value)
 
     @property
     def is_assertion(self) -> bool:
-        """Whether an `assert` or `pytest.fail` has ended it."""
+        """Whether an `assert` or `pytest.fail` has ended the coroutine."""
         return not {"AssertionError", "Failed"}.isdisjoint(self.error)
 
 
 class Program(NamedTuple):
-    """What each process of a run takes from the test.
+    """The coroutine of a test, with the objects and patches that each of its forked processes takes along.
 
     objects: those whose changes it reports.
     patches: the test's, which are lifted during the run.
@@ -118,13 +118,13 @@ def _run(program: Program, variables: Mapping[str, str], files: Descriptors) -> 
 
 
 def _leave_the_test(variables: Mapping[str, str]) -> None:
-    """Undo what pytest and Hypothesis have done to the process, and do what a new one gets from its environment."""
+    """Make a fork behave like a new process: undo the hooks of pytest and Hypothesis, and set its environment."""
     os.environ.update(variables)
     gc.callbacks.clear()
     threading.excepthook = threading.__excepthook__
     sys.stdout, sys.stderr = (open(number, "w", 1, errors="replace", closefd=False) for number in (1, 2))  # noqa: SIM115
     root = logging.getLogger()
-    root.handlers = [one for one in root.handlers if not of_pytest.is_built_in(type(one))]
+    root.handlers = [handler for handler in root.handlers if not of_pytest.is_built_in(type(handler))]
 
 
 def _tell(ending: Ending) -> None:
@@ -153,7 +153,7 @@ def _ending(application: Application, servers: str) -> Ending:
 
 
 def _watch_for_stop(work: Any) -> None:
-    """A signal and `os._exit` leave no traceback, so say before them where the coroutine is."""
+    """Report where the coroutine is just before a signal or `os._exit`, because those leave no traceback."""
     real_exit, loop = os._exit, asyncio.get_running_loop()
 
     def tell_place() -> None:
@@ -198,10 +198,12 @@ def _raised(error: BaseException) -> Ending:
 
 
 def _first_of(error: BaseException) -> BaseException:
-    """A task group wraps what its tasks raise. A skip does not hide a failure."""
+    """Return the first exception inside an exception group. A failure is preferred to a skip."""
     if not isinstance(error, BaseExceptionGroup):
         return error
-    return min(map(_first_of, error.exceptions), key=lambda one: isinstance(one, tuple(_OUTCOMES.values())))
+    return min(
+        map(_first_of, error.exceptions), key=lambda inner_error: isinstance(inner_error, tuple(_OUTCOMES.values()))
+    )
 
 
 def _picklable(value: Any) -> Any:

@@ -43,12 +43,18 @@ def difference(run_directory: Path, result: ApplicationResult, lines: Sequence[O
     if stored.get("digest") == result.report["digest"]:
         is_same = stored.get("verdict") == result.verdict
         return None if is_same else "the application did the same, but the checking commands had other results"
-    found = list(_in_histories(read_history(run_file(run_directory, HISTORY)).events, list(result.events)))
+    differences = list(_in_histories(read_history(run_file(run_directory, HISTORY)).events, list(result.events)))
     if (run_directory / RECORDING).is_file():
         inputs = read_recording(run_directory / RECORDING).inputs
-        found = [*_in_lines(read_lines(run_directory), lines), *_in_inputs(inputs, result.recording.inputs), *found]
-    time_us, words = min(found, key=lambda one: one[0], default=(0, "the stored results do not match their history"))
-    return f"at {seconds(time_us)}, {words}"
+        differences = [
+            *_in_lines(read_lines(run_directory), lines),
+            *_in_inputs(inputs, result.recording.inputs),
+            *differences,
+        ]
+    time_us, sentence = min(
+        differences, key=lambda timed: timed[0], default=(0, "the stored results do not match their history")
+    )
+    return f"at {seconds(time_us)}, {sentence}"
 
 
 def _first_pair(before: Sequence[T], now: Sequence[T]) -> Iterator[tuple[T | None, T | None]]:
@@ -60,64 +66,75 @@ def _first_pair(before: Sequence[T], now: Sequence[T]) -> Iterator[tuple[T | Non
 
 
 def _earliest_us(*pair: OutputLine | Input | Event | None) -> int:
-    return min(one.time_us for one in pair if one is not None)
+    return min(item.time_us for item in pair if item is not None)
 
 
 def _in_lines(before: Sequence[OutputLine], now: Sequence[OutputLine]) -> Iterator[tuple[int, str]]:
-    """Only the last lines of each run are kept, so those before both begin are left out."""
+    """Yield the first printed line in which two runs differ.
+
+    Only the last lines of each run are kept, so those before both begin are left out.
+    """
     begin_us = max((lines[0].time_us for lines in (before, now) if len(lines) >= MOST_LINES), default=-1)
     before, now = (
-        [one._replace(text=_INCIDENTAL.sub("...", one.text)) for one in lines if one.time_us > begin_us]
+        [line._replace(text=_INCIDENTAL.sub("...", line.text)) for line in lines if line.time_us > begin_us]
         for lines in (before, now)
     )
-    for one, other in _first_pair(before, now):
+    for stored, other in _first_pair(before, now):
         # The same time and instance, with another text.
-        if one is not None and other is not None and one[:2] == other[:2]:
-            yield one.time_us, f"instance {one.instance} first printed {one.text!r}, and then {other.text!r}"
+        if stored is not None and other is not None and stored[:2] == other[:2]:
+            yield stored.time_us, f"instance {stored.instance} first printed {stored.text!r}, and then {other.text!r}"
 
 
 def _in_inputs(before: Sequence[Input], now: Sequence[Input]) -> Iterator[tuple[int, str]]:
-    for one, other in _first_pair(before, now):
+    for stored, other in _first_pair(before, now):
         # The same time, kind and connection, with other bytes.
-        if one is not None and other is not None and one[:3] == other[:3] and one.kind == Kind.DATA:
-            first, then = _contrast(one.data, other.data)
-            instance, broker = _ends(before, one.connection)
-            yield one.time_us, f"instance {instance} first sent broker {broker} {first}, and then {then}"
-        elif any(each is not None and each.kind in _VERBS for each in (one, other)):
-            first, then = _act(before, one), _act(now, other)
-            if first == then and one is not None and other is not None:
-                later_us = other.time_us - one.time_us
+        if stored is not None and other is not None and stored[:3] == other[:3] and stored.kind == Kind.DATA:
+            first, then = _contrast(stored.data, other.data)
+            instance, broker = _ends(before, stored.connection)
+            yield stored.time_us, f"instance {instance} first sent broker {broker} {first}, and then {then}"
+        elif any(wire_input is not None and wire_input.kind in _VERBS for wire_input in (stored, other)):
+            first, then = _act(before, stored), _act(now, other)
+            if first == then and stored is not None and other is not None:
+                later_us = other.time_us - stored.time_us
                 when = f"{duration(abs(later_us))} {'later' if later_us > 0 else 'earlier'}"
                 then = f"it did so {when if later_us else 'on another connection'}"
-            yield _earliest_us(one, other), f"first {first}, and then {then}"
+            yield _earliest_us(stored, other), f"first {first}, and then {then}"
 
 
 def _ends(inputs: Sequence[Input], connection: int) -> list[int]:
     """Return the instance and the broker of a connection."""
-    opening = next((one for one in inputs if one.kind == Kind.OPEN and one.connection == connection), None)
+    opening = next(
+        (wire_input for wire_input in inputs if wire_input.kind == Kind.OPEN and wire_input.connection == connection),
+        None,
+    )
     return [0, 0] if opening is None else json.loads(opening.data)
 
 
-def _act(inputs: Sequence[Input], one: Input | None) -> str:
-    if one is None or one.kind not in _VERBS:
-        return "the application did nothing" + ("" if one is None else f" until {seconds(one.time_us)}")
-    instance, broker = _ends(inputs, one.connection)
-    return f"instance {instance} {_VERBS[one.kind]} broker {broker} at {seconds(one.time_us)}"
+def _act(inputs: Sequence[Input], wire_input: Input | None) -> str:
+    if wire_input is None or wire_input.kind not in _VERBS:
+        return "the application did nothing" + ("" if wire_input is None else f" until {seconds(wire_input.time_us)}")
+    instance, broker = _ends(inputs, wire_input.connection)
+    return f"instance {instance} {_VERBS[wire_input.kind]} broker {broker} at {seconds(wire_input.time_us)}"
 
 
-def _contrast(one: bytes, other: bytes) -> list[str]:
-    """Return the last text in which two requests differ. A checksum or a length differs earlier, and says nothing."""
-    for pair in _first_pair(*(_TEXT.findall(data)[::-1] for data in (one, other))):
+def _contrast(stored: bytes, other: bytes) -> list[str]:
+    """Return the last readable text in which two Kafka requests differ.
+
+    The first difference is usually a checksum or a length, which explains nothing.
+    """
+    for pair in _first_pair(*(_TEXT.findall(data)[::-1] for data in (stored, other))):
         texts = [without_secrets((text or b"").decode()) for text in pair]
-        same = next((place for place, (left, right) in enumerate(zip(*texts, strict=False)) if left != right), 0)
+        same = next((position for position, (left, right) in enumerate(zip(*texts, strict=False)) if left != right), 0)
         start = max(0, same - _SHOWN // 2)
         return [f"a request with {text[start : start + _SHOWN]!r}" for text in texts]
-    return [f"a request of {len(one)} bytes", f"one of {len(other)} bytes with other content"]
+    return [f"a request of {len(stored)} bytes", f"one of {len(other)} bytes with other content"]
 
 
 def _in_histories(before: list[Event], now: list[Event]) -> Iterator[tuple[int, str]]:
     if (index := first_difference(before, now)) is not None:
         pair = [events[index] if index < len(events) else None for events in (before, now)]
-        first, then = ("missing" if one is None else f"{one.type} {one.f} {one.key or ''}".strip() for one in pair)
+        first, then = (
+            "missing" if event is None else f"{event.type} {event.f} {event.key or ''}".strip() for event in pair
+        )
         how = f"has other values ({first})" if first == then else f"was first {first}, and then {then}"
         yield _earliest_us(*pair), f"event {index} {how}"

@@ -23,7 +23,7 @@ Address = tuple[str, int, str | None]
 
 
 def fork() -> int:
-    """`os.fork`"""
+    """Call `os.fork` without Python's warning about forks of a process with threads."""
     with warnings.catch_warnings():
         # Python warns of other threads, such as those of pytest-xdist. The child uses nothing that they lock.
         warnings.simplefilter("ignore", DeprecationWarning)
@@ -53,7 +53,10 @@ def serving_copy(execution: WireExecution, address: Address) -> Iterator[str]:
 
 
 def _serve(execution: WireExecution, address: Address, parent: Channel) -> NoReturn:
-    """Be the fork: send (bootstrap servers, None) or (None, error), and serve until the parent kills it or ends."""
+    """Serve the cluster in the forked child, until the parent kills it or ends.
+
+    The parent gets (bootstrap servers, None) or (None, error).
+    """
     try:
         with WireServer(execution, *address) as server:
             parent.send(server.bootstrap_servers(), None)

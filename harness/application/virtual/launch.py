@@ -43,7 +43,7 @@ _REPLACES_PATH = re.compile(r"\bPYTHONPATH=(?!.*\$\{?PYTHONPATH)")
 
 
 class Descriptors(NamedTuple):
-    """The files of a new process.
+    """The file descriptors that a new process of the application gets.
 
     stack: it writes its stack there if it is stopped for what it does.
     """
@@ -55,7 +55,7 @@ class Descriptors(NamedTuple):
 
 
 class Invocation(NamedTuple):
-    """What to start.
+    """The command line, the directory and the environment with which a program is started.
 
     directory: where; None for our own.
     environment: the user's variables. Python reads some at its start, so a fork server needs them too.
@@ -81,21 +81,21 @@ class Child(NamedTuple):
 Launch = Callable[[Mapping[str, str], Descriptors], Child]
 
 
-def why_not_python(words: Sequence[str]) -> Unsupported | None:
-    """Return why `guest` cannot get into this command, if that is known before it runs."""
-    name = os.path.basename(words[0])
+def why_not_python(argv: Sequence[str]) -> Unsupported | None:
+    """Return why a command cannot run in virtual time, if its command line already shows that."""
+    name = os.path.basename(argv[0])
     if _PYTHON.fullmatch(name):
-        options = takewhile(lambda word: word.startswith("-"), words[1:])
+        options = takewhile(lambda word: word.startswith("-"), argv[1:])
         option = next(filter(_ISOLATING.fullmatch, options), None)
         return None if option is None else Unsupported(f"Python with the option {option}", "leave it out")
     if name in _WRAPPERS:
-        return LOST_PATH if any(map(_REPLACES_PATH.search, words)) else None
-    is_program = shutil.which(words[0]) is not None and _first_line(words[0])[:2] != "#!"
+        return LOST_PATH if any(map(_REPLACES_PATH.search, argv)) else None
+    is_program = shutil.which(argv[0]) is not None and _first_line(argv[0])[:2] != "#!"
     return Unsupported(f"a program that is not Python ({name})") if is_program else None
 
 
 def boot_variables(task: Mapping[str, object], environment: Mapping[str, str] = os.environ) -> dict[str, str]:
-    """Return the environment variables that make Python do this task of `guest.start.boot`."""
+    """Return the environment variables that make Python join the simulation, or become a fork server, at its start."""
     if READ_FILES in environment:
         task = {**task, "probe": str(PROBE)}
     return {
@@ -108,7 +108,7 @@ def boot_variables(task: Mapping[str, object], environment: Mapping[str, str] = 
 def launch_command(
     program: Invocation, libraries: Sequence[str], variables: Mapping[str, str], files: Descriptors
 ) -> Child:
-    """A `Launch` of a command.
+    """Start a process in virtual time: a Python program from a fork server, and any other command directly.
 
     libraries: what a fork server imports.
     """
@@ -125,7 +125,7 @@ def launch_command(
 
 
 def launch_directly(program: Invocation, has_terminal: bool, variables: Mapping[str, str], files: Descriptors) -> Child:
-    """A `Launch` without a fork server.
+    """Start a process in virtual time without a fork server.
 
     has_terminal: it uses our own input and output, for a debugger.
     """
@@ -142,8 +142,8 @@ def launch_directly(program: Invocation, has_terminal: bool, variables: Mapping[
 
 def close_fork_servers(keep: int = 0) -> None:
     """End this thread's fork servers, except so many that it has used last. Call it between runs."""
-    own = [key for key in list(_fork_servers) if key[0] == threading.get_ident()]
-    for key in own[: max(0, len(own) - keep)]:
+    keys = [key for key in list(_fork_servers) if key[0] == threading.get_ident()]
+    for key in keys[: max(0, len(keys) - keep)]:
         _fork_servers.pop(key).close()
 
 
@@ -151,7 +151,10 @@ atexit.register(close_fork_servers)
 
 
 class _ForkServer:
-    """It ends when its channel does, so it cannot outlive us."""
+    """A Python process that has imported the application's libraries, and forks for each start of an instance.
+
+    It ends when its socket closes, so it cannot outlive Fencepost.
+    """
 
     def __init__(self, program: Invocation, libraries: Sequence[str]) -> None:
         self._name = program.words[0]
@@ -208,19 +211,21 @@ _fork_servers: dict[tuple[object, ...], _ForkServer] = {}
 def _start(
     program: Invocation, variables: Mapping[str, str], task: Mapping[str, object], **options: object
 ) -> "subprocess.Popen[bytes]":
-    own = boot_variables(task, {**os.environ, **variables}) | {"PYTHONUNBUFFERED": "1"}
-    return start_program(program.words, {**variables, **own}, cwd=program.directory, **options)
+    boot = boot_variables(task, {**os.environ, **variables}) | {"PYTHONUNBUFFERED": "1"}
+    return start_program(program.words, {**variables, **boot}, cwd=program.directory, **options)
 
 
 def _without_path(variables: Mapping[str, str]) -> dict[str, str]:
-    """The fork server has the user's PYTHONPATH behind our own."""
+    """Return the variables without PYTHONPATH, which the fork server already has behind Fencepost's own."""
     return {name: value for name, value in variables.items() if name != "PYTHONPATH"}
 
 
 def _is_python(program: str) -> bool:
-    """Whether it is Python, or a script of Python such as `faststream`."""
+    """Whether a program is Python, or a Python script such as `faststream`."""
     names = [program, *_first_line(program).split()]
-    return os.path.basename(program) not in _WRAPPERS and any(_PYTHON.fullmatch(os.path.basename(one)) for one in names)
+    return os.path.basename(program) not in _WRAPPERS and any(
+        _PYTHON.fullmatch(os.path.basename(name)) for name in names
+    )
 
 
 def _first_line(program: str) -> str:

@@ -30,7 +30,7 @@ class _Request(NamedTuple):
 
 @dataclass(slots=True)
 class Pace:
-    """The delays of one process."""
+    """The seeded scheduling delays of one process in virtual time."""
 
     _draw: Stream
     _second: int = 0
@@ -44,19 +44,19 @@ class Pace:
         return self._draw.between(*_START_US)
 
     def delay_us(self, now_us: int) -> int:
-        """Return how late it wakes up this time."""
+        """Return by how much the process wakes up late this time."""
         usual_us = self._draw.between(1, self._draw.weighted(_DELAYS_US))
         spin_us = self._spin_us if now_us < self._spins_until_us else 0
         return usual_us + spin_us + (_OVERLOADED_US if self._steps > _QUICK_STEPS else 0)
 
     def note_step(self, now_us: int) -> None:
-        """Note that it runs."""
+        """Count a wake-up of the process. One that wakes very often is slowed down."""
         second = now_us // 1_000_000
         self._steps = self._steps + 1 if second == self._second else 0
         self._second = second
 
     def note_request(self, now_us: int, frame: bytes) -> None:
-        """Note what it writes to a broker."""
+        """Note a request to a broker, so that a process which repeats one in a tight loop is slowed down."""
         if frame[_API] == _PRODUCE:  # equal records are real work
             return
         last, content = self._last_by_api.get(frame[_API], _Request()), frame[_CONTENT]

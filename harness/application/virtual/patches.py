@@ -41,7 +41,10 @@ class PatchedAttribute:
 
 
 def find_patches(originals: Mapping[ModuleType, Mapping[str, Any]]) -> list[PatchedAttribute]:
-    """Return what differs from these attributes. Raises InputError for a clock that cannot work in virtual time."""
+    """Return the module attributes that a test has patched, by comparing them with the originals.
+
+    Raises InputError for a fake clock that cannot work in virtual time.
+    """
     _refuse_moving_clocks()
     of_asyncio = {name: vars(part)[name] for part in (asyncio.tasks, asyncio.runners) for name in part.__all__}
     return [
@@ -57,13 +60,16 @@ def _refuse_moving_clocks() -> None:
     if (machine := sys.modules.get("time_machine")) and machine.escape_hatch.is_travelling():
         raise InputError(f"virtual_cluster.run: time-machine has set the clock, and virtual time replaces it; {advice}")
     freezegun = sys.modules.get("freezegun.api")
-    if freezegun and any(isinstance(one, freezegun.TickingDateTimeFactory) for one in freezegun.freeze_factories[-1:]):
+    if freezegun and any(
+        isinstance(freeze_factory, freezegun.TickingDateTimeFactory)
+        for freeze_factory in freezegun.freeze_factories[-1:]
+    ):
         raise InputError(f"virtual_cluster.run: the frozen clock ticks in real time, but the run is virtual; {advice}")
 
 
 @contextmanager
 def lifted(patches: list[PatchedAttribute]) -> Iterator[None]:
-    """Put the real attributes back inside the block."""
+    """Undo a test's patches during the block."""
     for patch in patches:
         vars(patch.module)[patch.name] = patch.real
     try:
@@ -74,7 +80,7 @@ def lifted(patches: list[PatchedAttribute]) -> Iterator[None]:
 
 
 def show_to_application(patches: list[PatchedAttribute]) -> None:
-    """In a fork that has joined the run, apply lifted patches for all code but that of `_SHIELDED`."""
+    """Apply a test's patches in the application's fork, except for callers in `_SHIELDED`, such as asyncio."""
     for patch in patches:
         if patch.name in _STOPWATCHES and getattr(patch.fake, "__module__", "") == "freezegun.api":
             rebind({patch.fake: patch.real})
@@ -90,7 +96,7 @@ def _is_shielded(frame: FrameType) -> bool:
 
 
 class _Attribute:
-    """An attribute of a module whose value depends on who asks."""
+    """A patched module attribute that gives the test's fake to the application, and the original to the simulation."""
 
     def __init__(self, patch: PatchedAttribute) -> None:
         self._name, self._fake = patch.name, patch.fake
@@ -103,7 +109,10 @@ class _Attribute:
 
 
 class _Builtin:
-    """Python finds a built-in function without asking its module, so the choice is made at each call."""
+    """A patched built-in function that calls the test's fake or the original, depending on its caller.
+
+    Python finds a built-in function without asking its module, so the choice is made at each call.
+    """
 
     def __init__(self, patch: PatchedAttribute) -> None:
         self._patch = patch

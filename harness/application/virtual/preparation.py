@@ -30,7 +30,7 @@ _NOT_COPIED = {
 
 @dataclass(slots=True)
 class Prepared:
-    """What a setup has left.
+    """The topics and records that `--setup` has left, to be copied into a run in virtual time.
 
     records: by topic and partition.
     failures, output: of a setup that has failed.
@@ -42,7 +42,10 @@ class Prepared:
     output: list[str] = field(default_factory=list)
 
     def is_like(self, other: "Prepared") -> bool:
-        """Return whether both have the same topics and keys. Values may hold the time, and partitions be random."""
+        """Return whether two setups have left the same topics and keys.
+
+        Values and partitions do not count, because they may depend on the time or on chance.
+        """
         return not self.failures and self.topics == other.topics and self._keys() == other._keys()
 
     def _keys(self) -> Counter[tuple[str, bytes | None]]:
@@ -50,9 +53,9 @@ class Prepared:
 
 
 def prepare(deployment: Deployment, output: int | None, run: Run, watch: ProgressListener) -> Prepared | None:
-    """Run the setup, if there is one.
+    """Run `--setup` against a cluster of its own, and return what it has written; None without a setup.
 
-    output: as that of `Plan`.
+    output: the file descriptor for its standard output, or None.
     Raises InputError.
     """
     if deployment.setup is None:
@@ -79,4 +82,4 @@ def prepare(deployment: Deployment, output: int | None, run: Run, watch: Progres
                 is_now = began_ms <= record.timestamp_ms <= cluster.server.time_ms()
                 copy = record._replace(offset_delta=0, timestamp_ms=NOW_MS if is_now else record.timestamp_ms)
                 shares.setdefault((topic.name, partition), []).append(copy)
-    return Prepared(topics, [(*place, records) for place, records in shares.items()])
+    return Prepared(topics, [(*topic_partition, records) for topic_partition, records in shares.items()])

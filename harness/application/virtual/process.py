@@ -1,4 +1,4 @@
-"""One process of the application, as the host sees it.
+"""One process of an application in virtual time, as the simulation controls it.
 
 The host is the process that simulates the cluster. In virtual time the two take turns: in a step, the host sends one
 message through the channel, a socket, and reads messages until the process waits again. A step that never ends is
@@ -30,7 +30,7 @@ _PACKAGE = re.compile(r"-packages/(\w+)")
 
 
 class GuestProcess:
-    """A process that runs only inside `step`. Raises InputError if it cannot be started.
+    """An application's process that runs only while `step` is called. Raises InputError if it cannot be started.
 
     on_output: gets the number of the stream, 1 or 2, and what the process has written to it.
     has_limit: a step may take only `launch.MOST_STEP_S`.
@@ -44,17 +44,17 @@ class GuestProcess:
         self._on_output, self._limit_s = on_output, launch.MOST_STEP_S if has_limit else None
         self._has_joined = self._is_waiting = False
         self._last_words = b""
-        with contextlib.ExitStack() as own, contextlib.ExitStack() as given:
+        with contextlib.ExitStack() as child_files, contextlib.ExitStack() as given:
             ours, theirs = socket.socketpair()
-            self._channel = Channel(own.enter_context(ours))
-            self._stack = own.enter_context(tempfile.TemporaryFile())
+            self._channel = Channel(child_files.enter_context(ours))
+            self._stack = child_files.enter_context(tempfile.TemporaryFile())
             pipes = os.pipe(), os.pipe()
             for outlet, inlet in pipes:
-                own.callback(os.close, outlet)
+                child_files.callback(os.close, outlet)
                 given.callback(os.close, inlet)
             files = Descriptors(given.enter_context(theirs).fileno(), self._stack.fileno(), pipes[0][1], pipes[1][1])
             self._child = start(variables, files)
-            self._files = own.pop_all()
+            self._files = child_files.pop_all()
         self._streams = {outlet: stream for stream, (outlet, _) in enumerate(pipes, 1)}
         self._poll = select.poll()
         for descriptor in (ours.fileno(), *self._streams):
@@ -66,9 +66,10 @@ class GuestProcess:
         return self._child.pid
 
     def step(self, *answer: object) -> list[Message]:
-        """Send the answer to its last message, if there is one. Return its messages until it waits again or has ended.
+        """Let the process run until it waits again or ends, and return its messages.
 
-        What it does that cannot be simulated is returned as its message, also if it could not send that.
+        answer: the reply to its last message, if that needs one.
+        If it does something that cannot be simulated, a message says so, even if the process could not send one.
         """
         self._is_waiting = False
         if answer:
@@ -94,13 +95,13 @@ class GuestProcess:
         return messages
 
     def end(self, now_us: int) -> list[Message]:
-        """Like `kill`. Return its messages about the exceptions that nobody has got, and about a test's objects."""
+        """Kill the process, and return its last messages: unhandled exceptions, and changes to a test's objects."""
         messages = self.step(now_us, [(channel.KILL,)]) if self._is_waiting and self.returncode is None else []
         self.kill()
-        return [one for one in messages if one[0] in (channel.UNHANDLED, channel.RESULT, channel.CHANGES)]
+        return [message for message in messages if message[0] in (channel.UNHANDLED, channel.RESULT, channel.CHANGES)]
 
     def kill(self) -> None:
-        """End it and its group at once."""
+        """Kill the process and its process group at once."""
         if self.returncode is None:
             self._signal(signal.SIGKILL)
             self.returncode = self._child.wait()
@@ -150,7 +151,10 @@ class GuestProcess:
         return unsupported.BUSY_CODE.at(where).with_detail(f"the limit is {self._limit_s} s of real time in a row")
 
     def _explain_end(self) -> Unsupported | None:
-        """The kernel closes the channel after it has noted the exit code, so `kill` does not change that."""
+        """Return the unsupported action that has ended the process, if one has.
+
+        The kernel closes the channel after it has noted the exit code, so `kill` does not change that.
+        """
         self.kill()
         if channel.SECOND_PROCESS in self._last_words:
             return unsupported.SECOND_PYTHON

@@ -32,7 +32,7 @@ _NEVER_US = 1 << 62
 
 @dataclass(slots=True, eq=False)
 class Guest:
-    """A process in the simulation.
+    """An application's process in virtual time, with its pending messages and its connections.
 
     seed: that of all its randomness.
     on_message: gets the messages that are not about time or connections.
@@ -56,7 +56,7 @@ class Guest:
 
 
 class VirtualServer:
-    """A `ClusterServer`. Raises InputError if the cluster cannot start.
+    """Runs the cluster and the application's processes in turns. Raises InputError if the cluster cannot start.
 
     watchers: are called after a process has ended, and after `disturb`.
     """
@@ -106,13 +106,13 @@ class VirtualServer:
     @property
     def _any_broker(self) -> int:
         """An id that no broker has, and that fits into the last part of an IP address."""
-        return next(one for one in range(254, 0, -1) if one not in self.execution.cluster.brokers)
+        return next(node_id for node_id in range(254, 0, -1) if node_id not in self.execution.cluster.brokers)
 
     def start(self) -> None:
-        """There is nothing to start."""
+        """Do nothing, because virtual time needs no server thread."""
 
     def stop(self) -> None:
-        """Afterwards `execution` is the caller's."""
+        """Disconnect the simulated cluster from the application's processes."""
         self.execution.gateway.output = None
 
     @contextlib.contextmanager
@@ -129,18 +129,18 @@ class VirtualServer:
             execution.take(Kind.END_FAULTS)
 
     def skip(self, time_us: int) -> None:
-        """Let this much time pass."""
+        """Let this much virtual time pass."""
         self.sleep(time_us / 1_000_000)
 
     def in_background(self, work: Callable[[], None]) -> Sleeper:
-        """Begin work that waits only in `sleep` and `ask`."""
+        """Start background work in virtual time. It must block only in `sleep` and `ask`."""
         self._sleepers.append(sleeper := Sleeper(work, self.now_us, self.sleep))
         return sleeper
 
     # --- processes ----------------------------------------------------------------------------------------------------
 
     def add(self, process: GuestProcess, instance: int, start: int, on_message: Callable[[Message], None]) -> Guest:
-        """Let a new process take part.
+        """Add a new process of the application to the simulation.
 
         start: how often the instance has been started before.
         """
@@ -151,11 +151,11 @@ class VirtualServer:
         return guest
 
     def disturb(self) -> None:
-        """Have the watchers called before more time passes. A subscriber of the history may call it."""
+        """Have the supervisors look at their processes before more time passes. An event handler may call this."""
         self._is_disturbed = True
 
     def signal(self, guest: Guest, number: int) -> None:
-        """Act as that signal would. It may be called by a subscriber of the history."""
+        """Simulate a signal to an application's process. An event handler may call this."""
         self.disturb()
         if number in (signal.SIGSTOP, signal.SIGCONT):
             guest.is_paused = number == signal.SIGSTOP
@@ -172,7 +172,7 @@ class VirtualServer:
         guest.inbox.append(message)
 
     def _step(self, guest: Guest) -> None:
-        """Run a guest until it waits or ends, and act on its messages.
+        """Run an application's process until it waits or ends, and act on its messages.
 
         A program begins with HELLO, which is answered with its seed. A further HELLO comes from a program that has
         replaced the first by `exec`. WAIT says when the guest wants to run again.
@@ -259,18 +259,18 @@ class VirtualServer:
             if isinstance(owner, list):
                 owner.append(data)
             elif owner is not None:
-                guest, own = owner
+                guest, guest_number = owner
                 if data is None:
-                    del guest.connections[own]
-                self.tell(guest, (channel.CLOSE, own) if data is None else (channel.DATA, own, data))
+                    del guest.connections[guest_number]
+                self.tell(guest, (channel.CLOSE, guest_number) if data is None else (channel.DATA, guest_number, data))
         self._output.clear()
 
     # --- time ---------------------------------------------------------------------------------------------------------
 
     def sleep(self, seconds: float, until: Callable[[], bool] = bool) -> None:
-        """Let this much time pass, or less if `until` becomes true."""
+        """Run the simulation for this much virtual time, or until the condition holds."""
         end_us = self.now_us + max(1, round(seconds * 1_000_000))
-        if (sleeper := next((one for one in self._sleepers if one.is_caller()), None)) is not None:
+        if (sleeper := next((sleeper for sleeper in self._sleepers if sleeper.is_caller()), None)) is not None:
             sleeper.wait(end_us, until)
             return
         self._add_addresses()
@@ -284,16 +284,22 @@ class VirtualServer:
                     first, due_us = guest, guest.due_us
             if first is not None and due_us <= now_us:
                 self._step(first)
-            elif self._sleepers and (sleeper := next((one for one in self._sleepers if one.is_due(now_us)), None)):
+            elif self._sleepers and (
+                sleeper := next((sleeper for sleeper in self._sleepers if sleeper.is_due(now_us)), None)
+            ):
                 sleeper.resume()
             elif now_us < end_us:
-                self._run_cluster(min(end_us, due_us, *[one.end_us for one in self._sleepers if one.is_alive()]))
+                self._run_cluster(
+                    min(end_us, due_us, *[sleeper.end_us for sleeper in self._sleepers if sleeper.is_alive()])
+                )
             else:
                 return
 
     def _settle(self) -> None:
-        """Act on what has happened at this moment."""
-        while (ended := [one for one in self._guests if one.process.returncode is not None]) or self._is_disturbed:
+        """Handle the processes that have ended, and deliver the brokers' responses, before time goes on."""
+        while (
+            ended := [guest for guest in self._guests if guest.process.returncode is not None]
+        ) or self._is_disturbed:
             self._is_disturbed = False
             for guest in ended:
                 self._guests.remove(guest)
@@ -304,7 +310,7 @@ class VirtualServer:
             self._pass_on_output()
 
     def _run_cluster(self, end_us: int) -> None:
-        """Run up to this time, or until a process is affected."""
+        """Run the cluster up to this time, or until it has a response or a fault for the application."""
         scheduler, output = self._scheduler, self._output
         while (next_us := scheduler.next_us) < end_us:
             scheduler.run_until(next_us)

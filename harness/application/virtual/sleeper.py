@@ -14,7 +14,7 @@ _JOIN_S = 3_600
 
 
 class Sleeper:
-    """Work with the `is_alive` and `join` of a thread. The main loop calls `resume` whenever it `is_due`.
+    """A background thread that takes turns with the simulation. The main loop calls `resume` whenever it `is_due`.
 
     sleep: runs the simulation for so many seconds, or until a condition holds.
     end_us: the virtual time at which its current wait ends.
@@ -34,7 +34,7 @@ class Sleeper:
         self._thread.start()
 
     def is_caller(self) -> bool:
-        """Return whether this call comes from the work itself, and not from the main thread."""
+        """Return whether the caller is this background thread."""
         return threading.current_thread() is self._thread
 
     def is_alive(self) -> bool:
@@ -44,11 +44,11 @@ class Sleeper:
         self._sleep(_JOIN_S, lambda: self._has_ended)
 
     def is_due(self, now_us: int) -> bool:
-        """Return whether what it waits for has happened."""
+        """Return whether the background thread's wait is over."""
         return not self._has_ended and (self.end_us <= now_us or self._until())
 
     def resume(self) -> None:
-        """Let it run until it waits again. Raises what the work raises."""
+        """Let the background thread run until it waits again. Raises what that thread raises."""
         try:
             self._its_turn.put(None)
             self._our_turn.get()
@@ -62,7 +62,7 @@ class Sleeper:
             raise self._error
 
     def wait(self, end_us: int, until: Callable[[], bool]) -> None:
-        """In its own thread: wait until this time, or until the condition holds."""
+        """Block the background thread until this virtual time, or until the condition holds."""
         self.end_us, self._until = end_us, until
         self._our_turn.put(None)
         self._its_turn.get()

@@ -40,18 +40,23 @@ def read_sources(deployment: Deployment, directory: Path = Path()) -> Sources:
     The hash also covers the deployment's description, unless that is a single command that comes from no file.
     """
     commands = [service.command for service in deployment.services]
-    each = [_of_command(one.words_with({}), directory / (one.directory or "")) for one in commands]
-    if deployment.file is None and len(each) == 1:
-        return each[0]
+    by_service = [_of_command(command.words_with({}), directory / (command.directory or "")) for command in commands]
+    if deployment.file is None and len(by_service) == 1:
+        return by_service[0]
     # `store` is only the folder for the results, so it must not change the hash.
-    described = repr((each, replace(deployment, store=Path()), deployment.command_lines()))
-    libraries = [name for name in _LIBRARIES if all(name in one.libraries for one in each)]
+    described = repr((by_service, replace(deployment, store=Path()), deployment.command_lines()))
+    libraries = [name for name in _LIBRARIES if all(name in sources.libraries for sources in by_service)]
     return Sources(hashlib.sha256(described.encode()).hexdigest()[:16], tuple(libraries))
 
 
-def _of_command(words: Sequence[str], directory: Path) -> Sources:
-    """Without a script, the sources are those of the directory in which the command runs."""
-    script = next((directory / one for one in words if one.endswith(".py") and os.path.isfile(directory / one)), None)
+def _of_command(argv: Sequence[str], directory: Path) -> Sources:
+    """Hash the Python files around a command's script, and list the slow libraries that they import.
+
+    Without a script, the sources are those of the directory in which the command runs.
+    """
+    script = next(
+        (directory / word for word in argv if word.endswith(".py") and os.path.isfile(directory / word)), None
+    )
     root = directory if script is None else script.parent
     digest, imported = hashlib.sha256(), set[str]()
     paths = [script] if script else []
@@ -66,7 +71,7 @@ def _of_command(words: Sequence[str], directory: Path) -> Sources:
     libraries = [
         name
         for name in _LIBRARIES
-        if any(one.startswith(f"{name}.") for one in imported) and not _is_hidden(name.partition(".")[0], root)
+        if any(module.startswith(f"{name}.") for module in imported) and not _is_hidden(name.partition(".")[0], root)
     ]
     return Sources(digest.hexdigest()[:16], tuple(libraries))
 
@@ -74,7 +79,9 @@ def _of_command(words: Sequence[str], directory: Path) -> Sources:
 def _python_files(root: Path) -> Iterator[Path]:
     for folder, folders, names in islice(os.walk(root), _MOST_FOLDERS):
         is_environment = "pyvenv.cfg" in names
-        folders[:] = sorted(one for one in folders if not (is_environment or one[0] == "." or one in _NOT_SOURCES))
+        folders[:] = sorted(
+            folder for folder in folders if not (is_environment or folder[0] == "." or folder in _NOT_SOURCES)
+        )
         yield from (path for name in sorted(names) if name.endswith(".py") and (path := Path(folder, name)).is_file())
 
 

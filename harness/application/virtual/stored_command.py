@@ -60,7 +60,7 @@ def may_store(arguments: list[str]) -> bool:
 
 
 def write_command(command: StoredCommand, path: Path) -> None:
-    """Write the file. Raises OSError."""
+    """Write and sign `command.json`. Raises OSError."""
     run, prepared = command.run, command.prepared
     content: dict[str, Any] = {
         "format": _SCRIPTED_FORMAT if run.script else _FORMAT,
@@ -102,23 +102,26 @@ def read_command(run_directory: Path) -> tuple[StoredCommand, bool] | None:
         command = _command_of(data)
     except (AttributeError, KeyError, TypeError, ValueError):
         raise InputError(f"{path}: the stored command is damaged; delete this file to replay without it") from None
-    own = _signature(data, _key(creates=False))
-    return command, own is not None and signature == own
+    expected_signature = _signature(data, _key(creates=False))
+    return command, expected_signature is not None and signature == expected_signature
 
 
 def _command_of(data: dict[str, Any]) -> StoredCommand:
-    """Raises one of several errors if the data is not what `write_command` writes."""
+    """Parse the content of `command.json`.
+
+    Raises one of several errors if the data is not what `write_command` writes.
+    """
     if not isinstance(data["arguments"], list) or not data["arguments"]:
         raise TypeError
     texts = [*data["arguments"], data["directory"], data["sources"], data["name"]]
-    if any(type(one) is not str for one in texts) or not _NAME.fullmatch(data["name"]):
+    if any(type(text) is not str for text in texts) or not _NAME.fullmatch(data["name"]):
         raise TypeError
     baseline = data["baseline"] and {
         topic: [(_bytes(key), _bytes(value)) for key, value in records] for topic, records in data["baseline"].items()
     }
     faults = faults_from_json(data["faults"])
     run = Run(data["name"], abs(int(data["seed"])), faults, int(data["instances"]), baseline)
-    run = run._replace(only=[abs(int(one)) for one in data.get("only", ())])
+    run = run._replace(only=[abs(int(instance)) for instance in data.get("only", ())])
     run = run._replace(committing=list(map(str, data.get("committing", ()))))
     run = run._replace(reading=list(map(str, data.get("reading", ()))))
     if "script" in data:
@@ -127,8 +130,10 @@ def _command_of(data: dict[str, Any]) -> StoredCommand:
         run = run._replace(effects=effects_from_json(data["effects"]))
     prepared = None
     if data["topics"] is not None:
-        records = [(topic, int(index), [_record(*one) for one in share]) for topic, index, share in data["records"]]
-        prepared = Prepared([Topic(*one) for one in data["topics"]], records)
+        records = [
+            (topic, int(index), [_record(*record) for record in share]) for topic, index, share in data["records"]
+        ]
+        prepared = Prepared([Topic(*topic_data) for topic_data in data["topics"]], records)
     return StoredCommand(list(data["arguments"]), data["directory"], data["sources"], run, prepared)
 
 
@@ -146,7 +151,7 @@ def _signature(content: dict[str, Any], key: bytes | None) -> str | None:
 
 
 def _key(creates: bool) -> bytes | None:
-    """Return this user's key, or None if there is none and none can be made."""
+    """Return the key with which this user's stored commands are signed, or None if there is none."""
     with contextlib.suppress(OSError, RuntimeError):
         state = os.environ.get("XDG_STATE_HOME", "")
         path = Path(state if os.path.isabs(state) else Path.home() / ".local/state", "fencepost", "replay-key")

@@ -35,7 +35,7 @@ from fencepost.histories.event import Event
 
 @dataclass(slots=True)
 class Observed:
-    """What the processes of a run have done, beside their requests.
+    """The output, results and errors of an application's processes in virtual time.
 
     unsupported: the message about what cannot be simulated.
     shared_files: those written outside the run's directory.
@@ -56,7 +56,7 @@ class Observed:
 
 
 class LeftDebugger(Exception):
-    """The user has typed `quit`."""
+    """The user has typed `quit` in the debugger."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -73,7 +73,7 @@ class Launcher:
 
 @dataclass(frozen=True, slots=True)
 class _Supervised:
-    """Waiting for it lets virtual time pass."""
+    """A process in virtual time with the interface of `Popen`. Waiting for it lets virtual time pass."""
 
     server: VirtualServer
     guest: Guest
@@ -93,7 +93,7 @@ class _Supervised:
 
 
 class VirtualSupervisor(Supervisor):
-    """Runs the instances in lockstep with the cluster.
+    """Starts, signals and restarts a service's processes in virtual time.
 
     observed: is filled while they run.
     """
@@ -120,8 +120,8 @@ class VirtualSupervisor(Supervisor):
 
     @property
     def output(self) -> list[str]:
-        own = [instance.number for instance in self._instances.values()]
-        return [line.text for line in self._observed.lines if line.instance in own][-LINES:]
+        numbers = [instance.number for instance in self._instances.values()]
+        return [line.text for line in self._observed.lines if line.instance in numbers][-LINES:]
 
     def start(self) -> None:
         if self.hosts:
@@ -184,9 +184,9 @@ class VirtualSupervisor(Supervisor):
                 # It is not woken up for this, which would change the run.
                 instance.process.guest.notes.append((channel.DEBUG, f"instance {instance.number}"))
 
-    def _spawn(self, instance: Instance, words: list[str], variables: Mapping[str, str]) -> _Supervised:
+    def _spawn(self, instance: Instance, argv: list[str], variables: Mapping[str, str]) -> _Supervised:
         on_output = partial(self._on_output, instance.number, instance.starts)
-        program = Invocation(tuple(words), self._command.directory, tuple(self._command.environment.filled({}).items()))
+        program = Invocation(tuple(argv), self._command.directory, tuple(self._command.environment.filled({}).items()))
         process = GuestProcess(self._launcher.launch(program), variables, on_output, self._launcher.debug_us is None)
         self._processes.append(process)
         on_message = partial(self._on_message, instance.number, instance.starts)
@@ -225,7 +225,10 @@ class VirtualSupervisor(Supervisor):
                 raise LeftDebugger
 
     def _refuse(self, what: Unsupported) -> None:
-        """This ends the run, whatever `--restarts` allows, and also if a fault has asked the process to end."""
+        """End the run, because a process has done something that cannot be simulated.
+
+        That holds whatever `--restarts` allows, and also if a fault has asked the process to end.
+        """
         if self._observed.unsupported is None:
             self._observed.unsupported = what.message
             self.failures.append(self._observed.unsupported)
@@ -252,7 +255,7 @@ class VirtualSupervisor(Supervisor):
             return
         self._read_output(whole := text[:end].decode(errors="replace"))
         for line in whole.splitlines()[-MOST_LINES:]:
-            self._observed.lines.extend(OutputLine(self._virtual.now_us, instance, one) for one in last_lines(line))
+            self._observed.lines.extend(OutputLine(self._virtual.now_us, instance, shown) for shown in last_lines(line))
         if end and self._command.output is not None:
             show(
                 without_passwords(text[:end]), self._command.output if stream == STDOUT else STDERR, self._command.guard

@@ -112,7 +112,10 @@ class VirtualTime(Time):
         return partial(launch_command, program, self.sources.libraries)
 
     def _find_sources(self) -> None:
-        """A worker on another machine must have the same code: in its own directory, or in that of the command."""
+        """Change to the directory that has the application's code. Raises InputError if none has.
+
+        A worker on another machine must have the same code: in its own directory, or in that of the command.
+        """
         if (os.getcwd(), self.sources.digest) in _present:
             return
         for directory in filter(os.path.isdir, (os.getcwd(), self.directory)):

@@ -1,4 +1,4 @@
-"""Gives each input record of a pipeline its one outcome.
+"""Decides what became of each input record of a pipeline: for example processed, skipped, repeated or pending.
 
 *NoSkippedInput.* Topics are read as a consumer with `read_committed` would. An input without output is skipped if
 each group of the service has committed beyond it. Without commits, a later input must have an output, and the process
@@ -30,7 +30,7 @@ from fencepost.histories.text.plurals import count
 
 
 class Entry(NamedTuple):
-    """One input with its outcome.
+    """One input of a pipeline, and what became of it.
 
     name: its id, or nothing.
     record: None if the input is not in Kafka.
@@ -61,15 +61,15 @@ class Account:
     def __init__(self, sides: Sides, progress: ApplicationProgress, end: Event) -> None:
         self.sides, self.progress, self.end = sides, progress, end
         reader, pipeline = sides.reader, sides.pipeline
-        self._is_each = reader.facts.expect == "each"
+        self._is_each = reader.app_header.expect == "each"
         self._due = self._outputs_without_faults()
         self.is_traced = self._is_each or self._has_usable_ids()
         self.failures = Failures(progress)
         self.gaps = list(sides.gaps) if self._is_each else []
         self.worked_to = self._worked_to()
         self._positions = {
-            each.key: Position(progress, each, pipeline.instances, self.worked_to[each.key])
-            for each in reader.of_topics(pipeline.sources)
+            partition.key: Position(progress, partition, pipeline.instances, self.worked_to[partition.key])
+            for partition in reader.of_topics(pipeline.sources)
         }
         self._lost_rows = set() if pipeline.sources else set(self._abandoned_rows())
         self.entries = list(self._traced() if self.is_traced else self._untraced())
@@ -89,7 +89,7 @@ class Account:
     def overdue(self) -> list[Entry]:
         """The inputs that had no output after the recovery timeout, and got one when the application was stopped."""
         progress, sides = self.progress, self.sides
-        if progress.stalls or not sides.reader.facts.was_stopped or sides.reader.facts.ended_us is None:
+        if progress.stalls or not sides.reader.app_header.was_stopped or sides.reader.app_header.ended_us is None:
             return []
 
         def is_late(output: Stored | None) -> bool:
@@ -113,7 +113,9 @@ class Account:
         """Return the number of inputs by outcome and output. An output that got nothing is listed with 0."""
         pipeline = self.sides.pipeline
         records = Counter((entry.outcome, entry.topic) for entry in self.entries)
-        unexplained = Counter((one.outcome, one.topic) for one in self.having(Outcome.REPEATED) if one.is_unexplained)
+        unexplained = Counter(
+            (entry.outcome, entry.topic) for entry in self.having(Outcome.REPEATED) if entry.is_unexplained
+        )
         if self.is_traced:
             for topic in [*(self.sides.alternatives or pipeline.sinks or [self.sides.sink]), *pipeline.dead_letters]:
                 records[Outcome.DIVERTED if topic in pipeline.dead_letters else Outcome.PROCESSED, topic] += 0
@@ -124,16 +126,21 @@ class Account:
 
     def _outputs_without_faults(self) -> Counter[str] | None:
         """Return how many outputs each id has in the baseline, or None without one."""
-        baseline, topics = self.sides.reader.facts.baseline_ids, self.sides.pipeline.sinks or [IDS]
+        baseline, topics = self.sides.reader.app_header.baseline_ids, self.sides.pipeline.sinks or [IDS]
         return None if baseline is None else Counter(name for topic in topics for name in baseline.get(topic, ()))
 
     def _has_usable_ids(self) -> bool:
-        """A filter or a router keeps the ids. An aggregation need not, and its state may choose other inputs."""
+        """Whether outputs can be matched with inputs by id, although not each input needs an output.
+
+        A filter or a router keeps the ids. An aggregation need not, and its state may choose other inputs.
+        """
         sides = self.sides
-        if sides.gaps or sides.reader.facts.expect == "final":
+        if sides.gaps or sides.reader.app_header.expect == "final":
             return False
         sinks = sides.pipeline.sinks or [IDS]
-        chosen = {name for name, found in sides.outputs.items() if any(stored_topic(one) in sinks for one in found)}
+        chosen = {
+            name for name, outputs in sides.outputs.items() if any(stored_topic(output) in sinks for output in outputs)
+        }
         return self._due is None or chosen - sides.exempt <= self._due.keys()
 
     def _worked_to(self) -> Counter[str | None]:
@@ -145,7 +152,7 @@ class Account:
         return offsets
 
     def _untraced(self) -> Iterator[Entry]:
-        """Only the fetches and the position show what became of an input."""
+        """Yield each input's outcome from the fetches and commits alone, because the outputs have no usable ids."""
         by_id: dict[str, Sequence[Stored | None]] = {**self.sides.inputs, "": self.sides.nameless}
         for name, inputs in by_id.items():
             for record in inputs:
@@ -163,8 +170,10 @@ class Account:
             yield entry
             shared = Outcome.PROCESSED if entry.outcome is Outcome.REPEATED else entry.outcome
             yield from (Entry(name, copy, shared, entry.outputs, topic=entry.topic) for copy in copies)
-        for place, record in enumerate(sides.nameless):
-            yield Entry("", record, Outcome.DROPPED if place < len(sides.reader.facts.droppable) else Outcome.PENDING)
+        for position, record in enumerate(sides.nameless):
+            yield Entry(
+                "", record, Outcome.DROPPED if position < len(sides.reader.app_header.droppable) else Outcome.PENDING
+            )
         yield from [Entry("", None, Outcome.REFUSED)] * sides.refused_requests
 
     def _entry(self, name: str, record: Stored | None, copies: int) -> Entry:
@@ -186,7 +195,9 @@ class Account:
     def _follows_failure(self, record: Stored | None, outputs: Sequence[Stored | None]) -> bool:
         reads = () if record is None else self.position_at(record).deliveries(record.offset)
         # An output outside Kafka has no time.
-        last = max((self.end if one is None else one.send.sent for one in outputs), key=lambda event: event.index)
+        last = max(
+            (self.end if output is None else output.send.sent for output in outputs), key=lambda event: event.index
+        )
         return self.failures.came_between(reads[0].answer if reads else None, last)
 
     def _without_output(self, name: str, record: Stored | None) -> Outcome:
@@ -207,41 +218,49 @@ class Account:
     def _abandoned_rows(self) -> list[str]:
         """Return the rows of an outbox that its relay is done with."""
         sides, progress, rows = self.sides, self.progress, list(self.sides.inputs)
-        sent_us = [send.sent.time_us for each in sides.reader.of_topics(sides.pipeline.sinks) for send in each.sends]
+        sent_us = [
+            send.sent.time_us for partition in sides.reader.of_topics(sides.pipeline.sinks) for send in partition.sends
+        ]
         if sides.pipeline.place:  # it may be a table, which no request to Kafka shows
             sent_us = list(sides.reader.effects.accepted_us.values())
-        sent_us = sent_us or list((sides.reader.facts.accepted_us or {}).values())
+        sent_us = sent_us or list((sides.reader.app_header.accepted_us or {}).values())
         idle_us = progress.now_us - max([progress.healed_us, *sent_us])
-        if sides.reader.facts.has_failed:
+        if sides.reader.app_header.has_failed:
             return []
-        if not sides.reader.facts.was_stopped or (sent_us and idle_us >= progress.limit_us):
+        if not sides.reader.app_header.was_stopped or (sent_us and idle_us >= progress.limit_us):
             return rows
         if idle_us < QUIET_US or progress.gaps:
             return []
         # The relay is idle, but still has time. Only the rows before the last one that it has sent count.
-        return rows[: max((place for place, name in enumerate(rows) if name in sides.outputs), default=0)]
+        return rows[: max((position for position, name in enumerate(rows) if name in sides.outputs), default=0)]
 
     def _late_inputs(self) -> set[str]:
-        """A relay does not repeat a record that was acknowledged, so the loss of that is final."""
+        """Return the ids of the inputs that an outbox still has time to send.
+
+        A relay does not repeat a record that was acknowledged, so the loss of that is final.
+        """
         reader = self.sides.reader
         pipeline = self.sides.pipeline
         if not (self.progress.may_hold_input and pipeline.sinks):
             return set()
-        if reader.facts.allows(SKIPPED, *pipeline.sources, *pipeline.sinks, pipeline.place):
+        if reader.app_header.allows(SKIPPED, *pipeline.sources, *pipeline.sinks, pipeline.place):
             return set()
         if pipeline.sources and not pipeline.place:  # it only has the same ids as the relay before it
             return set()
         missing = {entry.name for entry in self.having(Outcome.SKIPPED)}
-        return missing.intersection(reader.facts.held_ids).difference(reader.acknowledged_ids(pipeline.outputs))
+        return missing.intersection(reader.app_header.held_ids).difference(reader.acknowledged_ids(pipeline.outputs))
 
     def _confirm_skips(self) -> None:
-        """Take back the skips that the history does not prove, apply `--allow`, and add the gap of what is left."""
+        """Keep an input as skipped only if the history proves that and `--allow` does not accept it.
+
+        Inputs whose outcome stays open make the verdict UNKNOWN.
+        """
         sides, pipeline = self.sides, self.sides.pipeline
         self.entries = [
             entry._replace(outcome=Outcome.PENDING) if entry.name in self.late else entry for entry in self.entries
         ]
         skipped = self.having(Outcome.SKIPPED)
-        left = [one for one in self.having(Outcome.PENDING) if one.name and one.name not in sides.doubtful]
+        left = [entry for entry in self.having(Outcome.PENDING) if entry.name and entry.name not in sides.doubtful]
         why = self._why_unproven([*skipped, *left]) if self.is_traced else None
         if why:
             self.gaps.append(why)
@@ -256,15 +275,16 @@ class Account:
                 f"the pipeline had not processed {count(len(left), 'record')} of {sides.source} when the application "
                 f"ended; {self._advice()}"
             )
+        # If two inputs lack their output and two outputs match no input, those may be the same two with wrong ids.
         if why or (self._is_each and len(skipped) <= sides.unmatched):
             self._replace_skips(Outcome.PENDING)
-        elif sides.reader.facts.allows(SKIPPED, *pipeline.sources, *pipeline.sinks, pipeline.place):
+        elif sides.reader.app_header.allows(SKIPPED, *pipeline.sources, *pipeline.sinks, pipeline.place):
             self._replace_skips(Outcome.DROPPED)
 
     def _replace_skips(self, outcome: Outcome) -> None:
-        for place, entry in enumerate(self.entries):
+        for position, entry in enumerate(self.entries):
             if entry.outcome is Outcome.SKIPPED:
-                self.entries[place] = entry._replace(outcome=outcome, is_unexplained=outcome is Outcome.DROPPED)
+                self.entries[position] = entry._replace(outcome=outcome, is_unexplained=outcome is Outcome.DROPPED)
 
     def _why_unproven(self, missing: Sequence[Entry]) -> str | None:
         why = incomplete_output(self.sides.reader, self.sides.pipeline.outputs)
@@ -273,16 +293,16 @@ class Account:
         first = missing[0].record
         if first is not None and self.position_at(first).has_expired_unread(first.offset):
             return None
-        return self.sides.mismatch([one.name for one in missing])
+        return self.sides.mismatch([entry.name for entry in missing])
 
     def _advice(self) -> str:
-        """Say why some inputs were not reached, and what to do."""
-        facts = self.sides.reader.facts
-        if facts.has_failed:
-            if facts.was_stopped and not self.sides.reader.ends.exits:
+        """Say why the application did not get to some inputs, and what to do."""
+        app_header = self.sides.reader.app_header
+        if app_header.has_failed:
+            if app_header.was_stopped and not self.sides.reader.ends.exits:
                 return "the run was cut short"
             return f"it had failed, and {flags.RESTARTS} would start it again"
-        if facts.must_catch_up and self.progress.unseen:
+        if app_header.must_catch_up and self.progress.unseen:
             return (
                 f"it was quiet, and no offset commit showed its progress; give it {flags.A_DURATION} instead of "
                 f"{flags.UNTIL_CAUGHT_UP}"

@@ -41,7 +41,7 @@ def by_key(pairs: Iterable[tuple[T, T]]) -> dict[T, list[T]]:
 
 
 class Comparison:
-    """The outputs of one pipeline.
+    """Compares the outputs of one pipeline with those of a run without faults.
 
     gaps: why the absence of damage proves nothing.
     compared: the number of records.
@@ -50,44 +50,48 @@ class Comparison:
     def __init__(self, account: Account) -> None:
         reader, progress = account.sides.reader, account.progress
         sources, sinks = account.sides.pipeline.sources, account.sides.pipeline.sinks
-        facts = reader.facts
+        app_header = reader.app_header
         self._reader = reader
         self._account = account
         self._sources = sources
         self.gaps: list[str] = []
         self._outputs = {topic: self._pairs(topic) for topic in sinks}
         if not sinks:
-            self._outputs[IDS] = [(name, None) for name in facts.output_ids or ()]
+            self._outputs[IDS] = [(name, None) for name in app_header.output_ids or ()]
         self.compared = sum(map(len, self._outputs.values()))
-        groups = [one for one in progress.group_lags if any(each.topic in sources for each in one.partitions)]
-        is_output_known = bool(sinks) or facts.output_ids is not None
-        self._is_done = is_output_known and facts.halted_by is None and self._has_read_all(groups)
+        groups = [
+            group_lag
+            for group_lag in progress.group_lags
+            if any(partition.topic in sources for partition in group_lag.partitions)
+        ]
+        is_output_known = bool(sinks) or app_header.output_ids is not None
+        self._is_done = is_output_known and app_header.halted_by is None and self._has_read_all(groups)
         has_committed_all = bool(groups) and not any(group.left for group in groups)
         #: Without commits, an application that was stopped only seemed to be done.
-        self._is_sure = has_committed_all or not facts.was_stopped
+        self._is_sure = has_committed_all or not app_header.was_stopped
         if account.late:
             self._is_done = False
         elif not self._is_done:
             advice = "" if progress.stalls else f"; use {flags.UNTIL_CAUGHT_UP}"
             self.gaps.append(f"the application had not processed all input when it ended{advice}")
-        if facts.baseline is None:
+        if app_header.baseline is None:
             self._require_output()
             self._require_no_loss_by_exit()
-        if facts.expect != "final" and (why := incomplete_output(reader, sinks)) is not None:
+        if app_header.expect != "final" and (why := incomplete_output(reader, sinks)) is not None:
             self.gaps.append(why)
             self._is_done = False
 
     def _has_read_all(self, groups: Sequence[GroupLag]) -> bool:
         """Whether the groups that read the sources are done. `left` counts their records beyond the last commit."""
-        facts = self._reader.facts
+        app_header = self._reader.app_header
         behind = [group_lag.group for group_lag in groups if group_lag.left]
         if groups and not behind:
             return True
-        has_ended_as_planned = not facts.has_failed and (not facts.was_stopped or facts.must_catch_up)
+        has_ended_as_planned = not app_header.has_failed and (not app_header.was_stopped or app_header.must_catch_up)
         return has_ended_as_planned and not any(group.has_tried_to_commit for group in behind)
 
     def _require_output(self) -> None:
-        """Add a gap if the run that gives the baseline has no output, or seems to have it in other topics."""
+        """Make the verdict UNKNOWN if the run without faults has no output, or seems to have it in other topics."""
         empty = [topic for topic, pairs in self._outputs.items() if not pairs]
         others = other_outputs(self._reader)
         if empty and (others or not self.compared):
@@ -95,7 +99,10 @@ class Comparison:
             self.gaps.append(f"the application had no output in {', '.join(empty)}{wrote}; check {flags.PIPELINE}")
 
     def _require_no_loss_by_exit(self) -> None:
-        """An input that is lost in each run without faults would count as filtered out."""
+        """Make the verdict UNKNOWN if a run without faults has dropped input only where a process exited.
+
+        An input that is lost in each run without faults would count as filtered out.
+        """
         dropped = [entry.record for entry in self._account.having(Outcome.DROPPED) if entry.record is not None]
         if dropped and not self._reader.faults and all(crash_after_commit(self._reader, record) for record in dropped):
             self.gaps.append(
@@ -104,41 +111,41 @@ class Comparison:
             )
 
     def _pairs(self, topic: str) -> list[_Pair]:
-        """Return the records of a topic. Each is known by the batch that wrote it (`send`), and its `place` there."""
+        """Return the hashed (key, value) of each committed record of a topic."""
         contents = self._reader.contents
         return [
-            (contents[one.send].keys[one.place], contents[one.send].values[one.place])
-            for one in stored_in(self._reader, [topic])
+            (contents[record.send].keys[record.place], contents[record.send].values[record.place])
+            for record in stored_in(self._reader, [topic])
         ]
 
     def findings(self) -> Iterator[PipelineDamage]:
-        """Yield the differences from the baseline. A run without faults has none."""
-        facts = self._reader.facts
-        if facts.baseline is None:
+        """Yield how the output differs from that of the run without faults; nothing in that run itself."""
+        app_header = self._reader.app_header
+        if app_header.baseline is None:
             return
         for topic, pairs in self._outputs.items():
-            expected = [(key, value) for key, value in facts.baseline.get(topic, ())]
-            if facts.unusual_keys:
+            expected = [(key, value) for key, value in app_header.baseline.get(topic, ())]
+            if app_header.unusual_keys:
                 yield from self._compare_other_keys(topic, pairs, expected)
-            elif facts.expect == "final":
+            elif app_header.expect == "final":
                 yield from self._compare_last_values(topic, pairs, expected)
             else:
                 yield from self._compare_records(topic, pairs, expected)
 
     def _compare_other_keys(self, topic: str, pairs: list[_Pair], expected: list[_Pair]) -> Iterator[PipelineDamage]:
-        """Compare what an unusual input cannot rightly change. It is written in addition to the usual input."""
-        facts = self._reader.facts
-        keys = {key for key, _ in (*pairs, *expected)}.difference(filter(None, facts.unusual_keys))
-        if facts.expect == "final":
+        """Compare the output with that of the run without faults, except for the keys of an added unusual input."""
+        app_header = self._reader.app_header
+        keys = {key for key, _ in (*pairs, *expected)}.difference(filter(None, app_header.unusual_keys))
+        if app_header.expect == "final":
             keys.intersection_update(filter(None, (key for source in self._sources for key, _ in self._pairs(source))))
         pairs, expected = ([pair for pair in side if pair[0] in keys] for side in (pairs, expected))
-        if facts.expect == "final":
+        if app_header.expect == "final":
             yield from self._compare_last_values(topic, pairs, expected)
         else:
-            yield from (one for one in self._compare_records(topic, pairs, expected) if one.rule is SKIPPED)
+            yield from (finding for finding in self._compare_records(topic, pairs, expected) if finding.rule is SKIPPED)
 
     def _has_finished(self) -> bool:
-        """Whether missing output is a violation. Otherwise it is a gap."""
+        """Whether the application was surely done, so that missing output is a violation and not only UNKNOWN."""
         if self._is_done and not self._is_sure:
             self.gaps.append(
                 "output is missing, but no offset commit shows that the application was done when it was "
@@ -182,26 +189,26 @@ class Comparison:
             yield PipelineDamage(KEY_ORDER, self._damage(what, keys), topics)
 
     def _changed(self, what: str, topic: str, keys: Sequence[str | None], expected: list[_Pair]) -> Damage:
-        """Describe other values, with the first record that the baseline lacks, or else has less often."""
+        """Describe wrong output values, by the first record that the run without faults lacks or has less often."""
         due, wrong, surplus = Counter(expected), set(keys), list[tuple[bool, Stored]]()
         for record, pair in zip(stored_in(self._reader, [topic]), self._pairs(topic), strict=True):
             if pair[0] in wrong and not due[pair]:
                 surplus.append((pair in due, record))
             elif due[pair]:
                 due[pair] -= 1
-        first = min(surplus, key=lambda one: (one[0], one[1].send.number), default=None)
+        first = min(surplus, key=lambda candidate: (candidate[0], candidate[1].send.number), default=None)
         return self._damage(what, keys, first and first[1])
 
     def _trigger(self, first: Stored | None) -> tuple[str, list[int]]:
-        """Say what had happened to the instance that wrote the first wrong record, or else to any, with its events."""
+        """Name the crash, error or rebalance that came before the first wrong output, and return its events."""
         reader, owner = self._reader, first and first.send.owner
         before = NEVER if first is None else first.send.sent.index
         ends = [(end.instance, end.event) for end in reader.ends]
         sends = (send for partition in reader.finish() for send in partition.sends if send.owner is not None)
         moves = [
-            (one.instance, one.index)
+            (assignment.instance, assignment.index)
             for group in reader.groups.values()
-            for one in [each for each in group.membership if isinstance(each, ev.AppAssignment)][1:]
+            for assignment in [event for event in group.membership if isinstance(event, ev.AppAssignment)][1:]
         ]
         failed = [(send.owner, send.sent.index) for send in sends if not send.is_acknowledged]
         for what, happened in (("a restart", ends), ("a failed write", failed), ("a rebalance", moves)):
@@ -223,8 +230,8 @@ class Comparison:
         )
 
 
-def _reordered_keys(expected: list[_Pair], found: list[_Pair]) -> list[str]:
-    found_values = by_key(found)
+def _reordered_keys(expected: list[_Pair], actual: list[_Pair]) -> list[str]:
+    found_values = by_key(actual)
     return [
         key
         for key, values in by_key(expected).items()
@@ -232,6 +239,6 @@ def _reordered_keys(expected: list[_Pair], found: list[_Pair]) -> list[str]:
     ]
 
 
-def _is_subsequence(values: Iterable[T], found: Iterable[T]) -> bool:
-    remaining = iter(found)
+def _is_subsequence(values: Iterable[T], actual: Iterable[T]) -> bool:
+    remaining = iter(actual)
     return all(value in remaining for value in values)

@@ -40,12 +40,12 @@ _RETRIED = ("NOT_LEADER_OR_FOLLOWER", "NOT_ENOUGH_REPLICAS", "UNKNOWN_TOPIC_OR_P
 def _if_not_one_to_one(reader: ApplicationReader) -> str:
     if reader.has_tokens_as_ids:
         return f"If it is meant to filter or to fan out, declare its {flags.PIPELINE} with {flags.expect('baseline')}"
-    is_one_to_one = reader.facts.expect == "each"
+    is_one_to_one = reader.app_header.expect == "each"
     return f"If it is meant to filter or to fan out, use {flags.expect('baseline')}" if is_one_to_one else ""
 
 
 def partition_of(reader: ApplicationReader, record: Stored) -> Partition:
-    return next(each for each in reader.finish() if record.send in each.sends)
+    return next(partition for partition in reader.finish() if record.send in partition.sends)
 
 
 def _deliveries(reader: ApplicationReader, record: Stored) -> list[Event]:
@@ -61,30 +61,30 @@ def repeated(reader: ApplicationReader, record: Stored | None, outputs: Sequence
     allow = f"accept this with {flags.allow('duplicates', topic)}"
     if not outputs:
         return _repeated_effect(reader, record, allow)
-    one, other = (output.send for output in outputs)
-    is_reread = record is not None and _was_read_again(reader, _deliveries(reader, record), one, other)
+    first, other = (output.send for output in outputs)
+    is_reread = record is not None and _was_read_again(reader, _deliveries(reader, record), first, other)
     # A library's retry keeps the record's timestamp. The application's own gets a new one.
-    is_restamped = one.stamps[outputs[0].place] != other.stamps[outputs[1].place]
-    is_same = outputs[0].record == outputs[1].record and reader.is_same_process(one, other)
-    if is_same and not one.is_acknowledged and not is_restamped:
-        if one.is_idempotent:
+    is_restamped = first.stamps[outputs[0].place] != other.stamps[outputs[1].place]
+    is_same = outputs[0].record == outputs[1].record and reader.is_same_process(first, other)
+    if is_same and not first.is_acknowledged and not is_restamped:
+        if first.is_idempotent:
             return Party.LIBRARY.blamed("the producer is idempotent, but its retry was appended too")
         return Party.SETTING.blamed(
             "the producer retried its output without idempotence", "Set enable.idempotence=true"
         )
-    if record is None and reader.has_ended_since(one.owner, one.sent.index, other.sent.index):
+    if record is None and reader.has_ended_since(first.owner, first.sent.index, other.sent.index):
         return Party.APPLICATION.blamed(
             "it ended after sending the record, and sent it again after its restart",
             f"An outbox cannot avoid that; {allow}",
         )
-    if is_same and not one.is_acknowledged and not is_reread:
+    if is_same and not first.is_acknowledged and not is_reread:
         return Party.APPLICATION.blamed(
             "it sent its output again after an error, but the first was written",
             "Leave retries to an idempotent producer",
         )
     if not is_reread:
         return Party.APPLICATION.blamed("it read the record once, and wrote two outputs", _if_not_one_to_one(reader))
-    if one.is_transactional and other.is_transactional:
+    if first.is_transactional and other.is_transactional:
         return Party.APPLICATION.blamed(
             "two committed transactions have the output",
             "Commit the offsets only in the transaction, with the consumer's group metadata",
@@ -142,8 +142,8 @@ def skipped(
     name, record = inputs[0]
     tried = [
         send
-        for each in reader.of_topics(sinks)
-        for send in each.sends
+        for partition in reader.of_topics(sinks)
+        for send in partition.sends
         if send in reader.contents and name in reader.contents[send].ids
     ]
     if tried and _overtaken_ids(reader, sinks).issuperset(dict(inputs)):
@@ -151,10 +151,11 @@ def skipped(
             "its output got a retriable error, and the broker accepted a later batch of the new producer in its place",
             "Set max.in.flight.requests.per.connection=1",
         ), tried[-1].events
-    is_held = name in reader.facts.held_ids and (record is None or reader.has_tokens_as_ids)
-    if is_held and reader.facts.was_stopped and not any(send.is_acknowledged for send in tried):
+    is_held = name in reader.app_header.held_ids and (record is None or reader.has_tokens_as_ids)
+    if is_held and reader.app_header.was_stopped and not any(send.is_acknowledged for send in tried):
         return Party.APPLICATION.blamed(
-            f"the outbox has its row, but no record was acknowledged within {rough_duration(reader.facts.lease_us)}",
+            "the outbox has its row, but no record was acknowledged "
+            f"within {rough_duration(reader.app_header.lease_us)}",
             "Mark a row as sent only after its record is acknowledged, and take a claimed row again. "
             f"If that takes longer, raise {flags.RECOVER_WITHIN}",
         ), tried[-1].events if tried else ()
@@ -166,7 +167,11 @@ def skipped(
     if record is None and not sinks and reader.has_tokens_as_ids:
         why = "it answered the request with success, but did not store it"
         return Party.APPLICATION.blamed(why, "Answer only after the work is stored"), ()
-    if record is None and name in (reader.facts.accepted_ids or ()) and not any(one.is_acknowledged for one in tried):
+    if (
+        record is None
+        and name in (reader.app_header.accepted_ids or ())
+        and not any(send.is_acknowledged for send in tried)
+    ):
         return Party.APPLICATION.blamed(
             f"it answered the request with success, but its record was never {'acknowledged' if tried else 'sent'}",
             "Answer only after the acknowledgement, or keep the record in an outbox",
@@ -178,12 +183,12 @@ def skipped(
             "no request with this id reached the cluster",
             "Mark a row as sent only after its record is acknowledged" if reader.faults else "",
         ), ()
-    records = [one for _, one in inputs if one is not None]
+    records = [skipped_record for _, skipped_record in inputs if skipped_record is not None]
     return _never_read(reader, record) or _after_delivery(reader, records, worked_to)
 
 
 def _fetch_by_successor(reader: ApplicationReader, send: Send, record: Stored) -> Read | None:
-    """Return the delivery to a later process of the sender's groups, if the sender has ended without a commit."""
+    """Return the fetch in which another process got an input again, after its first reader ended without a commit."""
     if send.promise is not None:
         return None
     groups = [group.instances for group in reader.groups.values() if send.owner in group.instances]
@@ -205,7 +210,7 @@ def _never_read(reader: ApplicationReader, record: Stored) -> tuple[Blame, tuple
         why = f"retention deleted them before any consumer had fetched them: {expiry.reason_of(deletion)}"
         return Party.SETTING.blamed(why, expiry.advice_for(deletion)), (deletion.index,)
     if _was_passed_by_reset(partition_of(reader, record), record.offset):
-        if not reader.commit_attempts and not reader.facts.committing:
+        if not reader.commit_attempts and not reader.app_header.committing:
             why = "it commits no offsets, and its next consumer began behind the record"
             return Party.APPLICATION.blamed(why, "Keep its position, in a group or beside its output"), ()
         why = "the group had no offset for that partition yet, so its next consumer began at the end"
@@ -213,7 +218,7 @@ def _never_read(reader: ApplicationReader, record: Stored) -> tuple[Blame, tuple
     if _deliveries(reader, record):
         return None
     has_begun_later = all(read.from_offset > record.offset for read in partition_of(reader, record).reads)
-    if has_begun_later and not _passing_commits(reader, record, before=reader.facts.first_event):
+    if has_begun_later and not _passing_commits(reader, record, before=reader.app_header.first_event):
         return Party.SETTING.blamed("the consumer began behind it", "Set auto.offset.reset=earliest"), ()
     return Party.APPLICATION.blamed("its consumer went past it, but had never fetched it"), ()
 
@@ -226,12 +231,12 @@ def _overtaken_ids(reader: ApplicationReader, sinks: list[str]) -> set[str]:
     is_overtaken: dict[str, bool] = {}
     for partition in reader.of_topics(sinks):
         accepted = [send.sequenced for send in partition.sends if send.sequenced and send.is_acknowledged]
-        firsts = {one.producer_id: one for one in reversed(accepted)}
+        firsts = {send.producer_id: send for send in reversed(accepted)}
         for send in partition.sends:
-            if (own := send.sequenced) is not None and send in reader.contents:
-                first = firsts.get(own.producer_id, own)
+            if (sequenced := send.sequenced) is not None and send in reader.contents:
+                first = firsts.get(sequenced.producer_id, sequenced)
                 is_retried = send.answer is not None and send.answer.error in _RETRIED
-                is_behind = own.epoch == first.epoch and own.sequence < first.sequence
+                is_behind = sequenced.epoch == first.epoch and sequenced.sequence < first.sequence
                 is_overtaken |= dict.fromkeys(filter(None, reader.contents[send].ids), is_retried and is_behind)
     return {name for name in is_overtaken if is_overtaken[name]}
 
@@ -257,11 +262,11 @@ def _after_delivery(
     """
 
     def is_explained(record: Stored) -> bool:
-        is_at_end = reader.facts.was_stopped and record.offset > worked_to.get(record.send.sent.key, -1)
+        is_at_end = reader.app_header.was_stopped and record.offset > worked_to.get(record.send.sent.key, -1)
         return is_at_end or bool(crash_after_commit(reader, record) or _interruption(reader, record))
 
     first = records[0]
-    lasts = {one.send.sent.key: one for one in records}
+    lasts = {record.send.sent.key: record for record in records}
     commits = tuple(commit.event.index for commit in _passing_commits(reader, first)[:1])
     advice = "Commit an offset only after its output is stored; auto-commit does not wait for that"
     calls = _failed_calls(reader, first)
@@ -269,7 +274,9 @@ def _after_delivery(
     if crash is None and (interrupted := _interrupted_calls(reader, first)):
         why = f"it ended after a call to {interrupted[-1].key}, got the record again, and did not finish it"
         return Party.APPLICATION.blamed(why, "Make the calls for one record one transaction"), commits
-    calls = [one for one in calls if not reader.has_ended_since(one.instance, one.index, min(commits, default=NEVER))]
+    calls = [
+        call for call in calls if not reader.has_ended_since(call.instance, call.index, min(commits, default=NEVER))
+    ]
     if calls and (crash is None or calls[0].index < crash[0].index):
         why = f"{_call_words(reader, calls[0])}, and it went on without the output"
         remedy = "Repeat a call that has failed, or exit; commit only after it has succeeded"
@@ -290,7 +297,7 @@ def _after_delivery(
         why = "it committed past the record, and had written no output when it was stopped at the end of the run"
         return Party.APPLICATION.blamed(why, _if_not_one_to_one(reader)), commits
     commit, end = crash
-    who = reader.facts.name_of(commit.instance)
+    who = reader.app_header.name_of(commit.instance)
     why = f"{who} committed past it at {seconds(commit.time_us)}, and {'exited' if end.is_exit else 'ended'}"
     return Party.APPLICATION.blamed(f"{why} before it had written the output", advice), (commit.index, end.event)
 
@@ -303,7 +310,7 @@ def _interruption(reader: ApplicationReader, record: Stored) -> str | None:
     for group in reader.groups.values():
         for event in group.membership:
             is_move = isinstance(event, ev.AppAssignment) and record.send.sent.key in event.partitions
-            is_at_work = event.time_us <= (reader.facts.ended_us or NEVER)
+            is_at_work = event.time_us <= (reader.app_header.ended_us or NEVER)
             if (
                 is_move
                 and is_at_work
@@ -314,11 +321,11 @@ def _interruption(reader: ApplicationReader, record: Stored) -> str | None:
 
 
 def _unread_state(reader: ApplicationReader, record: Stored) -> str | None:
-    """Return a partition of the setup that the service loads without faults, and had not when it got this record."""
-    facts = reader.facts
+    """Return a partition with state, such as prices, that the service had not loaded yet when it got this record."""
+    app_header = reader.app_header
     *_, delivery = (read for read in partition_of(reader, record).reads if record.offset in read.offsets)
     life = range(reader.ends.lifetime(delivery.instance, delivery.answer.index).start, delivery.answer.index)
-    for key in facts.reading:
+    for key in app_header.reading:
         state = reader.partitions.get(key)
         if (
             state is None
@@ -328,16 +335,16 @@ def _unread_state(reader: ApplicationReader, record: Stored) -> str | None:
             or state.topic in reader.checked_inputs
         ):
             continue
-        own = [read for read in state.reads if read.instance == delivery.instance]
-        is_of_setup = all(send.sent.index < facts.first_event for send in state.sends)
-        position = fetch_position([read for read in own if read.answer.index in life])
-        if is_of_setup and (own or not state.reads) and position < state.log.end_offset:
+        instance_reads = [read for read in state.reads if read.instance == delivery.instance]
+        is_of_setup = all(send.sent.index < app_header.first_event for send in state.sends)
+        position = fetch_position([read for read in instance_reads if read.answer.index in life])
+        if is_of_setup and (instance_reads or not state.reads) and position < state.log.end_offset:
             return key
     return None
 
 
 def _interrupted_calls(reader: ApplicationReader, record: Stored) -> list[ev.DependencyStep]:
-    """Return the calls that a server has served for a process which had the record, and ended before its last fetch.
+    """Return the calls to a dependency by a process that had this record, and died before it was fetched again.
 
     There are none if a call has failed after that fetch, which explains the missing output too.
     """
@@ -358,7 +365,7 @@ def _failed_calls(reader: ApplicationReader, record: Stored | None) -> list[ev.D
     if record is None or not reader.failed_calls:
         return []
     reads = [read for read in partition_of(reader, record).reads if record.offset in read.offsets]
-    end = min((one.event.index for one in _passing_commits(reader, record)), default=NEVER)
+    end = min((commit.event.index for commit in _passing_commits(reader, record)), default=NEVER)
     return [
         call
         for call in reader.failed_calls
@@ -367,7 +374,7 @@ def _failed_calls(reader: ApplicationReader, record: Stored | None) -> list[ev.D
 
 
 def _call_words(reader: ApplicationReader, call: ev.DependencyStep) -> str:
-    who, when = reader.facts.name_of(call.instance), seconds(call.time_us)
+    who, when = reader.app_header.name_of(call.instance), seconds(call.time_us)
     if isinstance(call, ev.DependencyAnswer):
         return f"an answer of {call.key} to {who} was {'lost' if call.cut else 'delayed'} at {when}"
     if isinstance(call, ev.DependencyCall) and call.rejection:
@@ -395,10 +402,10 @@ def _after_attempt(reader: ApplicationReader, send: Send, record: Stored | None)
 
 
 def _passing_commits(reader: ApplicationReader, record: Stored, before: int = NEVER) -> list[Commit]:
-    commits = (one for listed in partition_of(reader, record).commits.values() for one in listed)
+    commits = (commit for listed in partition_of(reader, record).commits.values() for commit in listed)
     return sorted(
-        (one for one in commits if one.offset > record.offset and one.event.index < before),
-        key=lambda one: one.event.index,
+        (commit for commit in commits if commit.offset > record.offset and commit.event.index < before),
+        key=lambda commit: commit.event.index,
     )
 
 

@@ -21,41 +21,41 @@ from fencepost.checkers.kafka.guarantees.damage import NO_BLAME, Damage, Party
 
 
 class OpenFate(NamedTuple):
-    """A gap about the unusual input. `damage` names that input for its story, if it is known."""
+    """The question for the user if it is not known where a malformed input went. `damage` names that input."""
 
     question: str
     damage: Damage | None = None
 
 
 def missing_dead_letter(reader: ApplicationReader, accounts: Sequence[Account]) -> PipelineDamage | OpenFate | None:
-    """Return the finding if the unusual input was passed without its dead letter, or a gap if its fate is open."""
-    if not reader.facts.dead_letter:
+    """Return a finding if a malformed input was committed without its dead letter, or a question if that is unclear."""
+    if not reader.app_header.dead_letter:
         return None
-    service, topic = reader.facts.dead_letter
-    own = [account for account in accounts if account.sides.pipeline.service in ("", service)]
-    unusual = [
+    service, topic = reader.app_header.dead_letter
+    service_accounts = [account for account in accounts if account.sides.pipeline.service in ("", service)]
+    mutated_inputs = [
         (account, entry)
-        for account in own
+        for account in service_accounts
         for entry in account.entries
         if not entry.name or entry.name in account.sides.exempt
     ]
-    topics = [topic, *(other for account in own for other in account.sides.pipeline.dead_letters)]
+    topics = [topic, *(other for account in service_accounts for other in account.sides.pipeline.dead_letters)]
     written = (batch.send for partition in reader.of_topics(topics) if partition.log for batch in partition.log.batches)
     if any(send and send.owner is not None for send in written):
         return None
-    copies = [place for place in reader.effects.keepers if place in reader.facts.keepers]
+    copies = [destination for destination in reader.effects.keepers if destination in reader.app_header.keepers]
     attempts = [send.sent.index for partition in reader.of_topics([topic]) for send in partition.sends]
-    if copies and not reader.facts.allows(SKIPPED, topic):
+    if copies and not reader.app_header.allows(SKIPPED, topic):
         question = (
             f"1 unusual record is set aside in {copies[0]}, but {topic} lacks the copy that it gets without the fault; "
             f"if that is harmless, add {effects_line(f'topic:{topic}', 'optional')}; otherwise commit only after that "
             "copy is acknowledged"
         )
-        damages = (damage_to(account, [entry], "skipped", NO_BLAME, attempts[-1:]) for account, entry in unusual)
+        damages = (damage_to(account, [entry], "skipped", NO_BLAME, attempts[-1:]) for account, entry in mutated_inputs)
         return OpenFate(question, next(damages, None))
-    if copies or any(entry.outputs for _, entry in unusual):
+    if copies or any(entry.outputs for _, entry in mutated_inputs):
         return None
-    for account, entry in unusual:
+    for account, entry in mutated_inputs:
         record = entry.record
         if record and entry.outcome is Outcome.DROPPED and account.position_at(record).has_passed(record.offset):
             blame = Party.APPLICATION.blamed(
@@ -64,7 +64,7 @@ def missing_dead_letter(reader: ApplicationReader, accounts: Sequence[Account]) 
             )
             damage = damage_to(account, [entry], "skipped", blame, attempts[-1:])
             return PipelineDamage(SKIPPED, damage, [*account.sides.pipeline.sources, topic])
-    if reader.facts.allows(SKIPPED, topic):
+    if reader.app_header.allows(SKIPPED, topic):
         return None
     return OpenFate(
         f"{topic} lacks the dead letter that it gets without the fault, and nothing shows what became of that input"
@@ -72,8 +72,8 @@ def missing_dead_letter(reader: ApplicationReader, accounts: Sequence[Account]) 
 
 
 def is_repeated_dead_letter(reader: ApplicationReader, topic: str) -> bool:
-    """Return whether a topic has the unusual input's dead letter once from each of several processes, as it may."""
-    if topic not in reader.facts.dead_letter[1:] or not reader.header.excuses:
+    """Return whether a topic has a dead letter once from each of several processes, which a restart allows."""
+    if topic not in reader.app_header.dead_letter[1:] or not reader.header.excuses:
         return False
     logs = [partition.log for partition in reader.of_topics([topic]) if partition.log]
     sends = [batch.send for log in logs for batch in log.batches if batch.send and batch.send.owner is not None]

@@ -16,10 +16,10 @@ class Failures:
 
     def __init__(self, progress: ApplicationProgress) -> None:
         reader = progress.reader
-        self._spans_us = [(one.time_us, one.time_us) for one in reader.errors]
+        self._spans_us = [(error.time_us, error.time_us) for error in reader.errors]
         for window in reader.faults.values():
             fault = window.event
-            hits_instance = not set(fault.nodes).isdisjoint(reader.facts.hosts)
+            hits_instance = not set(fault.nodes).isdisjoint(reader.app_header.hosts)
             is_obeyed = fault.f == "shutdown" and hits_instance and window.end_us < fault.time_us + fault.duration_us
             if not is_obeyed and fault.f != "add-partition":
                 end_us = end_of(window, reader) + (0 if hits_instance else progress.limit_us)
@@ -27,8 +27,8 @@ class Failures:
         self._exits = [end.event for end in reader.ends.exits]
 
     def came_between(self, first: Event | None, last: Event) -> bool:
-        """Return whether there was one between two events. None is the start of the run."""
+        """Return whether the application had a crash or an error between two events. None is the start of the run."""
         index, time_us = (0, 0) if first is None else (first.index, first.time_us)
-        return any(index <= one <= last.index for one in self._exits) or any(
+        return any(index <= exit_index <= last.index for exit_index in self._exits) or any(
             begin_us <= last.time_us and time_us <= end_us for begin_us, end_us in self._spans_us
         )

@@ -29,7 +29,7 @@ from fencepost.histories.vocabulary import AppFetch
 
 
 class PipelineDamage(NamedTuple):
-    """Damage that a pipeline has done, with the rule that it breaks.
+    """A finding about a pipeline's output, with the rule that it breaks.
 
     topics: an allowance for one of them accepts it.
     is_unexplained: they are duplicates that no crash or error explains.
@@ -44,21 +44,21 @@ class PipelineDamage(NamedTuple):
 def findings_in(account: Account, mixed_groups: Sequence[MixedGroup] = ()) -> Iterator[PipelineDamage]:
     """Yield the skipped, aborted and repeated inputs."""
     sides, pipeline = account.sides, account.sides.pipeline
-    allowed = [one for one in account.having(Outcome.DROPPED) if one.is_unexplained]
+    allowed = [entry for entry in account.having(Outcome.DROPPED) if entry.is_unexplained]
     if skipped := account.having(Outcome.SKIPPED) or allowed:
-        inputs = [(one.name, one.record) for one in skipped]
+        inputs = [(entry.name, entry.record) for entry in skipped]
         topics = pipeline.outputs if account.is_traced else []
         of_share_group = share_groups.why_skipped(account, skipped[0].record)
-        words, events = (
+        explanation, events = (
             of_share_group
             or _lost_with_group(account, skipped[0].record)
             or blame.skipped(sides.reader, inputs, topics, account.worked_to)
         )
         if sides.keeps_last:
-            words = _why_stale(account, skipped[0], words)
-        words = next((group.blame for group in mixed_groups if group.explains(account)), words)
+            explanation = _why_stale(account, skipped[0], explanation)
+        explanation = next((group.blame for group in mixed_groups if group.explains(account)), explanation)
         yield PipelineDamage(
-            SKIPPED, damage_to(account, skipped, "skipped", words, events), pipeline.sources + pipeline.sinks
+            SKIPPED, damage_to(account, skipped, "skipped", explanation, events), pipeline.sources + pipeline.sinks
         )
     if overdue := account.overdue:
         damage = damage_to(account, overdue, "made no progress with", ONLY_AT_THE_STOP, (), " within the time limit")
@@ -66,10 +66,13 @@ def findings_in(account: Account, mixed_groups: Sequence[MixedGroup] = ()) -> It
             CONSUMER_PROGRESS if pipeline.sources else PRODUCER_PROGRESS, damage, pipeline.sources + pipeline.sinks
         )
     if early := share_groups.accepts_of(account).early:
-        words = Party.APPLICATION.blamed("a crash in between would lose the output", share_groups.ACCEPT_LATER)
-        events = (early[0][1].index, *(index for one in early[0][0].outputs if one for index in one.send.events))
+        explanation = Party.APPLICATION.blamed("a crash in between would lose the output", share_groups.ACCEPT_LATER)
+        events = (
+            early[0][1].index,
+            *(index for output in early[0][0].outputs if output for index in output.send.events),
+        )
         damage = damage_to(
-            account, [one for one, _ in early], "accepted", words, events, " before the output was durable"
+            account, [entry for entry, _ in early], "accepted", explanation, events, " before the output was durable"
         )
         yield PipelineDamage(EARLY_ACCEPT, damage, pipeline.sources + pipeline.sinks)
     if sides.aborted and account.is_traced:
@@ -82,7 +85,7 @@ def findings_in(account: Account, mixed_groups: Sequence[MixedGroup] = ()) -> It
 
 
 def _lost_with_group(account: Account, record: Stored | None) -> tuple[Blame, tuple[int, ...]] | None:
-    """Explain an input that the old group had not committed, and that the new one never fetched."""
+    """Explain an input that was lost because a restart changed the `group.id`."""
     reader = account.sides.reader
     if record is None or not (
         change := change_of_group(reader, stored_topic(record), account.sides.pipeline.instances)
@@ -97,7 +100,7 @@ def _lost_with_group(account: Account, record: Stored | None) -> tuple[Blame, tu
 
 
 def _why_stale(account: Account, entry: Entry, general: Blame) -> Blame:
-    """Explain why a place lacks the last input of a key. `general` is the explanation for any missing output."""
+    """Explain why a table or file lacks the latest input of a key. `general` explains any missing output."""
     sides, record = account.sides, entry.record
     lead = "That place keeps the last input of each key, and did not have this one"
     if record is None or sides.reader.ends or sides.reader.faults:
@@ -113,28 +116,28 @@ def _why_stale(account: Account, entry: Entry, general: Blame) -> Blame:
 
 
 def damage_to(
-    account: Account, entries: Sequence[Entry], verb: str, words: Blame, events: Sequence[int], how: str = ""
+    account: Account, entries: Sequence[Entry], verb: str, explanation: Blame, events: Sequence[int], how: str = ""
 ) -> Damage:
     """Describe a finding about these inputs. `events` are the indexes of further events to show."""
     sides, record = account.sides, entries[0].record
     where = "" if record is None else f", the first at offset {record.offset} of {record.send.sent.key}"
-    writers = (send.owner for each in sides.reader.of_topics(sides.pipeline.sinks) for send in each.sends)
+    writers = (send.owner for partition in sides.reader.of_topics(sides.pipeline.sinks) for send in partition.sends)
     # With an outbox, another service than the writer has taken the request.
     service = (
         ""
         if entries[0].name in sides.accepted
-        else sides.reader.facts.of_services(sides.pipeline.instances if sides.pipeline.place else writers)
+        else sides.reader.app_header.of_services(sides.pipeline.instances if sides.pipeline.place else writers)
     )
-    cause = sides.reader.flaw_behind(one.name for one in entries)
+    cause = sides.reader.flaw_behind(entry.name for entry in entries)
     return Damage(
         f"{_subject(account, service)} {verb} {count(len(entries), 'record')} of {sides.source}{how}{where}",
-        Party.PROTOCOL.blamed() if cause.is_flaw else words,
+        Party.PROTOCOL.blamed() if cause.is_flaw else explanation,
         account.end,
         (*(() if record is None else record.send.events), *events),
         cause=cause,
         records=[
-            one.name if one.record is None else reference(one.record.send, one.record.place)
-            for one in entries[:NAMED_RECORDS]
+            entry.name if entry.record is None else reference(entry.record.send, entry.record.place)
+            for entry in entries[:NAMED_RECORDS]
         ],
         details=NO_DETAILS if record is None else _about_input(record),
     )
@@ -153,13 +156,13 @@ def _about_input(record: Stored) -> Details:
 def _repeated(account: Account, entries: Sequence[Entry]) -> Damage:
     first, inputs = entries[0], account.sides.inputs
     written = sorted(filter(None, first.outputs), key=lambda record: record.send.number)
-    is_each = account.sides.reader.facts.expect == "each"
+    is_each = account.sides.reader.app_header.expect == "each"
     # With a baseline, the first two outputs may both be due.
     copies = [written[0], written[1 if is_each else -1]] if written[1:] else []
-    words = blame.repeated(account.sides.reader, first.record, copies, first.topic.removeprefix(IDS))
+    explanation = blame.repeated(account.sides.reader, first.record, copies, first.topic.removeprefix(IDS))
     position = first.record and account.position_at(first.record)
     if first.record and position and position.shares and position.deliveries(first.record.offset)[1:]:
-        words = Party.APPLICATION.blamed(
+        explanation = Party.APPLICATION.blamed(
             "the record was delivered again, because its lock had ended before it was accepted",
             "A share group delivers at least once; "
             f"make the work idempotent, or accept this with {flags.allow('duplicates')}",
@@ -167,41 +170,45 @@ def _repeated(account: Account, entries: Sequence[Entry]) -> Damage:
     elif first.record and (
         change := change_of_group(account.sides.reader, stored_topic(first.record), account.sides.pipeline.instances)
     ):
-        words = change.blame
+        explanation = change.blame
     elif first.is_unexplained and first.record and _was_handed_over(account, first.record):
-        words = Party.APPLICATION.blamed(
+        explanation = Party.APPLICATION.blamed(
             "the record was delivered again after a rebalance, without a crash or error",
             "When a partition is revoked, commit the work that is done and discard the rest",
         )
-    most = max(len(one.outputs) - len(inputs[one.name]) + 1 for one in entries)
+    most = max(len(entry.outputs) - len(inputs[entry.name]) + 1 for entry in entries)
     how = (" twice" if most == 2 else f" up to {most:,} times") if is_each else " more often than without faults"
-    return damage_to(account, entries, "processed", words, [index for one in copies for index in one.send.events], how)
+    return damage_to(
+        account, entries, "processed", explanation, [index for copy in copies for index in copy.send.events], how
+    )
 
 
 def _was_handed_over(account: Account, record: Stored) -> bool:
     fetches = [read.answer.index for read in account.position_at(record).deliveries(record.offset)]
-    changes = (one.index for group in account.sides.reader.groups.values() for one in group.membership)
+    changes = (event.index for group in account.sides.reader.groups.values() for event in group.membership)
     return bool(fetches) and any(fetches[0] < index < fetches[-1] for index in changes)
 
 
 def _processed_aborted(account: Account) -> Damage:
     sides, first = account.sides, account.sides.aborted[0]
-    reads = (read for each in sides.reader.of_topics([stored_topic(first)]) for read in each.reads)
+    reads = (read for partition in sides.reader.of_topics([stored_topic(first)]) for read in partition.reads)
     if any(topic_of(key) == stored_topic(first) for key in sides.reader.shared):
         advice = "Set the group's share.isolation.level=read_committed"
-        words = Party.SETTING.blamed("its share group reads uncommitted records", advice)
+        explanation = Party.SETTING.blamed("its share group reads uncommitted records", advice)
     elif all(read.answer.read_committed for read in reads if isinstance(read.answer, AppFetch)):
-        words = Party.APPLICATION_OR_LIBRARY.blamed(
+        explanation = Party.APPLICATION_OR_LIBRARY.blamed(
             "the broker had marked the transaction as aborted", "Use a release of the client that drops such records"
         )
     else:
-        words = Party.SETTING.blamed("its consumer reads uncommitted records", "Set isolation.level=read_committed")
+        explanation = Party.SETTING.blamed(
+            "its consumer reads uncommitted records", "Set isolation.level=read_committed"
+        )
     return Damage(
         f"{_subject(account)} processed {count(len(sides.aborted), 'aborted record')} of {sides.source}, "
         f"the first at offset {first.offset} of {first.send.sent.key}",
-        words,
+        explanation,
         account.end,
         first.send.events,
-        records=[reference(one.send, one.place) for one in sides.aborted[:NAMED_RECORDS]],
+        records=[reference(record.send, record.place) for record in sides.aborted[:NAMED_RECORDS]],
         details=_about_input(first),
     )

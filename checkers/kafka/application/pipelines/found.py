@@ -1,4 +1,4 @@
-"""Gives the checks of pipelines a place that the harness has found by itself. Tokens take the place of ids."""
+"""Checks an undeclared topic, table or file like a pipeline's output. Unique values in the input serve as ids."""
 
 from collections.abc import Sequence
 
@@ -13,19 +13,24 @@ from fencepost.histories.event import Event
 
 
 class FoundSides(Sides):
-    """Nobody has declared these sides, so a record or a row without a token is no mistake of the user's."""
+    """The inputs and outputs of a pipeline that Fencepost has found by itself.
 
-    def __init__(self, reader: ApplicationReader, found: FoundPipeline) -> None:
-        self.found = found
-        aside = {name: place.removeprefix("topic:") for name, place in found.aside.items()}
-        self._aside = {name: place for name, place in aside.items() if name not in found.outputs}
+    The user has not declared it, so an output that matches no input is no mistake.
+    """
+
+    def __init__(self, reader: ApplicationReader, found_pipeline: FoundPipeline) -> None:
+        self.found = found_pipeline
+        aside = {name: destination.removeprefix("topic:") for name, destination in found_pipeline.aside.items()}
+        self._aside = {name: destination for name, destination in aside.items() if name not in found_pipeline.outputs}
         pipeline = Pipeline(
-            sources=[found.source] if found.source else [],
-            sinks=found.topics,
+            sources=[found_pipeline.source] if found_pipeline.source else [],
+            sinks=found_pipeline.topics,
             dead_letters=sorted(set(self._aside.values())),
-            service=found.service,
-            instances=[number for number, service in enumerate(reader.facts.services) if service == found.service],
-            place=found.place,
+            service=found_pipeline.service,
+            instances=[
+                number for number, service in enumerate(reader.app_header.services) if service == found_pipeline.service
+            ],
+            place=found_pipeline.place,
         )
         super().__init__(reader.by_tokens, pipeline)
 
@@ -35,7 +40,7 @@ class FoundSides(Sides):
         self.keeps_last = self.found.keeps_last
         self.after_stop = set(self.found.after_stop)
         if self.found.routes:
-            self.alternatives = [place.removeprefix("topic:") for place in self.found.places]
+            self.alternatives = [destination.removeprefix("topic:") for destination in self.found.places]
             self.sink = " or ".join(self.alternatives)
         self.optional = set(self.found.optional)
         # A service that cannot write one output of an input may give up its others too.
@@ -52,7 +57,7 @@ class FoundSides(Sides):
         if not self.pipeline.sources:
             self.accepted = set(reader.effects.accepted_us)
             self.refused_requests = self._add_requests()
-        if self.pipeline.sources and set(self.pipeline.sources) <= set(reader.facts.fed):
+        if self.pipeline.sources and set(self.pipeline.sources) <= set(reader.app_header.fed):
             self.aborted = self._take_aborted()
 
     def _owners(self, batch: str | None) -> Sequence[Sequence[str]]:
@@ -66,12 +71,13 @@ class FoundSides(Sides):
 
 
 def found_accounts(progress: ApplicationProgress, end: Event) -> list[tuple[FoundPipeline, Account]]:
-    """Return each found place with its account, unless a declared pipeline has the same sides."""
+    """Return each undeclared output with what became of its inputs, unless a declared pipeline covers it."""
     reader = progress.reader
     return [
-        (found, Account(FoundSides(reader, found), progress, end))
-        for found in reader.effects.pipelines
+        (found_pipeline, Account(FoundSides(reader, found_pipeline), progress, end))
+        for found_pipeline in reader.effects.pipelines
         if not any(
-            found.topic in own.outputs and found.source in (own.sources or [""]) for own in reader.facts.described
+            found_pipeline.topic in declared.outputs and found_pipeline.source in (declared.sources or [""])
+            for declared in reader.app_header.described
         )
     ]

@@ -21,14 +21,14 @@ _FEWEST_INPUTS = 8
 
 
 class MixedGroup(NamedTuple):
-    """A group, the topics that two of its members both read, and the outputs that only one of them has."""
+    """A consumer group in which two members read the same topics, but write different outputs."""
 
     name: str
     topics: frozenset[str]
     outputs: tuple[frozenset[str], frozenset[str]]
 
     def __str__(self) -> str:
-        first, second = (", ".join(sorted(own)) or "none of that" for own in self.outputs)
+        first, second = (", ".join(sorted(exclusive_outputs)) or "none of that" for exclusive_outputs in self.outputs)
         return f"members of group {self.name} have different outputs: one writes {first}, and another {second}"
 
     @property
@@ -38,7 +38,7 @@ class MixedGroup(NamedTuple):
         )
 
     def explains(self, account: Account) -> bool:
-        """Return whether one of its members takes input of this pipeline, and does not write its output."""
+        """Return whether a member of the group takes input of this pipeline, and does not write its output."""
         pipeline = account.sides.pipeline
         sinks = set(pipeline.sinks or [account.sides.sink])
         return not self.topics.isdisjoint(pipeline.sources) and [*map(sinks.isdisjoint, self.outputs)].count(True) == 1
@@ -50,8 +50,8 @@ class _Member(NamedTuple):
 
 
 def mixed_groups(reader: ApplicationReader, accounts: Sequence[Account]) -> Iterator[MixedGroup]:
-    """Yield the first such pair of members of each group."""
-    services = reader.facts.services
+    """Yield each consumer group in which two members share input topics, but write different outputs."""
+    services = reader.app_header.services
     for group in reader.groups.values():
         joins = {
             _Member(event.instance, event.connection): event
@@ -74,8 +74,8 @@ def mixed_groups(reader: ApplicationReader, accounts: Sequence[Account]) -> Iter
                 is_mixed = first != second
             else:
                 is_mixed = all(
-                    any(inputs[member][output] >= _FEWEST_INPUTS for output in own)
-                    for member, own in zip(pair, (first - second, second - first), strict=True)
+                    any(inputs[member][output] >= _FEWEST_INPUTS for output in exclusive_outputs)
+                    for member, exclusive_outputs in zip(pair, (first - second, second - first), strict=True)
                 )
             if is_mixed:
                 more, fewer = sorted((first - second, second - first), key=len, reverse=True)

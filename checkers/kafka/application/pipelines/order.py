@@ -26,15 +26,15 @@ _CREATION_US = 100_000
 def reordered(account: Account) -> Iterator[PipelineDamage]:
     """Yield the inputs whose outputs have overtaken others, and the keys that are spread over partitions."""
     sides, pipeline = account.sides, account.sides.pipeline
-    for topic, found in _overtaking(account).items():
-        _, early, passed = found[0]
+    for topic, overtakings in _overtaking(account).items():
+        _, early, passed = overtakings[0]
         lead = (
             f"Its output is at offset {early.offset} of {early.send.sent.key}, and that of an earlier record "
             f"with the same key at offset {passed.offset}"
         )
-        words = blame.reordered(sides.reader, early, passed)._replace(lead=lead)
+        explanation = blame.reordered(sides.reader, early, passed)._replace(lead=lead)
         events = [*early.send.events, *passed.send.events]
-        damage = damage_to(account, [entry for entry, *_ in found], "reordered", words, events)
+        damage = damage_to(account, [entry for entry, *_ in overtakings], "reordered", explanation, events)
         yield PipelineDamage(KEY_ORDER, damage, [*pipeline.sources, topic])
     for topic in pipeline.sinks:
         if topic not in pipeline.dead_letters and (pairs := _spread_keys(sides, topic)):
@@ -81,7 +81,9 @@ def _overtaking(account: Account) -> dict[str, list[tuple[Entry, Stored, Stored]
         sink = copies[0].send.sent.key
         lane = (record.send.sent.key, key, sink)
         later = [
-            one for one in copies if one.send.sent.key == sink and (lane not in last or one.offset > last[lane].offset)
+            copy
+            for copy in copies
+            if copy.send.sent.key == sink and (lane not in last or copy.offset > last[lane].offset)
         ]
         if later:
             last[lane] = later[0]
@@ -91,11 +93,13 @@ def _overtaking(account: Account) -> dict[str, list[tuple[Entry, Stored, Stored]
 
 
 def _spread_keys(sides: Sides, topic: str) -> list[tuple[Stored, Stored]]:
-    """Return two records in different partitions for each key that has such."""
+    """Return two example records for each key that is in several partitions of a topic."""
     reader = sides.reader
-    born = [each.leaders[0] for each in reader.finish() if each.topic == topic and each.leaders]
-    created_us = min((one.time_us for one in born), default=0)
-    grown = min((one.index for one in born if one.time_us > created_us + _CREATION_US), default=NEVER)
+    born = [partition.leaders[0] for partition in reader.finish() if partition.topic == topic and partition.leaders]
+    created_us = min((first_leader.time_us for first_leader in born), default=0)
+    grown = min(
+        (first_leader.index for first_leader in born if first_leader.time_us > created_us + _CREATION_US), default=NEVER
+    )
     firsts: dict[str, Stored] = {}
     pairs: dict[str, tuple[Stored, Stored]] = {}
     for record in stored_in(reader, [topic]):
@@ -108,16 +112,16 @@ def _spread_keys(sides: Sides, topic: str) -> list[tuple[Stored, Stored]]:
 
 
 def _spread(account: Account, topic: str, pairs: list[tuple[Stored, Stored]]) -> Damage:
-    one, other = pairs[0]
-    service = account.sides.reader.facts.of_services([one.send.owner, other.send.owner])
+    first, other = pairs[0]
+    service = account.sides.reader.app_header.of_services([first.send.owner, other.send.owner])
     return Damage(
         f"The pipeline{service} wrote {count(len(pairs), 'key')} to several partitions of {topic}, the first at offset "
-        f"{one.offset} of {one.send.sent.key} and at offset {other.offset} of {other.send.sent.key}",
+        f"{first.offset} of {first.send.sent.key} and at offset {other.offset} of {other.send.sent.key}",
         Party.APPLICATION.blamed(
             "a reader has no order across partitions",
             f"Choose the partition by the key, or accept this with {flags.allow('reordering', topic)}",
         ),
         account.end,
-        [*one.send.events, *other.send.events],
+        [*first.send.events, *other.send.events],
         records=[reference(first.send, first.place) for first, _ in pairs[:NAMED_RECORDS]],
     )

@@ -12,7 +12,7 @@ QUIET_US = 5_000_000
 
 
 class Position:
-    """Decides which records the consumers will not come back to.
+    """Decides which records of an input partition a pipeline's consumers have passed for good.
 
     instances: those of the pipeline's service; none if that is not known.
     worked_to: the offset of the last input that has an output.
@@ -25,16 +25,22 @@ class Position:
         self._progress, self._partition, self._worked_to = progress, partition, worked_to
         reader = progress.reader
         # Another service may read the same topic, and its progress says nothing about this one.
-        own = [read for read in partition.reads if read.instance in instances]
-        groups = {one.key for one in reader.commit_attempts if one.instance in instances} if own else partition.commits
-        self._reads = own or partition.reads
+        instance_reads = [read for read in partition.reads if read.instance in instances]
+        groups = (
+            {commit_attempt.key for commit_attempt in reader.commit_attempts if commit_attempt.instance in instances}
+            if instance_reads
+            else partition.commits
+        )
+        self._reads = instance_reads or partition.reads
         self._commits = [
             commits
             for group, commits in partition.commits.items()
             if group in groups and group not in progress.replaced
         ]
-        joined = {name for name, group in reader.groups.items() if not own or set(group.instances) & set(instances)}
-        self.shares = [one for name, one in reader.shared.get(partition.key, {}).items() if name in joined]
+        joined = {
+            name for name, group in reader.groups.items() if not instance_reads or set(group.instances) & set(instances)
+        }
+        self.shares = [share for name, share in reader.shared.get(partition.key, {}).items() if name in joined]
         self._deliveries: dict[int, list[Read]] = {}
         for read in self._reads:
             for offset in read.offsets:
@@ -55,16 +61,20 @@ class Position:
 
     def was_passed_in_setup(self, offset: int) -> bool:
         """Whether the group had committed past this record before the application began."""
-        began = self._progress.reader.facts.first_event
-        return any(one.offset > offset and one.event.index < began for commits in self._commits for one in commits)
+        began = self._progress.reader.app_header.first_event
+        return any(
+            commit.offset > offset and commit.event.index < began for commits in self._commits for commit in commits
+        )
 
     def has_passed(self, offset: int) -> bool:
         """Whether the consumers are done with this record, so that a missing output will not come."""
         if self.shares:  # they get records in any order
-            is_finished = all(one.is_finished(offset) for one in self.shares)
-            names = [one.group for one in self.shares]
+            is_finished = all(share.is_finished(offset) for share in self.shares)
+            names = [share.group for share in self.shares]
             others = [
-                one for name, one in self._partition.commits.items() if name not in names and one in self._commits
+                commits
+                for name, commits in self._partition.commits.items()
+                if name not in names and commits in self._commits
             ]
             return is_finished and all(offset < commits[-1].offset for commits in others)
         if self.has_expired_unread(offset) or self._has_jumped_over(offset):
@@ -79,9 +89,16 @@ class Position:
         return offset < position and is_quiet and not self.deliveries(offset)
 
     def _may_be_in_work(self, offset: int) -> bool:
-        """Without commits, a process that has fetched a record may finish it after later ones."""
+        """Whether a process may still be working on this record.
+
+        Without commits, a process that has fetched a record may finish it after later ones.
+        """
         reader = self._progress.reader
-        if not reader.facts.was_stopped or reader.facts.must_catch_up or self._idle_us >= self._progress.limit_us:
+        if (
+            not reader.app_header.was_stopped
+            or reader.app_header.must_catch_up
+            or self._idle_us >= self._progress.limit_us
+        ):
             return False
         is_held = any(not reader.has_ended_since(read.instance, read.answer.index) for read in self.deliveries(offset))
         return is_held or self._idle_us < QUIET_US

@@ -37,7 +37,7 @@ _CHI_SQUARED = 16
 
 
 class Routed(NamedTuple):
-    """An input, with the time at which it came."""
+    """When an input came, and where it went: an output topic, or an outcome such as "refused"."""
 
     time_us: int
     route: str
@@ -60,18 +60,23 @@ class Flow(NamedTuple):
 
     @property
     def routes(self) -> list[str]:
-        return [one.route for one in self.inputs]
+        return [routed.route for routed in self.inputs]
 
 
 def flows_of(accounts: Sequence[Account], progress: ApplicationProgress) -> Iterator[Flow]:
-    """Yield what feeds have given the application. Other input cannot be repeated, and a baseline covers its own."""
-    facts = progress.reader.facts
-    if facts.expect != "each" or not (facts.fed or facts.requests):
+    """Yield the test input of each pipeline in its order, with where each record or request went.
+
+    Only Fencepost's own input counts, because no other can be repeated in a run without faults.
+    """
+    app_header = progress.reader.app_header
+    if app_header.expect != "each" or not (app_header.fed or app_header.requests):
         return
-    if facts.requests:
-        answers = [Routed(time_us, Outcome.REFUSED if name is None else _ACCEPTED) for time_us, name in facts.requests]
+    if app_header.requests:
+        answers = [
+            Routed(time_us, Outcome.REFUSED if name is None else _ACCEPTED) for time_us, name in app_header.requests
+        ]
         yield Flow("requests", "the HTTP feed", _ACCEPTED, answers)
-    requested_us = {name: time_us for time_us, name in facts.requests}
+    requested_us = {name: time_us for time_us, name in app_header.requests}
     for account in accounts:
         sides, inputs = account.sides, []
         for entry in account.entries:
@@ -79,13 +84,13 @@ def flows_of(accounts: Sequence[Account], progress: ApplicationProgress) -> Iter
             is_settled = entry.outcome is not Outcome.PENDING and (entry.outputs or entry.is_unexplained)
             if time_us is not None and is_settled and entry.name not in sides.exempt:
                 inputs.append(Routed(time_us, _written_to(entry.topic) if entry.outputs else entry.outcome))
-        source = sides.source + facts.of_services(sides.pipeline.instances)
+        source = sides.source + app_header.of_services(sides.pipeline.instances)
         main = _written_to(next(iter(sides.pipeline.sinks), sides.sink))
         yield Flow(
             sides.pipeline.name,
             source,
             main,
-            sorted(inputs, key=lambda one: one.time_us),
+            sorted(inputs, key=lambda routed: routed.time_us),
             list(map(_written_to, sides.alternatives)),
         )
 
@@ -95,19 +100,21 @@ def _written_to(topic: str) -> str:
 
 
 def change_in(flow: Flow, progress: ApplicationProgress, end: Event) -> Damage | Gap | None:
-    """Return the finding if the last inputs fare differently, or the gap that says what is needed to decide that."""
-    facts = progress.reader.facts
-    began_us = min((one.event.time_us for one in progress.reader.faults.values()), default=facts.disturbed_us or 0)
-    healed_us = max(progress.healed_us, facts.disturbed_us or 0)
-    before = [one.route for one in flow.inputs if one.time_us < began_us - _IN_WORK_US] or [flow.main_route]
-    overdue = sum(one.time_us >= healed_us + progress.limit_us for one in flow.inputs)
+    """Return a finding if the inputs after the faults go elsewhere than before, or what is needed to decide that."""
+    app_header = progress.reader.app_header
+    began_us = min(
+        (fault.event.time_us for fault in progress.reader.faults.values()), default=app_header.disturbed_us or 0
+    )
+    healed_us = max(progress.healed_us, app_header.disturbed_us or 0)
+    before = [routed.route for routed in flow.inputs if routed.time_us < began_us - _IN_WORK_US] or [flow.main_route]
+    overdue = sum(routed.time_us >= healed_us + progress.limit_us for routed in flow.inputs)
     has_had_time = overdue >= _FEWEST
-    number = overdue if has_had_time else max(_FEWEST, sum(one.time_us > healed_us for one in flow.inputs) // 2)
+    number = overdue if has_had_time else max(_FEWEST, sum(routed.time_us > healed_us for routed in flow.inputs) // 2)
     last = flow.routes[-min(_MOST, number) :]
     if not last or not _still_differs(last, before) or _is_by_chance(last, flow):
         return None
     what = f"of the last {count(len(last), 'input')} of {flow.source}, {_words(last)}"
-    if not (control := (facts.control or {}).get(flow.name)):
+    if not (control := (app_header.control or {}).get(flow.name)):
         why = "only a valid run of `fencepost exec` with the same input and no faults can show whether that is right"
         return Gap(GapKind.NEEDS_CONTROL, f"{what}, unlike before the faults; {why}")
     usual, limit = control[-len(last) :], rough_duration(progress.limit_us)
@@ -119,8 +126,8 @@ def change_in(flow: Flow, progress: ApplicationProgress, end: Event) -> Damage |
         return Gap(GapKind.NEEDS_TIME, f"{what}, unlike in a run without faults, {why}")
     if not has_had_time or not _is_beyond_chance(last, control):
         return None
-    if facts.environment_gap:
-        return Gap(GapKind.ENVIRONMENT, f"{what}, but {facts.environment_gap}")
+    if app_header.environment_gap:
+        return Gap(GapKind.ENVIRONMENT, f"{what}, but {app_header.environment_gap}")
     return Damage(
         f"The service had not recovered {limit} after the faults: {what}",
         Party.APPLICATION.blamed(
@@ -131,34 +138,38 @@ def change_in(flow: Flow, progress: ApplicationProgress, end: Event) -> Damage |
 
 
 def _is_by_chance(last: Sequence[str], flow: Flow) -> bool:
-    """Whether the last inputs take all routes among which chance decides, and no other."""
+    """Whether the last inputs went to exactly those outputs among which the service chooses at random."""
     return len(flow.alternatives) > 1 and set(last) == set(flow.alternatives)
 
 
 def _still_differs(last: Sequence[str], usual: Sequence[str]) -> bool:
-    """A difference that has ended among these inputs does not count."""
+    """Whether the last inputs go elsewhere than usual, and their second half still does."""
     return all(_differs(part, usual) for part in (last, last[-max(_FEWEST, len(last) // 2) :]))
 
 
 def _differs(routes: Sequence[str], usual: Sequence[str]) -> bool:
-    own, other = Counter(routes), Counter(usual)
-    return own.keys() != other.keys() or any(
-        abs(own[one] / len(routes) - other[one] / len(usual)) >= _SHARE for one in own
+    route_counts, other = Counter(routes), Counter(usual)
+    return route_counts.keys() != other.keys() or any(
+        abs(route_counts[route] / len(routes) - other[route] / len(usual)) >= _SHARE for route in route_counts
     )
 
 
 def _is_beyond_chance(last: Sequence[str], control: Sequence[str]) -> bool:
-    """A rare route counts as new only if a longer stretch of the control lacks it."""
-    own, usual, known = Counter(last), Counter(control[-len(last) :]), set(control[-4 * len(last) :])
-    for route in own | usual:
-        is_new = own[route] > 1 and route not in known
-        is_gone = not own[route] and usual[route] >= _FEWEST
-        share = (own[route] + usual[route]) / (own.total() + usual.total())
-        variance = share * (1 - share) * (1 / own.total() + 1 / usual.total())
+    """Whether the last inputs' destinations differ from those without faults by more than chance explains.
+
+    A rare destination counts as new only if a longer stretch of the run without faults lacks it.
+    """
+    route_counts, usual, known = Counter(last), Counter(control[-len(last) :]), set(control[-4 * len(last) :])
+    for route in route_counts | usual:
+        is_new = route_counts[route] > 1 and route not in known
+        is_gone = not route_counts[route] and usual[route] >= _FEWEST
+        share = (route_counts[route] + usual[route]) / (route_counts.total() + usual.total())
+        variance = share * (1 - share) * (1 / route_counts.total() + 1 / usual.total())
         if (
             is_new
             or is_gone
-            or (own[route] / own.total() - usual[route] / usual.total()) ** 2 > _CHI_SQUARED * variance
+            or (route_counts[route] / route_counts.total() - usual[route] / usual.total()) ** 2
+            > _CHI_SQUARED * variance
         ):
             return True
     return False

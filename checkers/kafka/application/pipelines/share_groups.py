@@ -35,13 +35,18 @@ def why_skipped(account: Account, record: Stored | None) -> tuple[Blame, tuple[i
     if offset in shared.answers:
         request, how = shared.answers[offset]
         if how == ev.REJECT:
-            words = "it rejected the record", f"Write a dead letter first, or accept this with {flags.allow('skips')}"
-            return Party.APPLICATION.blamed(*words), (request.index,)
+            explanation = (
+                "it rejected the record",
+                f"Write a dead letter first, or accept this with {flags.allow('skips')}",
+            )
+            return Party.APPLICATION.blamed(*explanation), (request.index,)
         if account.sides.reader.faults:
             return Party.APPLICATION.blamed("it accepted the record without an output", ACCEPT_LATER), (request.index,)
     elif offset in shared.endings and shared.endings[offset].how == EXHAUSTED:
         return _exhaustion(shared, offset), (shared.endings[offset].event.index,)
-    elif reset := next((one for one in shared.resets if one.log_start_offset <= offset < one.start_offset), None):
+    elif reset := next(
+        (reset for reset in shared.resets if reset.log_start_offset <= offset < reset.start_offset), None
+    ):
         again = "" if reset is shared.resets[0] else " again, because Kafka stores no start before an acknowledgement"
         evidence = f"share group {shared.group} started at {reset.reset}{again}"
         advice = "Set the group's share.auto.offset.reset=earliest, for example in --setup"
@@ -63,7 +68,7 @@ def _exhaustion(shared: SharedPartition, offset: int) -> Blame:
 
 @dataclass(slots=True)
 class Accepts:
-    """How many accepted inputs were compared with their outputs, and how many could not be.
+    """The result of checking that a share consumer accepts each input only after its output is durable.
 
     early: each input with the request that accepted it before any of its outputs was acknowledged or committed.
     """
@@ -75,35 +80,47 @@ class Accepts:
 
 def accepts_of(account: Account) -> Accepts:
     """Compare the time at which a share group accepted each input with that of its first durable output."""
-    reader, outputs, found = account.sides.reader, account.sides.pipeline.outputs, Accepts()
+    reader, outputs, accepts = account.sides.reader, account.sides.pipeline.outputs, Accepts()
     if not reader.shared:
-        return found
-    elsewhere = {send.owner for each in reader.finish() if each.topic not in outputs for send in each.sends}
+        return accepts
+    elsewhere = {
+        send.owner for partition in reader.finish() if partition.topic not in outputs for send in partition.sends
+    }
     for entry in account.entries:
         if entry.record is None or (account.is_traced and not entry.outputs):
             continue
-        shares, sends = account.position_at(entry.record).shares, [one.send for one in entry.outputs if one is not None]
-        answers = [one.answers[entry.record.offset] for one in shares if entry.record.offset in one.answers]
-        if (request := next((one for one, how in answers if how == ev.ACCEPT), None)) is None:
+        shares, sends = (
+            account.position_at(entry.record).shares,
+            [output.send for output in entry.outputs if output is not None],
+        )
+        answers = [share.answers[entry.record.offset] for share in shares if entry.record.offset in share.answers]
+        if (request := next((request for request, how in answers if how == ev.ACCEPT), None)) is None:
             continue
         if not sends or len(shares) > 1 or reader.dependencies or request.instance in elsewhere:
-            found.unchecked += 1
+            accepts.unchecked += 1
             continue
-        found.compared += 1
+        accepts.compared += 1
         # The log has an idempotent batch under its first attempt, which may have got no answer.
         if request.index < min((send.promise or send.sent).index for send in sends):
-            found.early.append((entry, request))
-    return found
+            accepts.early.append((entry, request))
+    return accepts
 
 
 def exhausted_inputs(reader: ApplicationReader, accounts: Sequence[Account]) -> Iterator[tuple[Damage, int]]:
-    """Yield what each group has dropped of each partition that no pipeline traces, and the number of those records."""
-    traced = {topic for one in accounts if one.must_have_outputs for topic in one.sides.pipeline.sources}
+    """Yield a finding and a count for the records that a share group dropped at the delivery limit.
+
+    Partitions whose inputs a pipeline matches by id are left out, because those records count as skipped.
+    """
+    traced = {topic for account in accounts if account.must_have_outputs for topic in account.sides.pipeline.sources}
     for key, groups in reader.shared.items():
         log = reader.partitions[key].log if key in reader.partitions and topic_of(key) not in traced else None
-        stored = {one.offset + place for one in log.batches for place in range(len(one.records))} if log else set()
+        stored = (
+            {batch.offset + position for batch in log.batches for position in range(len(batch.records))}
+            if log
+            else set()
+        )
         for name, shared in groups.items():
-            if name in reader.groups and (offsets := [one for one in shared.exhausted() if one in stored]):
+            if name in reader.groups and (offsets := [offset for offset in shared.exhausted() if offset in stored]):
                 what = f"Share group {name} dropped {count(len(offsets), 'record')} of {key}"
                 what += f", the first at offset {offsets[0]}"
                 event = shared.endings[offsets[0]].event

@@ -21,8 +21,8 @@ def stored_in(reader: ApplicationReader, topics: list[str]) -> Iterator[Stored]:
     for partition in reader.of_topics(topics):
         if partition.log is not None:
             for offset, records, send in partition.log.batches:
-                if send is not None and send in reader.contents and send.sent.index < reader.facts.last_event:
-                    yield from (Stored(offset + place, send, place) for place in range(len(records)))
+                if send is not None and send in reader.contents and send.sent.index < reader.app_header.last_event:
+                    yield from (Stored(offset + position, send, position) for position in range(len(records)))
 
 
 def stored_topic(record: Stored | None) -> str:
@@ -33,7 +33,7 @@ def stored_topic(record: Stored | None) -> str:
 def without_id_words(reader: ApplicationReader, records: Sequence[Stored]) -> Iterator[str]:
     """Name the records that have no id, in a sentence for each topic."""
     for topic in dict.fromkeys(map(stored_topic, records)):
-        first, *others = (one for one in records if stored_topic(one) == topic)
+        first, *others = (record for record in records if stored_topic(record) == topic)
         why = reader.contents[first.send].undecoded.get(first.place)
         where = f"{'the first ' if others else ''}at offset {first.offset} of {first.send.sent.key}"
         yield f"{topic} has {count(1 + len(others), 'record')} without an id, {where}" + (f": {why}" if why else "")
@@ -41,12 +41,12 @@ def without_id_words(reader: ApplicationReader, records: Sequence[Stored]) -> It
 
 def other_outputs(reader: ApplicationReader) -> list[str]:
     """Return the topics that the application has written to, and that no pipeline names."""
-    named = {topic for one in reader.facts.described for topic in (*one.sources, *one.outputs)}
+    named = {topic for pipeline in reader.app_header.described for topic in (*pipeline.sources, *pipeline.outputs)}
     return list(
         dict.fromkeys(
-            each.topic
-            for each in reader.finish()
-            if each.topic not in named and any(send.owner is not None for send in each.sends)
+            partition.topic
+            for partition in reader.finish()
+            if partition.topic not in named and any(send.owner is not None for send in partition.sends)
         )
     )
 
@@ -81,11 +81,11 @@ class Sides:
     """
 
     def __init__(self, reader: ApplicationReader, pipeline: Pipeline) -> None:
-        facts = reader.facts
+        app_header = reader.app_header
         self.reader = reader
         self.pipeline = pipeline
         self.source = ", ".join(pipeline.sources) or (
-            flags.INPUT_IDS if facts.accepted_ids is None else "the HTTP feed"
+            flags.INPUT_IDS if app_header.accepted_ids is None else "the HTTP feed"
         )
         self.sink = ", ".join(pipeline.sinks) or pipeline.place or IDS
         self.gaps: list[str] = []
@@ -106,7 +106,7 @@ class Sides:
 
     def _read(self) -> None:
         reader = self.reader
-        facts = reader.facts
+        app_header = reader.app_header
         pipeline = self.pipeline
         self.refused = {
             name
@@ -115,18 +115,22 @@ class Sides:
             for name in reader.contents[send].ids
             if name is not None
         }
-        self.exempt = {*filter(None, facts.droppable), *self.refused}
+        self.exempt = {*filter(None, app_header.droppable), *self.refused}
         self.inputs, self.nameless = self._by_id(
-            stored_in(reader, pipeline.sources), None if pipeline.sources else facts.input_ids
+            stored_in(reader, pipeline.sources), None if pipeline.sources else app_header.input_ids
         )
         self._unexpected(self.nameless, pipeline.sources)
-        self.outputs, without_id = self._by_id(self._output_records(), None if pipeline.sinks else facts.output_ids)
+        self.outputs, without_id = self._by_id(
+            self._output_records(), None if pipeline.sinks else app_header.output_ids
+        )
         #: The ids of the HTTP requests that have succeeded, if those are the inputs.
-        self.accepted = set() if pipeline.sources else set(facts.accepted_ids or ())
+        self.accepted = set() if pipeline.sources else set(app_header.accepted_ids or ())
         self.refused_requests = 0 if pipeline.sources else self._add_requests()
         self.aborted = self._take_aborted()
         # Where the id was in the unreadable value, the application may have made one up.
-        strangers = max(0, len(self.outputs.keys() - self.inputs.keys() - self.exempt) - facts.droppable.count(None))
+        strangers = max(
+            0, len(self.outputs.keys() - self.inputs.keys() - self.exempt) - app_header.droppable.count(None)
+        )
         self.unmatched = self._unexpected(without_id, pipeline.outputs) + strangers
         self.doubtful = self._ambiguous()
         if why := self._why_untested(strangers):
@@ -136,7 +140,7 @@ class Sides:
             self._note_strangers(strangers)
 
     def place_of(self, name: str) -> str:
-        """Return where the last output with this id is."""
+        """Return the topic of the last output with this id."""
         return stored_topic(self.outputs[name][-1])
 
     def id_of(self, record: Stored) -> str | None:
@@ -146,74 +150,85 @@ class Sides:
         return self.reader.contents[record.send].keys[record.place]
 
     def _output_records(self) -> Iterator[Stored]:
-        """Pipelines may share their dead letters. Each then has those that its service wrote for its inputs."""
+        """Yield the committed records of the pipeline's output topics.
+
+        Pipelines may share their dead letters. Each then has those that its service wrote for its inputs.
+        """
         pipeline = self.pipeline
-        named = Counter(topic for one in self.reader.facts.described for topic in one.dead_letters)
+        named = Counter(topic for declared in self.reader.app_header.described for topic in declared.dead_letters)
         for record in stored_in(self.reader, pipeline.outputs):
             if named[stored_topic(record)] < 2 or self._is_own_dead_letter(record):
                 yield record
 
     def _is_own_dead_letter(self, record: Stored) -> bool:
-        facts, pipeline, name = self.reader.facts, self.pipeline, self.id_of(record)
+        app_header, pipeline, name = self.reader.app_header, self.pipeline, self.id_of(record)
         if pipeline.instances and record.send.owner not in pipeline.instances:
             return False
-        return name is None or name in self.inputs or (not pipeline.sources and name in (facts.accepted_ids or ()))
+        return name is None or name in self.inputs or (not pipeline.sources and name in (app_header.accepted_ids or ()))
 
     def _by_id(self, records: Iterable[Stored], printed: Sequence[str] | None) -> tuple[_ById, list[Stored]]:
-        """Return the ids that a command has printed and these records by id, and the records without one."""
-        found: _ById = {}
+        """Group records, and the ids that a command has printed, by id. Also return the records without an id."""
+        by_id: _ById = {}
         without_id: list[Stored] = []
         for name in printed or ():
-            found.setdefault(name, []).append(None)
+            by_id.setdefault(name, []).append(None)
         for record in records:
-            if (own := self.id_of(record)) is None:
+            if (record_id := self.id_of(record)) is None:
                 without_id.append(record)
             else:
-                found.setdefault(own, []).append(record)
-        return found, without_id
+                by_id.setdefault(record_id, []).append(record)
+        return by_id, without_id
 
     def _unexpected(self, without_id: Sequence[Stored], topics: list[str]) -> int:
-        """Note these records of one side, and return how many of them should have an id."""
-        facts = self.reader.facts
+        """Report the records without an id, and return how many of them no deliberately malformed input explains."""
+        app_header = self.reader.app_header
         # Only an unreadable input itself is in a fed topic. Another topic may have an output of it, without an id.
-        expected = facts.droppable.count(None) if set(topics) <= set(facts.fed) else len(facts.droppable)
+        expected = app_header.droppable.count(None) if set(topics) <= set(app_header.fed) else len(app_header.droppable)
         expected += 0 if topics == self.pipeline.sources else len(self.refused)
         unexpected = max(0, len(without_id) - expected)
-        for words in without_id_words(self.reader, without_id):
+        for sentence in without_id_words(self.reader, without_id):
             if unexpected:
-                self.gaps.append(f"{words}; check {flags.KEY}")
+                self.gaps.append(f"{sentence}; check {flags.KEY}")
             else:
-                self.notes.append(f"{words}; that is expected, because Fencepost spoilt or refused a record")
+                self.notes.append(f"{sentence}; that is expected, because Fencepost spoilt or refused a record")
         return unexpected
 
     def _add_requests(self) -> int:
-        """A request that has failed is an input only if it has an output. Return the number of the others."""
-        facts = self.reader.facts
-        requests = Counter([*(facts.accepted_ids or ()), *(one for one in facts.unsure_ids if one in self.outputs)])
+        """Add the HTTP requests to the inputs, and return how many have failed without an output.
+
+        A failed request may have taken effect or not, so it counts as an input only if it has an output.
+        """
+        app_header = self.reader.app_header
+        requests = Counter(
+            [
+                *(app_header.accepted_ids or ()),
+                *(unsure_id for unsure_id in app_header.unsure_ids if unsure_id in self.outputs),
+            ]
+        )
         unknown = [name for name in self.outputs if name not in requests and name not in self.inputs]
         # Each failed request without a known id can explain one unknown output, unless no output matches at all.
         if len(unknown) < len(self.outputs):
-            requests.update(unknown[: facts.unsure_ids.count(None)])
+            requests.update(unknown[: app_header.unsure_ids.count(None)])
         self.inputs |= {str(name): [None] * number for name, number in requests.items()}
-        return len(facts.accepted_ids or ()) + len(facts.unsure_ids) - requests.total()
+        return len(app_header.accepted_ids or ()) + len(app_header.unsure_ids) - requests.total()
 
     def _take_aborted(self) -> list[Stored]:
         """Remove the outputs whose ids only aborted inputs have, and return those inputs."""
-        reader, found = self.reader, []
+        reader, aborted = self.reader, []
         for partition in reader.of_topics(self.pipeline.sources):
             for offset, send in reader.aborted.get(partition.key, ()):
                 if send not in reader.contents or incomplete_output(reader, self.pipeline.sources):
                     continue
-                for place in range(len(send.records)):
-                    name = reader.contents[send].ids[place]
+                for position in range(len(send.records)):
+                    name = reader.contents[send].ids[position]
                     if name is not None and name not in self.inputs and name in self.outputs:
                         del self.outputs[name]
-                        found.append(Stored(offset + place, send, place))
-        return found
+                        aborted.append(Stored(offset + position, send, position))
+        return aborted
 
     def _ambiguous(self) -> set[str]:
-        """Return the ids that do not name one input, and add their gap."""
-        shared = (name for name, found in self.inputs.items() if len(found) > 1 and name not in self.exempt)
+        """Return the ids that several different inputs share. They make the verdict UNKNOWN."""
+        shared = (name for name, records in self.inputs.items() if len(records) > 1 and name not in self.exempt)
         ambiguous = set(filter(self._is_ambiguous, shared))
         if ambiguous:
             cases = count(len(ambiguous), "case")
@@ -244,22 +259,24 @@ class Sides:
         return lacks_some_outputs and len({record.send.stamps[record.place] for record in inputs}) > 1
 
     def _is_upstream_output(self, record: Stored) -> bool:
-        """Whether another pipeline has made it from the one input with its id."""
-        facts, topic = self.reader.facts, stored_topic(record)
-        is_output = record.send.owner is not None and any(topic in one.outputs for one in facts.described)
-        return is_output and facts.expect == "each"
+        """Whether an input record is the output of another pipeline, made from the one input with its id."""
+        app_header, topic = self.reader.app_header, stored_topic(record)
+        is_output = record.send.owner is not None and any(
+            topic in pipeline.outputs for pipeline in app_header.described
+        )
+        return is_output and app_header.expect == "each"
 
     def _why_untested(self, strangers: int) -> str | None:
         """Say why no input can be compared. `strangers` is the number of output ids that belong to no input."""
-        reader, facts = self.reader, self.reader.facts
-        if not self.pipeline.sinks and facts.output_ids is None:
+        reader, app_header = self.reader, self.reader.app_header
+        if not self.pipeline.sinks and app_header.output_ids is None:
             return f"the ids of {flags.OUTPUT_IDS} were not read, so the pipeline was not tested"
         if not self.pipeline.sinks and not self.outputs and not (reader.ends or reader.failed_calls):
             return f"{flags.OUTPUT_IDS} printed no id; check that it reads what the application writes"
         if self.inputs.keys() <= self.exempt and self.pipeline.sources:
             return f"{self.source} has no committed record with an id, so the pipeline was not tested"
         if not self.inputs:
-            why = "printed no id" if facts.accepted_ids is None else "had no success"
+            why = "printed no id" if app_header.accepted_ids is None else "had no success"
             return f"{self.source} {why}, so the pipeline was not tested"
         if strangers == len(self.outputs.keys() - self.exempt) > 0:
             return f"no record of {self.sink} has the id of a record of {self.source}; check {flags.KEY}"
@@ -268,8 +285,8 @@ class Sides:
     def _note_strangers(self, strangers: int) -> None:
         has_aborts = any(
             send.is_transactional and send.promise is None
-            for each in self.reader.of_topics(self.pipeline.sources)
-            for send in each.sends
+            for partition in self.reader.of_topics(self.pipeline.sources)
+            for send in partition.sends
         )
         self.gaps.append(
             f"{self.sink} has {count(strangers, 'id')} of no committed record of {self.source}; "
@@ -279,7 +296,7 @@ class Sides:
     def mismatch(self, missing: list[str]) -> str | None:
         """Return a gap if these ids may lack their outputs because the pipeline names the wrong topics."""
         reader, others = self.reader, other_outputs(self.reader)
-        reads = [read for each in reader.of_topics(self.pipeline.sources) for read in each.reads]
+        reads = [read for partition in reader.of_topics(self.pipeline.sources) for read in partition.reads]
         if self.pipeline.sources and not self.outputs and not any(read.offsets for read in reads):
             setting = "the group's share.auto.offset.reset" if reader.shared else "auto.offset.reset"
             return f"the application read no record of {self.source}" + (
@@ -289,9 +306,9 @@ class Sides:
             )
         for topic in others:
             ids = {
-                reader.contents[one.send].ids[one.place]
-                for one in stored_in(reader, [topic])
-                if reader.contents[one.send].ids
+                reader.contents[record.send].ids[record.place]
+                for record in stored_in(reader, [topic])
+                if reader.contents[record.send].ids
             }
             if self.pipeline.sinks and self.outputs and ids.isdisjoint(self.outputs) and ids.issuperset(missing):
                 return (
@@ -312,8 +329,8 @@ class Sides:
         """Return a gap if the main output never got a record, as when each input has become a dead letter."""
         pipeline = self.pipeline
         first = next((topic for topic in pipeline.sinks if topic not in pipeline.dead_letters), self.sink)
-        used = dict.fromkeys(stored_topic(one) for one in self._output_records() if one.send.owner is not None)
-        if first in used or (not pipeline.sinks and self.reader.facts.output_ids):
+        used = dict.fromkeys(stored_topic(record) for record in self._output_records() if record.send.owner is not None)
+        if first in used or (not pipeline.sinks and self.reader.app_header.output_ids):
             return None
         instead = f", and all output went to {', '.join(used)}" if used else ""
         return f"{first} never got a record{instead}, so the code that writes it was not tested; check the input"

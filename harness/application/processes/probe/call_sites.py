@@ -58,7 +58,7 @@ def _is_own(path: str) -> bool:
 
 
 class _ThreadEnd:
-    """Lives in the local storage of a thread, and so ends with it."""
+    """Reports the end of a thread. It lives in the thread's local storage, and so is destroyed with it."""
 
     def __init__(self, report: Any) -> None:
         self._report = report
@@ -79,14 +79,14 @@ class Queues:
         self._served: set[int] = set()
         self._reported: dict[int, tuple[str, str]] = {}
 
-    def on_write(self, producer: Any, topic: str, place: str) -> None:
+    def on_write(self, producer: Any, topic: str, location: str) -> None:
         key = id(producer)
         if key in self._served or key in self._reported:
             return
         now_s = time.monotonic()
         if now_s - self._first_s.setdefault(key, now_s) >= _UNPOLLED_S and len(producer) >= _UNPOLLED_RECORDS:
-            self._reported[key] = topic, place
-            self._report(QUEUE_GROWS, topic, place)
+            self._reported[key] = topic, location
+            self._report(QUEUE_GROWS, topic, location)
 
     def on_poll(self, producer: Any) -> None:
         self._served.add(id(producer))
@@ -95,7 +95,10 @@ class Queues:
 
 
 class CallSites:
-    """An import hook. `report` gets what a call does, its topic and its place, whenever that place has changed."""
+    """An import hook that wraps the methods of client libraries, to find the user's lines that call them.
+
+    `report` gets the kind of a call, its topic and its source line, whenever that line has changed.
+    """
 
     def __init__(self, report: Any, has_dependencies: bool, sees_threads: bool = False) -> None:
         self._report = report
@@ -106,7 +109,7 @@ class CallSites:
         self._last: dict[tuple[str, str], str] = {}
         self._waiting = {**_OF_KAFKA, **_OF_PARSERS, **(_OF_DEPENDENCIES if has_dependencies else {})}
         self._is_finding = False
-        for name in [one for one in self._waiting if one in sys.modules]:
+        for name in [module_name for module_name in self._waiting if module_name in sys.modules]:
             self._wrap_module(sys.modules[name])
         sys.meta_path.insert(0, self)
 
@@ -115,7 +118,7 @@ class CallSites:
             return None
         self._is_finding = True  # another hook may ask all others in turn
         try:
-            specs = (one.find_spec(name, path, target) for one in sys.meta_path if hasattr(one, "find_spec"))
+            specs = (finder.find_spec(name, path, target) for finder in sys.meta_path if hasattr(finder, "find_spec"))
             spec: Any = next(filter(None, specs), None)
         finally:
             self._is_finding = False
@@ -131,7 +134,9 @@ class CallSites:
         for name, acts in self._waiting.pop(module.__name__, {}).items():
             owner = vars(module).get(name)
             for act, methods in acts.items():
-                for method in [one for one in methods.split() if isinstance(owner, type) and one in vars(owner)]:
+                for method in [
+                    method for method in methods.split() if isinstance(owner, type) and method in vars(owner)
+                ]:
                     _set_method(owner, method, self._wrapped(vars(owner)[method], act))
 
     def _wrapped(self, method: Any, act: str) -> Any:
@@ -169,24 +174,24 @@ class CallSites:
                 break
             frame = frame.f_back
         topic = str(keywords.get("topic", *arguments[1:2])) if act == "write" else ""
-        place = " from ".join(places)
+        location = " from ".join(places)
         if act == SEEK:
-            self._note_seek([*arguments[1:], *keywords.values()], place)
-        elif place != self._last.get((act, topic), ""):
-            self._last[act, topic] = place
-            self._report(act, topic, place)
+            self._note_seek([*arguments[1:], *keywords.values()], location)
+        elif location != self._last.get((act, topic), ""):
+            self._last[act, topic] = location
+            self._report(act, topic, location)
         if act == "write" and hasattr(arguments[0], "__len__"):
-            self._queues.on_write(arguments[0], topic, place)
+            self._queues.on_write(arguments[0], topic, location)
         elif act == "fetch" and self._of_thread is not None and not hasattr(self._of_thread, "end"):
             self._of_thread.end = _ThreadEnd(self._report)
 
-    def _note_seek(self, arguments: Any, place: str) -> None:
+    def _note_seek(self, arguments: Any, location: str) -> None:
         self._seeks += 1
         if self._seeks <= _MOST_SEEKS:
             with contextlib.suppress(AttributeError, IndexError):  # the library has its own error for that
                 partition = arguments[0]
                 offset = arguments[1] if arguments[1:] else partition.offset
-                self._report(SEEK, f"offset {offset} of {partition.topic}-{partition.partition}", place)
+                self._report(SEEK, f"offset {offset} of {partition.topic}-{partition.partition}", location)
 
 
 def _set_method(owner: Any, name: str, value: Any) -> None:

@@ -32,7 +32,7 @@ def task_stacks() -> str:
     asyncio, text = sys.modules.get("asyncio"), _dead(sys.last_value) if getattr(sys, "last_value", None) else ""
     if asyncio is None:
         return text
-    for task in [one for one in gc.get_objects() if issubclass(type(one), asyncio.Task)]:
+    for task in [candidate for candidate in gc.get_objects() if issubclass(type(candidate), asyncio.Task)]:
         error = task._exception  # `exception()` would keep asyncio from logging it
         if error is not None:
             text += _dead(error)
@@ -84,16 +84,16 @@ def _written_in(event: str, arguments: Any) -> Any:
 def _note_files(variable: str, file_in: Any) -> None:
     if not (hasattr(sys, "addaudithook") and os.access(os.environ.get(variable, ""), os.W_OK)):
         return
-    listing, seen = os.open(os.environ[variable], os.O_WRONLY | os.O_APPEND), set()
+    listing, listed = os.open(os.environ[variable], os.O_WRONLY | os.O_APPEND), set()
     status, standard = os.fstat(listing), os.path.dirname(os.__file__)
 
     def note(event: str, arguments: Any) -> None:
         name = file_in(event, arguments)
         if name is None:
             return
-        if not isinstance(name, (str, os.PathLike)) or str(name) in seen:
+        if not isinstance(name, (str, os.PathLike)) or str(name) in listed:
             return
-        seen.add(str(name))
+        listed.add(str(name))
         with contextlib.suppress(OSError, ValueError):
             path = os.path.abspath(name)
             is_own = not path.startswith(("/proc/", "/sys/", "/dev/", standard)) or "-packages/" in path

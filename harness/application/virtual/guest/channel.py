@@ -1,4 +1,4 @@
-"""The messages between a process of the application and the host. Each is a tuple that begins with its kind.
+"""The messages between an application's process and the simulation (the host). Each is a tuple with its kind first.
 
 In virtual time the two take turns. `virtual.launch` describes the fork server. The comment on each kind lists the other
 fields of its tuple in parentheses.
@@ -83,7 +83,7 @@ _MOST_DESCRIPTORS = 8
 
 
 class Channel:
-    """One end of a pair of sockets.
+    """One end of the socket pair over which an application's process and the simulation exchange messages.
 
     descriptors: the file descriptors that have arrived.
     """

@@ -26,8 +26,8 @@ _connections: list["GuestConnection | None"] = []
 
 def broker_at(host: object) -> int | None:
     """Return the id of the broker with this name or address."""
-    found = _BROKER.fullmatch(host.decode() if isinstance(host, bytes) else str(host))
-    return None if found is None else int(found[1] or found[2])
+    match = _BROKER.fullmatch(host.decode() if isinstance(host, bytes) else str(host))
+    return None if match is None else int(match[1] or match[2])
 
 
 def other_service(host: object, port: object = None) -> unsupported.Unsupported:
@@ -38,19 +38,19 @@ def other_service(host: object, port: object = None) -> unsupported.Unsupported:
 
 
 class Socket:
-    """What libraries ask of the socket of a connection or a server."""
+    """A stand-in for the socket of a simulated connection or server, with the methods that libraries call."""
 
     family, type, proto = socket.AF_INET, socket.SOCK_STREAM, socket.IPPROTO_TCP
 
-    def __init__(self, own: tuple[str, int], peer: tuple[str, int] | None = None) -> None:
-        self.getsockname, self.getpeername = lambda: own, lambda: peer
+    def __init__(self, local: tuple[str, int], peer: tuple[str, int] | None = None) -> None:
+        self.getsockname, self.getpeername = lambda: local, lambda: peer
 
     def setsockopt(self, *_: object) -> None:
-        """Options have no effect."""
+        """Ignore socket options, which a simulated connection does not have."""
 
 
 class GuestConnection(asyncio.Transport):
-    """A connection to a broker. A write never has to wait.
+    """An asyncio transport to a simulated broker. A write never has to wait.
 
     accepted: gets whether the broker has accepted it.
     on_input: is called when `deliver` has something to do.
@@ -60,8 +60,8 @@ class GuestConnection(asyncio.Transport):
         self, loop: asyncio.AbstractEventLoop, broker: int, on_input: Callable[["GuestConnection"], None]
     ) -> None:
         self._number = len(_connections)
-        own, peer = (_LOOPBACK, 32_768 + self._number % 32_768), (f"{_NETWORK}{broker}", channel.BROKER_PORT)
-        super().__init__({"sockname": own, "peername": peer, "socket": Socket(own, peer)})
+        local, peer = (_LOOPBACK, 32_768 + self._number % 32_768), (f"{_NETWORK}{broker}", channel.BROKER_PORT)
+        super().__init__({"sockname": local, "peername": peer, "socket": Socket(local, peer)})
         self.accepted: asyncio.Future[bool] = loop.create_future()
         self._loop, self._on_input = loop, on_input
         self._protocol: Any = None
@@ -72,12 +72,12 @@ class GuestConnection(asyncio.Transport):
         scheduler.send(channel.CONNECT, self._number, broker)
 
     def receive(self, item: bytes | bool | None) -> None:
-        """Take what the host has sent."""
+        """Queue what the simulation has sent for this connection: its acceptance, bytes, or its end."""
         self._input.append(item)
         self._on_input(self)
 
     def deliver(self) -> None:
-        """Pass the input on. It is a callback of the loop."""
+        """Pass the queued input to the asyncio protocol. The event loop calls this."""
         if self._input and isinstance(self._input[0], bool):
             is_accepted = bool(self._input.popleft())
             if not self.accepted.done():
@@ -131,7 +131,7 @@ class GuestConnection(asyncio.Transport):
         return 0
 
     def set_write_buffer_limits(self, high: int | None = None, low: int | None = None) -> None:
-        """Nothing is buffered."""
+        """Ignore the limits, because a simulated connection buffers no writes."""
 
     def is_closing(self) -> bool:
         return self._is_closing
@@ -151,7 +151,7 @@ class GuestConnection(asyncio.Transport):
 
 
 class Server(asyncio.AbstractServer):
-    """A server, such as one for health checks. It opens no port, so nobody connects to it."""
+    """A fake asyncio server, such as one for health checks. It opens no port, so nobody connects to it."""
 
     def __init__(self, loop: asyncio.AbstractEventLoop, port: int | None) -> None:
         self.sockets = [Socket((_LOOPBACK, port or 0))]
@@ -167,12 +167,12 @@ class Server(asyncio.AbstractServer):
         self._closed.set()
 
     def close_clients(self) -> None:
-        """It has none."""
+        """Do nothing, because a fake server has no clients."""
 
     abort_clients = close_clients
 
     async def start_serving(self) -> None:
-        """It has nothing to start."""
+        """Do nothing, because a fake server opens no port."""
 
     async def serve_forever(self) -> None:
         await self._closed.wait()
@@ -183,7 +183,7 @@ class Server(asyncio.AbstractServer):
 
 
 def install() -> None:
-    """Take the host's messages about connections, and resolve names without the network."""
+    """Route the simulation's messages to their connections, and resolve names without the network."""
 
     def receive(number: int, item: bytes | bool | None = None) -> None:
         if (connection := _connections[number]) is not None:

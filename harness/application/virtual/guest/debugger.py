@@ -15,7 +15,7 @@ from .scheduler import scheduler
 
 
 def install() -> None:
-    """Wait for the host's message."""
+    """Register the handler that opens pdb when the simulation asks for it."""
     scheduler.handlers[channel.DEBUG] = _arm
 
 

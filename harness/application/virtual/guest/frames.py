@@ -31,5 +31,5 @@ def calling_modules() -> list[str]:
 
 
 def place(stack: list[tuple[str, int]]) -> str:
-    """Return " at FILE:LINE" for the innermost of these that is the user's, or nothing."""
+    """Return " at FILE:LINE" for the innermost frame of the user's code in this stack, or ""."""
     return next((f" at {os.path.basename(name)}:{line}" for name, line in stack if is_own(name)), "")

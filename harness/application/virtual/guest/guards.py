@@ -31,7 +31,7 @@ _PROCESS_EVENTS = ("subprocess.Popen", "os.fork", "os.forkpty", "os.posix_spawn"
 
 
 def install(can_simulate_sqlite: bool) -> None:
-    """Begin to watch."""
+    """Install the hooks that notice real connections, child processes and other things that cannot be simulated."""
     hooks: dict[str, Callable[..., None]] = {
         **dict.fromkeys(("socket.connect", "socket.sendto"), _on_connect),
         **dict.fromkeys(_PROCESS_EVENTS, _on_process),
@@ -49,10 +49,10 @@ def refuse_open_connections() -> None:
     """In a fork, refuse to send on the connections that it has inherited. A pair of sockets has no address."""
 
     def watched(send: Callable[..., Any]) -> Callable[..., Any]:
-        def sending(own: socket.socket, *given: Any) -> Any:
-            if address := own.getpeername():
-                _on_connect(own, address)
-            return send(own, *given)
+        def sending(sock: socket.socket, *given: Any) -> Any:
+            if address := sock.getpeername():
+                _on_connect(sock, address)
+            return send(sock, *given)
 
         return sending
 
@@ -86,7 +86,10 @@ def _on_wait() -> None:
 
 
 def _watch_waiting() -> None:
-    """Python's `selectors` tries each of these functions when it is imported, which has happened by now."""
+    """Refuse a real `select` or `poll`, which would block outside virtual time.
+
+    Python's `selectors` tries each of these functions when it is imported, which has happened by now.
+    """
 
     def watched(real: Callable[..., Any]) -> Callable[..., Any]:
         return lambda *given: real(*given) if _asks_the_system() else _refuse(unsupported.SELECT)
@@ -104,7 +107,10 @@ _reported: set[str] = set()
 
 
 def _on_open(path: Any, _: object, flags: int) -> None:
-    """A temporary file has a name of its own, and so has a new file of bytecode."""
+    """Note a file that is opened for writing, because parallel runs may share it.
+
+    An exclusive creation does not count: temporary files and new bytecode have unique names.
+    """
     if flags & (os.O_WRONLY | os.O_RDWR) and not flags & os.O_EXCL and not isinstance(path, int):
         _note_file(os.fsdecode(path))
 
@@ -118,7 +124,7 @@ def _on_database(path: Any, can_simulate: bool) -> None:
 
 
 def _note_file(name: str) -> None:
-    path, own = os.path.abspath(name), os.path.join(os.environ.get("FENCEPOST_RUN_DIR", os.devnull), "")
-    if path not in _reported and not path.startswith(("/dev/", "/proc/", own)) and not os.path.isdir(path):
+    path, run_directory = os.path.abspath(name), os.path.join(os.environ.get("FENCEPOST_RUN_DIR", os.devnull), "")
+    if path not in _reported and not path.startswith(("/dev/", "/proc/", run_directory)) and not os.path.isdir(path):
         _reported.add(path)
         scheduler.tell(channel.SHARED_FILE, path)

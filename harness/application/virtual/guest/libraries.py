@@ -22,18 +22,24 @@ from .scheduler import scheduler
 
 
 def _use_python_builder(name: str, module: ModuleType) -> None:
-    """aiokafka's compiled builder of batches stamps records with the real time."""
+    """Make aiokafka build its batches in Python, because its compiled builder stamps records with the real time."""
     if (in_python := getattr(module, f"_{name}Py", None)) is not None:
         rebind({getattr(module, name): in_python})
 
 
 def _hash_brokers_by_address(module: ModuleType) -> None:
-    """aiokafka chooses from a set of them. Their rack is None, whose hash differs between processes in Python 3.11."""
+    """Give aiokafka's brokers the same hash in every process.
+
+    aiokafka chooses from a set of them. Their rack is None, whose hash differs between processes in Python 3.11.
+    """
     set_attribute(module.BrokerMetadata, "__hash__", lambda broker: hash((broker.host, broker.port)))
 
 
 def _refuse_clients(module: ModuleType) -> None:
-    """Only a client starts threads. Libraries import the package in case they need it."""
+    """Refuse to create a client of confluent-kafka, whose native threads cannot be simulated.
+
+    The import alone is allowed, because libraries import the package in case they need it.
+    """
     refuse = scheduler.refusing(unsupported.THREADED_CLIENT.with_detail("confluent-kafka"))
     for client in ("Producer", "Consumer", "_AdminClientImpl"):
         if hasattr(module, client):
@@ -55,7 +61,7 @@ _CHANGES: dict[str, Callable[[ModuleType], None]] = {
 
 
 class _Finder(importlib.abc.MetaPathFinder):
-    """Makes the changes."""
+    """An import hook that patches a library for virtual time right after its import."""
 
     def find_spec(self, name: str, path: Any = None, target: Any = None) -> Any:
         spec: Any = importlib.machinery.PathFinder.find_spec(name, path) if name in _CHANGES else None
@@ -71,7 +77,7 @@ class _Finder(importlib.abc.MetaPathFinder):
 
 
 def install() -> None:
-    """Change those that have been imported, and watch for the others."""
+    """Patch the libraries that are imported already for virtual time, and the others when they are imported."""
     for name, change in _CHANGES.items():
         if name in sys.modules:
             change(sys.modules[name])

@@ -28,7 +28,7 @@ _real_select = original(select.select)
 
 
 def install(on_other_wait: Callable[[], None]) -> None:
-    """Replace the calls of a server.
+    """Replace `bind`, `listen`, `accept` and `select`, so that an application's servers open no real port.
 
     on_other_wait: is called before a real wait that includes no server.
     """
@@ -48,28 +48,31 @@ def install(on_other_wait: Callable[[], None]) -> None:
 
 
 def _replace_sockets() -> None:
-    """A real port could not be shared by several instances, or by several runs at once."""
+    """Make `bind` and `listen` on a TCP socket only note its address.
+
+    A real port could not be shared by several instances, or by several runs at once.
+    """
     real_bind, real_name = socket.socket.bind, socket.socket.getsockname
 
-    def bind(own: socket.socket, address: Any) -> None:
-        if own.type == socket.SOCK_STREAM and own.family in (socket.AF_INET, socket.AF_INET6):
-            any_host, _, *rest = real_name(own)
-            _addresses[own] = (address[0] or any_host, address[1] or _ANY_PORT, *rest)
+    def bind(sock: socket.socket, address: Any) -> None:
+        if sock.type == socket.SOCK_STREAM and sock.family in (socket.AF_INET, socket.AF_INET6):
+            any_host, _, *rest = real_name(sock)
+            _addresses[sock] = (address[0] or any_host, address[1] or _ANY_PORT, *rest)
         else:
-            real_bind(own, address)
+            real_bind(sock, address)
 
     set_attribute(socket.socket, "bind", bind)
-    set_attribute(socket.socket, "getsockname", lambda own: _addresses.get(own) or real_name(own))
-    set_attribute(socket.socket, "listen", lambda own, *_: _listening.add(own))
+    set_attribute(socket.socket, "getsockname", lambda sock: _addresses.get(sock) or real_name(sock))
+    set_attribute(socket.socket, "listen", lambda sock, *_: _listening.add(sock))
     set_attribute(socket.socket, "accept", _accept)
 
 
-def _accept(own: socket.socket) -> NoReturn:
-    if own.gettimeout() == 0:
+def _accept(sock: socket.socket) -> NoReturn:
+    if sock.gettimeout() == 0:
         raise BlockingIOError(errno.EAGAIN, os.strerror(errno.EAGAIN))
-    if _is_server(own):
-        _wait([own], own.gettimeout())
-    if _is_server(own):
+    if _is_server(sock):
+        _wait([sock], sock.gettimeout())
+    if _is_server(sock):
         raise TimeoutError("timed out")
     raise OSError(errno.EINVAL, os.strerror(errno.EINVAL))
 
@@ -78,17 +81,21 @@ def _select(selector: selectors.BaseSelector, timeout: float | None = None) -> l
     keys, events = selector.get_map(), (selectors.EVENT_READ, selectors.EVENT_WRITE)
     readers, writers = ([key.fd for key in keys.values() if key.events & event] for event in events)
     ready = select.select(readers, writers, [], timeout and max(0, timeout))[:2]
-    return [(keys[one], event) for event, descriptors in zip(events, ready, strict=True) for one in descriptors]
+    return [
+        (keys[descriptor], event)
+        for event, descriptors in zip(events, ready, strict=True)
+        for descriptor in descriptors
+    ]
 
 
 def _is_server(file: Any) -> bool:
     descriptor = file if isinstance(file, int) else file.fileno()
-    return descriptor >= 0 and any(one.fileno() == descriptor for one in _listening)
+    return descriptor >= 0 and any(listener.fileno() == descriptor for listener in _listening)
 
 
 def _wait(readers: list[Any], timeout_s: float | None) -> list[Any]:
-    """Return the readable files that are no servers; none after the timeout, or if the servers were closed."""
-    end_us, others = scheduler.deadline_us(timeout_s), [one for one in readers if not _is_server(one)]
+    """Wait in virtual time for a `select` that includes a fake server, and return the other files that are readable."""
+    end_us, others = scheduler.deadline_us(timeout_s), [reader for reader in readers if not _is_server(reader)]
     while any(map(_is_server, readers)):
         ready: list[Any] = _real_select(others, [], [], 0)[0]
         if ready or (end_us is not None and scheduler.now_us >= end_us):

@@ -48,7 +48,10 @@ _UNSUPPORTED = {
 
 
 class VirtualLoop(asyncio.BaseEventLoop):
-    """`BaseEventLoop` leaves the waiting to its `_selector`, which is the loop itself here."""
+    """An asyncio event loop with the simulation's clock and connections.
+
+    `BaseEventLoop` leaves the waiting to its `_selector`, which is the loop itself here.
+    """
 
     _ready: Any
 
@@ -89,7 +92,10 @@ class VirtualLoop(asyncio.BaseEventLoop):
         return readable
 
     def _take_turn(self) -> None:
-        """Count a turn that does not wait. Some such turns let time pass, because a busy loop would stop the clock."""
+        """Count an iteration of the event loop that does not wait.
+
+        Some of those let virtual time pass, because a busy loop would otherwise stop the clock.
+        """
         self._busy_turns += 1
         if self._busy_turns > MOST_BUSY_TURNS:
             stack = [
@@ -117,7 +123,7 @@ class VirtualLoop(asyncio.BaseEventLoop):
             scheduler.wake(self._waiting)
 
     def _write_to_self(self) -> None:
-        """Another thread has added a callback."""
+        """Wake the event loop after a seeded delay, because another thread has added a callback."""
         scheduler.require_known_thread()
         if self._waiting is not None:
             scheduler.wake(self._waiting, scheduler.random.randint(1, _MOST_WAKE_UP_US))

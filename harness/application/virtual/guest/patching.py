@@ -22,7 +22,7 @@ _WORDS_BEFORE_FLAGS = 19
 
 
 class _Definition(ctypes.Structure):
-    """PyMethodDef"""
+    """CPython's struct PyMethodDef."""
 
     _fields_ = (
         ("name", ctypes.c_char_p),
@@ -33,7 +33,7 @@ class _Definition(ctypes.Structure):
 
 
 class _CFunction(ctypes.Structure):
-    """PyCFunctionObject, without its object header."""
+    """CPython's struct PyCFunctionObject, without its object header."""
 
     _fields_ = tuple((name, ctypes.c_void_p) for name in ("definition", "self", "module", "weakrefs", "vectorcall"))
 

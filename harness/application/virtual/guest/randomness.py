@@ -19,7 +19,7 @@ _bytes, _hashes = random.Random(0), random.Random(0)
 
 
 def seed(text: str) -> None:
-    """Start all streams again."""
+    """Seed all random generators of this process."""
     _bytes.seed(f"{text} bytes")
     _hashes.seed(f"{text} hashes")
     random.seed(f"{text} random")
@@ -45,10 +45,10 @@ def install() -> None:
 def hash_by_seed(*kinds: type) -> None:
     """Give the objects of these types a hash from the seed. By default it is their address, which orders their sets."""
 
-    def seeded_hash(one: Any) -> int:
-        value: int | None = getattr(one, "_fencepost_hash", None)
+    def seeded_hash(instance: Any) -> int:
+        value: int | None = getattr(instance, "_fencepost_hash", None)
         if value is None:
-            value = one._fencepost_hash = _hashes.getrandbits(60)
+            value = instance._fencepost_hash = _hashes.getrandbits(60)
         return value
 
     for kind in kinds:
@@ -60,4 +60,4 @@ def seed_process_id() -> None:
     pid, real_pid, real_kill = _bytes.choice(_PIDS), os.getpid(), original(os.kill)
     # psutil looks the process up in /proc.
     redirect(os.getpid, lambda: real_pid if "psutil" in sys._getframe(1).f_globals.get("__name__", "") else pid)
-    redirect(os.kill, lambda target, number: real_kill(real_pid if target == pid else target, number))
+    redirect(os.kill, lambda target_pid, number: real_kill(real_pid if target_pid == pid else target_pid, number))

@@ -1,4 +1,4 @@
-"""Runs the threads of the process one at a time, and lets the host advance the time when all of them wait.
+"""Runs an application's threads one at a time, and lets the simulation (the host) advance when all of them wait.
 
 A thread waits in `block`. The scheduler then chooses one of the threads that are due, by the seed, and releases the
 lock on which that thread waits. If none is due, it sends the host WAIT with the earliest time at which one will be. The
@@ -21,7 +21,7 @@ _READS_PER_STEP = 1_000
 
 
 class Runner:
-    """A thread.
+    """A thread of the application, as the deterministic scheduler knows it.
 
     wake_us: when it is to go on; None if only another thread or the host can wake it.
     is_idle: the host may wake it a little late.
@@ -69,19 +69,19 @@ class Scheduler:
         return str(seed)
 
     def send(self, *message: Any) -> None:
-        """Send the host a message on which it has to act. It leaves when the process waits or ends."""
+        """Queue a message for the simulation. It is sent when the process waits or ends."""
         self.has_sent = True
         if self._host is not None:
             self._host.add(*message)
 
     def tell(self, *message: Any) -> None:
-        """Send the host a message at once."""
+        """Send a message to the simulation at once."""
         if self._host is not None:
             self._host.add(*message)
             self.flush()
 
     def flush(self) -> None:
-        """Let the messages of `send` leave now."""
+        """Send the queued messages to the simulation."""
         if self._host is not None:
             try:
                 self._host.flush()
@@ -95,11 +95,11 @@ class Scheduler:
         os._exit(1)
 
     def refusing(self, what: Unsupported) -> Callable[..., NoReturn]:
-        """Return a function that refuses this, whatever its arguments are."""
+        """Return a function that ends the process, with the message that `what` cannot be simulated."""
         return lambda *_, **__: self.refuse(what)
 
     def read_clock_us(self) -> int:
-        """Return the time. As with a real clock, a later reading is a little later."""
+        """Return the virtual time. As with a real clock, a later reading is a little later."""
         if self._is_clock_stopped:
             return self.now_us
         self._reads += 1
@@ -124,7 +124,7 @@ class Scheduler:
         return None if seconds is None else self.now_us - int(-seconds * 1_000_000 // 1)  # rounded up
 
     def sleep(self, seconds: float) -> None:
-        """`time.sleep`"""
+        """Sleep in virtual time. It replaces `time.sleep`."""
         if seconds < 0:
             raise ValueError("sleep length must be non-negative")
         end_us = max(self.deadline_us(seconds) or 0, self.now_us + 1)
@@ -132,7 +132,7 @@ class Scheduler:
             self.block(end_us)
 
     def block(self, until_us: int | None, is_idle: bool = True) -> None:
-        """Let others run until this time, or until `wake`. It also returns after a signal's handler has run."""
+        """Block the current thread until this virtual time, or until `wake`. A handled signal also ends the wait."""
         me = self.current
         self.require_known_thread()
         me.wake_us, me.is_idle = until_us, is_idle
@@ -164,12 +164,12 @@ class Scheduler:
             self.refuse(NATIVE_THREAD)
 
     def _due(self) -> list[Runner]:
-        return [one for one in self.runners if one.wake_us is not None and one.wake_us <= self.now_us]
+        return [runner for runner in self.runners if runner.wake_us is not None and runner.wake_us <= self.now_us]
 
     def _pass_on(self) -> Runner:
         """Choose the thread that runs next, and start it unless it is this one."""
         while not (due := self._due()):
-            timed = [(one.wake_us, one.is_idle) for one in self.runners if one.wake_us is not None]
+            timed = [(runner.wake_us, runner.is_idle) for runner in self.runners if runner.wake_us is not None]
             until_us, is_idle = min(timed, default=(None, True))
             self._exchange(until_us, is_idle)
         chosen = due[0] if len(due) == 1 else self.random.choice(due)
@@ -179,7 +179,7 @@ class Scheduler:
         return chosen
 
     def _exchange(self, until_us: int | None, is_idle: bool) -> None:
-        """Let the host run until this time, or until it has messages. Then take its time and handle the messages."""
+        """Let the simulation run until this time, or until it has messages. Then update the clock and handle them."""
         if self.on_wait is not None:
             self.on_wait()
         now_us, messages = self._ask(channel.WAIT, until_us, is_idle)

@@ -23,7 +23,7 @@ _CurrentTime = CFUNCTYPE(c_int, c_void_p, POINTER(c_int64))
 
 
 class _Vfs(ctypes.Structure):
-    """sqlite3_vfs, up to version 2."""
+    """SQLite's struct sqlite3_vfs, up to version 2."""
 
     _fields_ = (
         ("numbers", c_int * 3),
@@ -51,7 +51,7 @@ def _current_time(_: int, result: Any) -> int:
 
 
 def install() -> bool:
-    """Return whether it has worked. Some builds of Python hide SQLite's functions."""
+    """Give SQLite the virtual clock and seeded randomness. Return False if this Python hides SQLite's functions."""
     try:
         import _sqlite3
 

@@ -32,7 +32,10 @@ from .scheduler import scheduler
 
 
 def boot() -> None:
-    """Do what the environment variable asks for. On return, Python runs the user's program."""
+    """Prepare a starting Python process as its environment asks: seed it, join the simulation, or serve forks.
+
+    On return, Python runs the user's program.
+    """
     task = json.loads(os.environ.get(VARIABLE, "{}"))
     if "probe" in task:
         runpy.run_path(task["probe"])["note_reads"]()
@@ -58,7 +61,7 @@ def install() -> bool:
 
 
 def attach(channel: int, stack: int, can_simulate_sqlite: bool) -> None:
-    """Join the run at the other end of the channel.
+    """Connect this process to the simulation, through the socket `channel`.
 
     stack: the file that gets the stack if SIGSYS ends the process.
     """
@@ -85,7 +88,7 @@ def attach(channel: int, stack: int, can_simulate_sqlite: bool) -> None:
 
 
 def _flush_before_end() -> None:
-    """As with a real socket, what the process has written arrives even if it then ends or kills itself."""
+    """Send the queued writes before the process exits or kills itself, as a real socket would deliver them."""
 
     def flush_and_call(function: Callable[..., Any], *given: Any, **named: Any) -> Any:
         scheduler.flush()
@@ -107,7 +110,7 @@ def _announce_exec(execute: Callable[..., Any], *given: Any, **named: Any) -> No
 
 
 class _Unclosed(socket.socket):
-    """The host takes the end of the channel for the end of the process. So only the kernel may close it."""
+    """A socket that only the kernel closes, because the simulation takes its end for the end of the process."""
 
     def __del__(self) -> None:
         self.detach()

@@ -24,7 +24,7 @@ _FILE_LOCK_S = 0.005
 
 
 class Lock:
-    """`threading.Lock`. The thread that has waited longest gets it."""
+    """A `threading.Lock` that waits in virtual time. The thread that has waited longest gets it."""
 
     def __init__(self) -> None:
         self._at_fork_reinit()
@@ -134,14 +134,14 @@ def _install_threads() -> None:
 
 
 def _install_shutdown() -> None:
-    """At its exit, Python waits for the threads that are not daemons."""
+    """Make Python's exit wait in virtual time for the threads that are not daemons."""
     private: Any = threading
     real_shutdown = private._shutdown
 
     def shutdown() -> None:
         while private._threading_atexits:
             private._threading_atexits.pop()()
-        while waited := [one for one in threading.enumerate() if _life_of(one) and not one.daemon]:
+        while waited := [thread for thread in threading.enumerate() if _life_of(thread) and not thread.daemon]:
             waited[0].join()
         real_shutdown()
 
@@ -149,7 +149,7 @@ def _install_shutdown() -> None:
 
 
 def _patient(lock_file: Callable[..., Any]) -> Callable[..., Any]:
-    """The instance that holds a file's lock can release it only if time passes."""
+    """Wrap a call that locks a file, so that it waits in virtual time. Otherwise the holder could never release it."""
 
     def locking(file: Any, operation: int, *arguments: Any) -> Any:
         while not operation & (fcntl.LOCK_NB | fcntl.LOCK_UN):

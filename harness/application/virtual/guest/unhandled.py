@@ -32,7 +32,7 @@ on_termination: list[Callable[[], None]] = []
 
 
 def install() -> None:
-    """Begin to watch. An exception handler of the user's own counts as getting the exception."""
+    """Install the hooks that report unhandled exceptions. One that reaches the user's own handler counts as handled."""
     log, close = VirtualLoop.default_exception_handler, VirtualLoop.close
     log_thread, deliver = threading.excepthook, scheduler.handlers[channel.SIGNAL]
 
@@ -80,9 +80,9 @@ def _tell_call_sites(path: str) -> None:
 
 def _look_at_futures(is_killed: bool = False) -> None:
     """Note each exception that was never retrieved. `gc.freeze` has hidden the objects from before this run."""
-    for one in gc.get_objects():
-        if issubclass(type(one), asyncio.Future) and one._log_traceback:
-            _note(one._exception, is_killed)  # `exception()` would keep asyncio from logging it
+    for candidate in gc.get_objects():
+        if issubclass(type(candidate), asyncio.Future) and candidate._log_traceback:
+            _note(candidate._exception, is_killed)  # `exception()` would keep asyncio from logging it
 
 
 def _note(error: BaseException | None, is_killed: bool = False) -> None:

@@ -4,7 +4,7 @@ from typing import NamedTuple
 
 
 class Unsupported(NamedTuple):
-    """Something that ends a run in virtual time.
+    """Something that virtual time cannot simulate, such as a real connection. It ends the run.
 
     what: completes "virtual time cannot simulate".
     instead: how the program can do without it; empty if only real time helps.
@@ -14,16 +14,16 @@ class Unsupported(NamedTuple):
     instead: str = ""
 
     def with_detail(self, detail: str) -> "Unsupported":
-        """Return it with a name or an address in parentheses."""
+        """Return a copy whose description has a name or an address in parentheses."""
         return self._replace(what=f"{self.what} ({detail})")
 
-    def at(self, place: str) -> "Unsupported":
-        """Return it with the result of `frames.place`."""
-        return self._replace(what=self.what + place)
+    def at(self, location: str) -> "Unsupported":
+        """Return a copy whose description ends with this source location."""
+        return self._replace(what=self.what + location)
 
     @property
     def message(self) -> str:
-        """The sentence for the user."""
+        """The error message: what virtual time cannot simulate, and what to do instead."""
         instead = f"{self.instead}, or " if self.instead else ""
         return f"virtual time cannot simulate {self.what}; {instead}run the application in real time"
 

@@ -32,7 +32,7 @@ class DeferredCall(NamedTuple):
 
 
 class Calls:
-    """It records from its construction on."""
+    """Records the calls of mocks and the log records in a fork, so that the test's process can repeat them."""
 
     def __init__(self, objects: Inventory) -> None:
         self._objects, self._actions = objects, list[DeferredCall]()
@@ -41,7 +41,7 @@ class Calls:
             self._record_logs(objects.caplog)
 
     def actions(self) -> list[DeferredCall]:
-        """Return all so far."""
+        """Return the mock calls, log records and assignments to mocks that the test's process must repeat."""
         return [*self._actions, *self._attributes_of_new_mocks()]
 
     def _note(self, function: Callable[..., None], target: Any, *arguments: Any) -> None:
@@ -51,17 +51,20 @@ class Calls:
     def _attributes_of_new_mocks(self) -> Iterator[DeferredCall]:
         """Yield the assignments to child mocks that were first made in the fork, as in `client.session.user = "a"`."""
         known = self._objects.known
-        parents, seen = [one.value for one in known.values() if is_mock(one.value)], set(known)
+        parents, visited = [entry.value for entry in known.values() if is_mock(entry.value)], set(known)
         while parents:
             for child in mocks_of(parents.pop()):
-                if id(child) not in seen and transfer.route_to(child, self._objects):
-                    seen.add(id(child))
+                if id(child) not in visited and transfer.route_to(child, self._objects):
+                    visited.add(id(child))
                     parents.append(child)
                     for name, value in parts.MOCK.read(child):
                         yield DeferredCall(scheduler.now_us, parts.MOCK.write, (child, name, value))
 
     def _record_logs(self, caplog: logging.Handler) -> None:
-        """The handler has left the root logger, where it would keep `logging.basicConfig` from adding one."""
+        """Record the log records that would reach pytest's `caplog`.
+
+        The handler has left the root logger, where it would keep `logging.basicConfig` from adding one.
+        """
         call_handlers, emit = logging.Logger.callHandlers, caplog.emit
 
         def call_all_handlers(logger: logging.Logger, record: logging.LogRecord) -> None:
@@ -88,7 +91,7 @@ class Calls:
 
 
 def _frozen(record: logging.LogRecord) -> logging.LogRecord:
-    """Format it now if its arguments may change or be unavailable later."""
+    """Return a copy of a log record, formatted now if its arguments may change or cannot be pickled."""
     frozen = copy.copy(record)
     if not isinstance(record.args, tuple) or not ATOMS.issuperset(map(type, (record.msg, *record.args))):
         with contextlib.suppress(Exception):

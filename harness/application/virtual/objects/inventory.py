@@ -63,7 +63,7 @@ _WRAPPERS: tuple[type, ...] = (
 
 @dataclass(slots=True, eq=False)
 class Known:
-    """An object that existed before the run.
+    """An object of the test that existed before the fork, and whose changes are copied back.
 
     name: an expression for it, for messages.
     library: the outermost object of a library that it belongs to.
@@ -102,12 +102,12 @@ class Inventory:
         self._is_of_application = False
         heap = _search_heap()
         callers = [*(frame for frame in frames.callers() if is_own_module(frame.f_globals)), *heap.fixtures]
-        self._names_in_use = frozenset[str]().union(*(_names_in(one.__code__) for one in heap.functions))
+        self._names_in_use = frozenset[str]().union(*(_names_in(function.__code__) for function in heap.functions))
         # What the test and the application both hold belongs to the one that comes first here.
         self._add_variables(callers, of_pytest.fixture_values(item))
-        self._explore(("a mock", one) for one in heap.mocks)
-        self._explore_modules([one for one in own_modules() if not is_of_a_test(one)])
-        closures = [(one.__name__, one) for one in heap.functions if one.__closure__]
+        self._explore(("a mock", mock) for mock in heap.mocks)
+        self._explore_modules([module_globals for module_globals in own_modules() if not is_of_a_test(module_globals)])
+        closures = [(function.__name__, function) for function in heap.functions if function.__closure__]
         self._explore([("the application", application), *closures])
         self._explore([("the warnings", vars(warnings).get("_showwarnmsg_impl"))])
         self._explore_modules(frame.f_globals for frame in callers)
@@ -121,7 +121,10 @@ class Inventory:
         self.of_plugins = self.known.keys() - earlier
 
     def _explore_plugins(self, item: pytest.Item) -> None:
-        """A plugin may collect the failures of a test in its globals, its object, the test's node or a stash."""
+        """Add the objects of pytest's plugins to the inventory.
+
+        A plugin may collect the failures of a test in its globals, its object, the test's node or a stash.
+        """
         plugins = item.config.pluginmanager.get_plugins()
         for names in plugin_modules(plugins):
             if id(names) not in self.known:
@@ -129,7 +132,9 @@ class Inventory:
                 module.library = module
                 self._add_contents(module)
         self._explore(
-            (f"the plugin {type(one).__name__}", one) for one in plugins if is_installed(type(one).__module__)
+            (f"the plugin {type(plugin).__name__}", plugin)
+            for plugin in plugins
+            if is_installed(type(plugin).__module__)
         )
         # The keys of pytest itself are not known.
         self._explore(("a stash of pytest", value) for key, value in of_pytest.stashed(item) if id(key) in self.known)
@@ -156,7 +161,10 @@ class Inventory:
         self._is_of_application = False
 
     def _explore(self, roots: Iterable[tuple[str, Any]]) -> None:
-        """Enter libraries last, because a list that the user holds too is not theirs."""
+        """Add all objects that these roots refer to, directly or not.
+
+        The objects of libraries come last, so that a list which the user holds too counts as the user's.
+        """
         for name, value in roots:
             self._add(value, name, None)
         while self._plain or self._of_libraries:
@@ -179,7 +187,7 @@ class Inventory:
         return known
 
     def _open(self, known: Known) -> None:
-        """Find its parts, and add what it refers to."""
+        """Find out how to read and write an object's state, and add the objects that it refers to."""
         value, kind = known.value, type(known.value)
         hidden: Iterable[Any] = ()
         if kind is FunctionType:
@@ -194,8 +202,8 @@ class Inventory:
         else:
             hidden = _open_instance(known)
         self._add_contents(known)
-        for one in hidden:
-            if inner := self._add(one, known.name, known.library):
+        for referent in hidden:
+            if inner := self._add(referent, known.name, known.library):
                 inner.inside.append(known)
 
     def _open_function(self, known: Known) -> list[Any]:
@@ -222,15 +230,15 @@ class Inventory:
             self._open_chosen(known, parts.chosen(parts.ATTRIBUTES, self._names_in_use))
 
     def _open_chosen(self, known: Known, part: Entries) -> None:
-        """Of a library's module or class, the names that the user's code has count, such as Django's `mail.outbox`."""
+        """Track those attributes of a library's module or class that the user's code names, such as `mail.outbox`."""
         known.parts, known.library, known.is_of_application = [part], None, True
 
     def _add_contents(self, known: Known) -> None:
         for part in known.parts:
             if not isinstance(part, Entries):
-                for place, item in enumerate(part.read(known.value)):
+                for position, item in enumerate(part.read(known.value)):
                     if type(item) not in ATOMS:
-                        self._add(item, f"{known.name}[{place}]", known.library)
+                        self._add(item, f"{known.name}[{position}]", known.library)
                 continue
             for key, item in part.read(known.value):
                 if type(key) not in ATOMS:
@@ -240,13 +248,16 @@ class Inventory:
 
 
 def _open_instance(known: Known) -> list[Any]:
-    """Find its parts. Return what it holds outside them."""
+    """Find out how to read and write an instance's state. Return the objects that it holds outside that state."""
     value, kind = known.value, type(known.value)
     if is_mock(value):
         known.parts = [parts.MOCK]
         # A list of side effects is an iterator, which advances with the recorded calls.
         settings = of_mock.settings_of(value)
-        return [*mocks_of(value), *(one for one in settings if is_mock(one) or not issubclass(type(one), Iterator))]
+        return [
+            *mocks_of(value),
+            *(setting for setting in settings if is_mock(setting) or not issubclass(type(setting), Iterator)),
+        ]
     if kind is ContextVar:
         return [value.get(None)]
     if issubclass(kind, threading.local):
@@ -257,7 +268,7 @@ def _open_instance(known: Known) -> list[Any]:
     if issubclass(kind, parts.FILES):
         parts.flush(value)
         known.is_opaque = True
-        return [one for one in gc.get_referents(value) if type(one) is io.BytesIO]
+        return [referent for referent in gc.get_referents(value) if type(referent) is io.BytesIO]
     if issubclass(kind, logging.Handler) and not _is_plain(kind):
         names = () if of_pytest.is_built_in(kind) else ("stream", "buffer", "queue", "watcher", "records")
         return [vars(value).get(name) for name in names]
@@ -276,7 +287,7 @@ def _open_instance(known: Known) -> list[Any]:
 
 
 def _hidden_in(value: Any) -> list[Any]:
-    """Return its class, and what a wrapper holds, such as the arguments of a `partial`.
+    """Return what an object holds beside its attributes: a local class, or the arguments of a `partial`.
 
     Other native objects stay closed, because a write into their own dicts and lists could crash Python.
     """
@@ -284,20 +295,22 @@ def _hidden_in(value: Any) -> list[Any]:
     held = [kind] if "<locals>" in kind.__qualname__ else []
     if issubclass(kind, _WRAPPERS):
         attributes = parts.namespace(value)
-        held += [one for one in gc.get_referents(value) if one is not attributes and one is not kind]
+        held += [
+            referent for referent in gc.get_referents(value) if referent is not attributes and referent is not kind
+        ]
     return held
 
 
 def cached_by(function: Any) -> list[Any]:
-    """Return the results in a cache of `functools`, among other things, but not its own dict."""
+    """Return the objects that a function with a `functools` cache holds, including the cached results."""
     attributes = parts.namespace(function)
-    held = [one for one in gc.get_referents(function) if one is not attributes]
-    table = next((one for one in reversed(held) if type(one) is dict), {})
-    return [*(one for one in held if one is not table), *table.values()]
+    held = [referent for referent in gc.get_referents(function) if referent is not attributes]
+    table = next((referent for referent in reversed(held) if type(referent) is dict), {})
+    return [*(referent for referent in held if referent is not table), *table.values()]
 
 
 def _is_plain(kind: type) -> bool:
-    """Whether all attributes of its instances are the user's."""
+    """Whether a class is the user's own or a plain holder of data, so that all its attributes are the user's."""
     return issubclass(kind, _PLAIN) or is_own_class(kind)
 
 
@@ -314,12 +327,14 @@ def _is_of_a_library(kind: type) -> bool:
 
 @cache
 def _names_in(code: CodeType) -> frozenset[str]:
-    return frozenset(code.co_names).union(*(_names_in(one) for one in code.co_consts if isinstance(one, CodeType)))
+    return frozenset(code.co_names).union(
+        *(_names_in(constant) for constant in code.co_consts if isinstance(constant, CodeType))
+    )
 
 
 @dataclass(slots=True)
 class _Heap:
-    """What only a library may hold.
+    """The user's objects that a search of the whole heap finds, because only a library may refer to them.
 
     functions: the user's.
     mocks: all of them.
@@ -336,22 +351,30 @@ class _Heap:
 def _search_heap() -> _Heap:
     mocks, handlers, databases = map(_family, (mock.NonCallableMock, logging.Handler, sqlite3.Connection))
     everything = gc.get_objects()
-    classes = {key for key, kind in {id(type(one)): type(one) for one in everything}.items() if is_own_class(kind)}
+    classes = {
+        key
+        for key, kind in {id(type(candidate)): type(candidate) for candidate in everything}.items()
+        if is_own_class(kind)
+    }
     wanted = classes | {id(kind) for kind in (FunctionType, GeneratorType, *mocks, *handlers, *databases)}
-    found = [one for one in everything if id(type(one)) in wanted]
+    candidates = [candidate for candidate in everything if id(type(candidate)) in wanted]
     everything.clear()
-    functions = [one for one in found if type(one) is FunctionType]
-    modules = {id(one.__globals__): one.__globals__ for one in functions}
-    own = {key for key, names in modules.items() if is_own_module(names)}
-    others = [("a database of SQLite", one) for one in found if type(one) in databases]
-    others += [("a log handler", one) for one in found if type(one) in handlers]
-    others += [(f"a {type(one).__name__}", one) for one in found if id(type(one)) in classes]
-    waiting = [one.gi_frame for one in found if type(one) is GeneratorType and one.gi_suspended]
+    functions = [candidate for candidate in candidates if type(candidate) is FunctionType]
+    modules = {id(function.__globals__): function.__globals__ for function in functions}
+    user_modules = {key for key, names in modules.items() if is_own_module(names)}
+    others = [("a database of SQLite", candidate) for candidate in candidates if type(candidate) in databases]
+    others += [("a log handler", candidate) for candidate in candidates if type(candidate) in handlers]
+    others += [
+        (f"a {type(candidate).__name__}", candidate) for candidate in candidates if id(type(candidate)) in classes
+    ]
+    waiting = [
+        candidate.gi_frame for candidate in candidates if type(candidate) is GeneratorType and candidate.gi_suspended
+    ]
     return _Heap(
-        functions=[one for one in functions if id(one.__globals__) in own],
-        mocks=[one for one in found if type(one) in mocks and of_mock.is_constructed(one)],
+        functions=[function for function in functions if id(function.__globals__) in user_modules],
+        mocks=[candidate for candidate in candidates if type(candidate) in mocks and of_mock.is_constructed(candidate)],
         others=others,
-        fixtures=[frame for frame in waiting if frame and id(frame.f_globals) in own],
+        fixtures=[frame for frame in waiting if frame and id(frame.f_globals) in user_modules],
     )
 
 

@@ -49,7 +49,7 @@ _Step = Callable[[], None]
 
 @dataclass(slots=True)
 class MergeResult:
-    """What is left to do when the changes have been applied.
+    """The problems and the clean-up that are left after the forks' changes were applied to a test's objects.
 
     problems: why the test would not see what has happened.
     warnings: why it might not.
@@ -66,7 +66,7 @@ class MergeResult:
 
 
 def bring_back(objects: Inventory, pickles: Mapping[tuple[int, int], bytes]) -> MergeResult:
-    """Change the test's objects.
+    """Apply to the test's objects what its coroutine has changed in the forked processes.
 
     pickles: the last report of each process, by instance and start.
     """
@@ -83,10 +83,12 @@ def bring_back(objects: Inventory, pickles: Mapping[tuple[int, int], bytes]) -> 
             )
     stale = {objects.known[key]: _why_lost(objects.known[key]) for report in reports for key in report.lost}
     _apply_all(objects, reports, stale, outcome)
-    for action in sorted((one for report in reports for one in report.actions), key=attrgetter("at_us")):
+    for action in sorted((action for report in reports for action in report.actions), key=attrgetter("at_us")):
         action.function(*action.arguments)
-    outcome.unheard += [_FOR_A_PLUGIN.format(one.name) for one in stale if id(one.value) in objects.of_plugins]
-    _withdraw(objects, {one: why for one, why in stale.items() if id(one.value) not in objects.of_plugins}, outcome)
+    outcome.unheard += [_FOR_A_PLUGIN.format(known.name) for known in stale if id(known.value) in objects.of_plugins]
+    _withdraw(
+        objects, {known: why for known, why in stale.items() if id(known.value) not in objects.of_plugins}, outcome
+    )
     _guard_imports({name for report in reports for name in report.modules}, outcome)
     for known in (objects.known[key] for report in reports for key in report.unobserved):
         if known.library is None and id(known.value) not in objects.of_plugins:
@@ -109,16 +111,17 @@ def _apply_all(
         for key, change in report.changes.items():
             changes.setdefault(key, []).append(change)
     applied: list[tuple[Known, _Step]] = []
-    for (owner, number), own in changes.items():
+    for (owner, number), part_changes in changes.items():
         known = objects.known[owner]
-        part, assigned = known.parts[number], [one for one in own if isinstance(one, Assigned)]
+        part, assigned = known.parts[number], [change for change in part_changes if isinstance(change, Assigned)]
         if owner in objects.of_plugins and (
-            any(owner in one.incomplete for one in reports) or (len(own) > 1 and Appended not in map(type, own))
+            any(owner in report.incomplete for report in reports)
+            or (len(part_changes) > 1 and Appended not in map(type, part_changes))
         ):
             # A value that is unavailable would fail in a hook, and end the whole session.
             outcome.unheard.append(_FOR_A_PLUGIN.format(known.name))
             continue
-        if _clash(own) or (len(own) > 1 and issubclass(type(known.value), random.Random)):
+        if _clash(part_changes) or (len(part_changes) > 1 and issubclass(type(known.value), random.Random)):
             stale[known] = _SEVERAL
             continue
         if part is parts.MEMBERS and not (known.is_of_application or known.library) and _overlap(assigned):
@@ -127,13 +130,19 @@ def _apply_all(
                 "saw that it was there; append to a list and look for duplicates after the run"
             )
         try:
-            undo = _apply_items(known, part, own) if isinstance(part, Items) else _apply_entries(known, part, assigned)
+            undo = (
+                _apply_items(known, part, part_changes)
+                if isinstance(part, Items)
+                else _apply_entries(known, part, assigned)
+            )
             applied.append((known, undo))
         except Exception as error:
             stale[known] = f"cannot take the coroutine's changes ({error!r}); use a list instead"
     # With unavailable values in it, the object of a library can be looked at, but it cannot run again.
-    incomplete = [*stale, *(objects.known[key] for one in reports for key in one.incomplete)]
-    broken = {_package(one.library) for one in incomplete if one.library is not None}
+    incomplete = [*stale, *(objects.known[key] for report in reports for key in report.incomplete)]
+    broken = {
+        _package(incomplete_object.library) for incomplete_object in incomplete if incomplete_object.library is not None
+    }
     for known, undo in applied:
         if known.library is not None and _package(known.library) in broken:
             outcome.undo_before_run.append(undo)
@@ -142,7 +151,7 @@ def _apply_all(
 
 
 def _package(library: Known) -> str:
-    """Its objects belong together, as an application and its broker do."""
+    """Return the top-level package of a library's object. All objects of one package are updated together."""
     return type(library.value).__module__.partition(".")[0]
 
 
@@ -152,7 +161,7 @@ def _overlap(changes: Sequence[Assigned]) -> bool:
 
 
 def _read(data: bytes, objects: Inventory) -> ForkReport | str:
-    """Return the report, or why there is none."""
+    """Unpickle a fork's report of its changes, or return why there is none."""
     if not data:
         return "its process ended without warning"
     try:
@@ -170,7 +179,7 @@ def _why_lost(known: Known) -> str:
 
 
 def _withdraw(objects: Inventory, stale: Mapping[Known, str], outcome: MergeResult) -> None:
-    """Make the objects that miss a change unavailable wherever they are held. If that is impossible, the run fails."""
+    """Replace each object whose change could not be copied back by an `Unavailable`, or else fail the run."""
     reasons: dict[int, str] = {}
     waiting = list(stale.items())
     for known, why in waiting:
@@ -190,15 +199,15 @@ def _withdraw(objects: Inventory, stale: Mapping[Known, str], outcome: MergeResu
     for known in objects.known.values():
         for part in known.parts:
             if isinstance(part, Entries):
-                if entries := [(key, substitute(one)) for key, one in part.read(known.value) if id(one) in reasons]:
+                if entries := [(key, substitute(held)) for key, held in part.read(known.value) if id(held) in reasons]:
                     outcome.undo_before_run.append(_apply_entries(known, part, [Assigned(entries)]))
-            elif any(id(one) in reasons for one in part.read(known.value)):
+            elif any(id(held) in reasons for held in part.read(known.value)):
                 items = list(map(substitute, part.read(known.value)))
                 outcome.undo_before_run.append(_apply_items(known, part, [Replaced(items)]))
 
 
 class _ImportGuard(MetaPathFinder):
-    """Fails a test that imports one of these modules, because it would get new globals."""
+    """Fails a test that imports a module which only its forks had imported, because it would get fresh globals."""
 
     def __init__(self, modules: set[str]) -> None:
         self._modules = modules
@@ -214,7 +223,10 @@ def _only_imported(module: str) -> str:
 
 
 def _guard_imports(modules: set[str], outcome: MergeResult) -> None:
-    """To unpickle an object may have imported its module already."""
+    """Keep the test from using the modules that only its forks have imported.
+
+    Unpickling may have imported one already. That gives a warning.
+    """
     outcome.warnings += map(_only_imported, sorted(modules & sys.modules.keys()))
     if modules:
         sys.meta_path.insert(0, guard := _ImportGuard(modules))
@@ -223,8 +235,10 @@ def _guard_imports(modules: set[str], outcome: MergeResult) -> None:
 
 def _clash(changes: Sequence[Change]) -> bool:
     """Whether several processes have changed a list in ways that cannot be combined."""
-    replaced = [one.items for one in changes if isinstance(one, Replaced)]
-    return bool(replaced) and (len(replaced) < len(changes) or not all(_are_same(replaced[0], one) for one in replaced))
+    replaced = [change.items for change in changes if isinstance(change, Replaced)]
+    return bool(replaced) and (
+        len(replaced) < len(changes) or not all(_are_same(replaced[0], items) for items in replaced)
+    )
 
 
 def _are_same(items: Sequence[Any], others: Sequence[Any]) -> bool:
@@ -233,7 +247,9 @@ def _are_same(items: Sequence[Any], others: Sequence[Any]) -> bool:
 
 def _apply_items(known: Known, part: Items, changes: Sequence[Change]) -> Callable[[], None]:
     before = part.read(known.value)
-    added = sorted((item for one in changes if isinstance(one, Appended) for item in one.items), key=itemgetter(0))
+    added = sorted(
+        (item for change in changes if isinstance(change, Appended) for item in change.items), key=itemgetter(0)
+    )
     items = changes[0].items if isinstance(changes[0], Replaced) else [*before, *(item for _, item in added)]
     for item in items:
         transfer.place(item, f"an item of {known.name}")
@@ -253,7 +269,9 @@ def _apply_entries(known: Known, part: Entries, changes: Sequence[Assigned]) -> 
         # An equal key may have been removed and added again.
         for key, value in dict(change.entries).items():
             values.setdefault(key, []).append(value)
-    after = {key: _combined(known.value, part, before.get(key, ABSENT), own) for key, own in values.items()}
+    after = {
+        key: _combined(known.value, part, before.get(key, ABSENT), new_values) for key, new_values in values.items()
+    }
     for key, value in after.items():
         transfer.place(key, f"a key of {known.name}")
         transfer.place(value, part.name(known.name, key), before.get(key, ABSENT))
@@ -267,7 +285,7 @@ def _apply_entries(known: Known, part: Entries, changes: Sequence[Assigned]) -> 
 
 
 def _undo_entries(owner: Any, part: Entries, before: dict[Any, Any], after: dict[Any, Any]) -> None:
-    """Leave what has changed again, as when `monkeypatch` has put its original back."""
+    """Restore the entries that a run has changed, except those changed again since, as by `monkeypatch`."""
     now = dict(part.read(owner))
     for key, value in after.items():
         if now.get(key, ABSENT) is value:
@@ -275,29 +293,29 @@ def _undo_entries(owner: Any, part: Entries, before: dict[Any, Any], after: dict
 
 
 def _combined(owner: Any, part: Entries, before: Any, values: Sequence[Any]) -> Any:
-    """Return the value of a key that each of some processes has set.
+    """Merge the values that several forked processes have assigned to one key.
 
     Equal numbers do not agree: after `count += 1` in two processes, both have 1.
     """
-    first, kinds = values[0], {type(one) for one in values}
+    first, kinds = values[0], {type(value) for value in values}
     if type(before) is Unavailable and kinds <= {int, float}:
         return before  # they have counted on from an outdated number
     if len(values) == 1:
         return first
     if part is parts.KEYS and isinstance(owner, Counter) and kinds <= {int, float}:
         base = 0 if before is ABSENT else before
-        return base + sum(one - base for one in values)
+        return base + sum(value - base for value in values)
     if part is parts.KEYS and isinstance(owner, defaultdict) and before is ABSENT and kinds == {set}:
         return set().union(*values)
     if part is parts.KEYS and isinstance(owner, defaultdict) and before is ABSENT and kinds == {list}:
-        return [item for one in values for item in one]
-    if all(_agree(first, before, one) for one in values):
+        return [item for value in values for item in value]
+    if all(_agree(first, before, value) for value in values):
         return first
     return Unavailable(_SEVERAL, type(first))
 
 
 def _agree(first: Any, before: Any, value: Any) -> bool:
-    """Whether it is the same value, and cannot be the result of adding to the former one."""
+    """Whether two processes have assigned the same value, which cannot come from each adding to the old one."""
     if type(value) is not type(first):
         return False
     if issubclass(type(value), str | bytes):  # `isinstance` would believe an `Unavailable`

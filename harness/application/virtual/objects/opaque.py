@@ -18,7 +18,7 @@ from fencepost.harness.application.virtual.objects.inventory import ATOMS, CACHE
 
 
 def state_of(value: Any, objects: Inventory) -> object:
-    """Return something that differs after a change, or None if Python cannot see one."""
+    """Return a fingerprint of an object's state, or None if Python cannot see that state."""
     kind = type(value)
     if issubclass(kind, parts.FILES):
         # What was written reaches the test through the file itself, so the fingerprint is constant.
@@ -27,7 +27,7 @@ def state_of(value: Any, objects: Inventory) -> object:
     if issubclass(kind, parts.FUTURES):
         return value._state
     if issubclass(kind, parts.WEAK):
-        return [id(one) for one in value]
+        return [id(member) for member in value]
     if issubclass(kind, parts.LOCKS):
         return value._value if hasattr(value, "_value") else value.locked()
     if issubclass(kind, sqlite3.Connection):
@@ -36,7 +36,7 @@ def state_of(value: Any, objects: Inventory) -> object:
         return "closed"
     if kind is CACHE:
         # A function with `functools.cache`. Only its new, mutable results count.
-        return [id(one) for one in cached_by(value) if id(one) not in objects.known and _can_change(one)]
+        return [id(cached) for cached in cached_by(value) if id(cached) not in objects.known and _can_change(cached)]
     if kind in (GeneratorType, AsyncGeneratorType):
         frame = value.gi_frame if kind is GeneratorType else value.ag_frame
         return "ended" if frame is None else (frame.f_lasti, _held(frame.f_locals.values(), objects))
@@ -52,7 +52,7 @@ def state_of(value: Any, objects: Inventory) -> object:
 
 
 def has_changed(value: Any, before: object, objects: Inventory) -> bool:
-    """Return whether the test's own object would differ from this one.
+    """Return whether an object has changed in the fork, in a way that the test's process would not see.
 
     before: its `state_of` at the start.
     """
@@ -63,18 +63,20 @@ def has_changed(value: Any, before: object, objects: Inventory) -> bool:
 
 def _held(values: Any, objects: Inventory) -> list[object]:
     """Return a fingerprint of each value: its id if it is in the inventory or cannot be pickled, or else its pickle."""
-    return [id(one) if id(one) in objects.known else transfer.state_of(one, objects) or id(one) for one in values]
+    return [
+        id(value) if id(value) in objects.known else transfer.state_of(value, objects) or id(value) for value in values
+    ]
 
 
 def _can_change(result: Any) -> bool:
-    """Whether a cached result may be a global in disguise. What has a hash of its own is taken for a value."""
+    """Whether a cached result is mutable, and so may serve as a global. One with its own hash counts as immutable."""
     kind: Any = type(result)
     has_state = issubclass(kind, (*parts.CONTAINERS, *parts.HOLDERS, sqlite3.Connection)) or parts.has_attributes(kind)
     return kind not in ATOMS and has_state and kind.__hash__ in (None, object.__hash__)
 
 
 def _is_in_a_file(database: sqlite3.Connection) -> bool:
-    """Whether all that it has written is where the test's own connection finds it."""
+    """Whether all writes of an SQLite connection are committed to a file, where the test's process sees them."""
     try:
         cursor = sqlite3.Cursor(database)
         files = [file for _, name, file in cursor.execute("PRAGMA database_list") if name not in ("temp", b"temp")]

@@ -34,12 +34,12 @@ _is_own_file = cache(frames.is_own)
 
 @cache
 def is_machinery(module: str) -> bool:
-    """Return whether the objects of this module stay as they are."""
-    return any(f"{module}.".startswith(f"{one}.") for one in (*_MACHINERY, *_DATABASE_ACCESS))
+    """Return whether a module runs the test, as pytest and asyncio do. Its objects are never copied back."""
+    return any(f"{module}.".startswith(f"{package}.") for package in (*_MACHINERY, *_DATABASE_ACCESS))
 
 
 def is_installed(module: str) -> bool:
-    """Return whether a module that is not the user's is of a library, and not of Python or the machinery."""
+    """Return whether a module is of a third-party library, and not of Python or the test framework."""
     return not is_machinery(module) and module.partition(".")[0] not in sys.stdlib_module_names
 
 
@@ -51,33 +51,36 @@ def is_own_module(names: dict[str, Any]) -> bool:
 
 @cache
 def _local_packages() -> frozenset[str]:
-    """Return those that were installed from a path or a URL, as tox does with a project (PEP 610)."""
+    """Return the packages that were installed from a path or a URL, as tox does with a project (PEP 610)."""
     local = [
-        one
-        for one in metadata.distributions()
-        if one.read_text("direct_url.json") and (one.read_text("INSTALLER") or "").strip() != "conda"
+        distribution
+        for distribution in metadata.distributions()
+        if distribution.read_text("direct_url.json") and (distribution.read_text("INSTALLER") or "").strip() != "conda"
     ]
-    return frozenset(file.parts[0].removesuffix(".py") for one in local for file in one.files or ())
+    return frozenset(file.parts[0].removesuffix(".py") for distribution in local for file in distribution.files or ())
 
 
 def own_modules() -> list[dict[str, Any]]:
     """Return the globals of the user's modules that have been imported."""
-    modules = [vars(one) for one in list(sys.modules.values()) if type(one) is ModuleType]
+    modules = [vars(module) for module in list(sys.modules.values()) if type(module) is ModuleType]
     return [names for names in modules if is_own_module(names)]
 
 
 def plugin_modules(plugins: Iterable[object]) -> list[dict[str, Any]]:
     """Return the globals of these plugins of pytest. Of a library that has a plugin too, take only that part."""
-    names = {one.__name__ if type(one) is ModuleType else type(one).__module__ for one in plugins}
+    names = {plugin.__name__ if type(plugin) is ModuleType else type(plugin).__module__ for plugin in plugins}
     names = {name for name in names if is_installed(name)}
     packages = {package for name in names if "pytest" in (package := name.partition(".")[0])}
-    modules = [(name, one) for name, one in list(sys.modules.items()) if type(one) is ModuleType]
-    return [vars(one) for name, one in modules if name in names or name.partition(".")[0] in packages]
+    modules = [(name, module) for name, module in list(sys.modules.items()) if type(module) is ModuleType]
+    return [vars(module) for name, module in modules if name in names or name.partition(".")[0] in packages]
 
 
 def is_own_class(kind: type) -> bool:
-    """Return whether the user has defined it. A module that was loaded from a path may be missing in `sys.modules`."""
+    """Return whether a class is the user's own. A module that was loaded from a path may not be in `sys.modules`."""
     module = sys.modules.get(str(getattr(kind, "__module__", "")))
     if module is None:
-        return any(type(one) is FunctionType and is_own_module(one.__globals__) for one in vars(kind).values())
+        return any(
+            type(attribute) is FunctionType and is_own_module(attribute.__globals__)
+            for attribute in vars(kind).values()
+        )
     return type(module) is ModuleType and is_own_module(vars(module))

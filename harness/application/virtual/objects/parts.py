@@ -48,7 +48,7 @@ _MANAGED = (
 
 @dataclass(frozen=True, slots=True)
 class Items:
-    """Values in an order, as in a list.
+    """Functions that read and write an object's state as a sequence, as for a list or a queue.
 
     size: a cheap measure of how many there are.
     """
@@ -60,7 +60,7 @@ class Items:
 
 @dataclass(frozen=True, slots=True)
 class Entries:
-    """Values by key, as in a dict.
+    """Functions that read and write an object's state by key, as for a dict or for attributes.
 
     write: sets one, or removes it if it is ABSENT.
     label: formats a key for a name.
@@ -71,7 +71,7 @@ class Entries:
     label: str = ".{}"
 
     def name(self, owner: str, key: Any) -> str:
-        """Return an expression for a value. The `repr` of a key of the user's could do anything."""
+        """Return an expression for an entry, for messages. It avoids the `repr` of the user's classes."""
         return owner + self.label.format(key if isinstance(key, str | bytes | int) else ...)
 
 
@@ -108,7 +108,7 @@ def _write_queue(owner: Any, items: list[Any]) -> None:
 
 
 def _queue_size(owner: Any) -> int:
-    """`Queue.qsize` takes a lock, which a waiting thread may hold."""
+    """Return the size of a queue without taking its lock, which a waiting thread may hold."""
     return int(owner._qsize() if isinstance(owner, queue.Queue) else owner.qsize())
 
 
@@ -144,7 +144,9 @@ def _write_cell(cell: CellType, _: str, value: Any) -> None:
 def _slots(kind: type) -> Iterator[tuple[str, Any]]:
     for base in kind.__mro__:
         if "__slots__" in vars(base):
-            yield from ((name, one) for name, one in vars(base).items() if type(one) is MemberDescriptorType)
+            yield from (
+                (name, attribute) for name, attribute in vars(base).items() if type(attribute) is MemberDescriptorType
+            )
 
 
 def namespace(owner: Any) -> dict[str, Any]:
@@ -174,8 +176,8 @@ def _write_attribute(owner: Any, name: str, value: Any) -> None:
 
 
 def _read_names(namespace: Any) -> list[tuple[str, Any]]:
-    """Leave out what Python and pytest keep in modules and classes."""
-    return [(name, one) for name, one in list(namespace.items()) if _is_data(str(name))]
+    """Return the variables of a module or a class, without those that Python and pytest keep there."""
+    return [(name, attribute) for name, attribute in list(namespace.items()) if _is_data(str(name))]
 
 
 def _is_data(name: str) -> bool:
@@ -191,11 +193,13 @@ def _write_class(kind: type, name: str, value: Any) -> None:
 
 def _read_public(owner: Any) -> list[tuple[str, Any]]:
     managed = (*_MANAGED, "queue") if issubclass(type(owner), queue.Queue) else _MANAGED
-    return [(name, one) for name, one in vars(owner).items() if not name.startswith("_") and name not in managed]
+    return [
+        (name, attribute) for name, attribute in vars(owner).items() if not name.startswith("_") and name not in managed
+    ]
 
 
 def _read_mock(owner: Any) -> list[tuple[str, Any]]:
-    """Its default result is a mock that each process makes for itself."""
+    """Return a mock's public attributes, and its return value unless each process makes its own default."""
     result = vars(owner).get(of_mock.RESULT, mock.DEFAULT)
     is_default = result is mock.DEFAULT or issubclass(type(result), mock.NonCallableMock)
     return _read_public(owner) if is_default else [*_read_public(owner), (of_mock.RESULT, result)]
@@ -206,8 +210,10 @@ def _write_random(generator: random.Random, _: str, state: str) -> None:
 
 
 def chosen(part: Entries, names: frozenset[str]) -> Entries:
-    """Return the part with only these keys."""
-    return Entries(lambda owner: [one for one in part.read(owner) if one[0] in names and _is_data(one[0])], part.write)
+    """Return a reader and writer of entries that sees only these keys."""
+    return Entries(
+        lambda owner: [entry for entry in part.read(owner) if entry[0] in names and _is_data(entry[0])], part.write
+    )
 
 
 ATTRIBUTES = Entries(_read_attributes, _write_attribute)
@@ -252,6 +258,6 @@ def has_attributes(kind: type) -> bool:
 
 
 def flush(file: Any) -> None:
-    """Write a file's buffer. A fork would write it a second time, and loses its own."""
+    """Flush a file. Otherwise a fork would write the inherited buffer a second time, and lose its own at exit."""
     with contextlib.suppress(OSError, ValueError, RuntimeError):
         file.flush()

@@ -35,19 +35,19 @@ from fencepost.harness.runtime.frameworks.of_coverage import Covered, covered
 
 
 class Appended(NamedTuple):
-    """New items at the end, each with its virtual time."""
+    """The items that a fork has appended to a sequence, each with its virtual time."""
 
     items: list[tuple[int, Any]]
 
 
 class Replaced(NamedTuple):
-    """All items, after any other change."""
+    """The whole new content of a sequence that a fork has changed other than by appending."""
 
     items: list[Any]
 
 
 class Assigned(NamedTuple):
-    """The keys whose values are new or ABSENT.
+    """The keys or attributes that a fork has set, or has deleted (ABSENT).
 
     order: all keys, if old ones have moved.
     """
@@ -61,7 +61,7 @@ Change = Appended | Replaced | Assigned
 
 @dataclass(slots=True)
 class ForkReport:
-    """What one process has done.
+    """The changes that one forked process has made to the test's objects.
 
     changes: by the object's id and the number of its part.
     incomplete: the ids of the objects of libraries whose changes have unavailable values.
@@ -84,7 +84,9 @@ class ForkReport:
 
 
 def record_changes(objects: Inventory, has_peers: bool) -> None:
-    """Begin to record. Call it when the process has joined the run, because that changes objects too.
+    """Begin to record a fork's changes to the test's objects.
+
+    Call it after the process has joined the simulation, because that changes objects too.
 
     has_peers: other instances run at the same time, so the items of lists need their times.
     """
@@ -137,7 +139,7 @@ class _Recorder:
         self._sizes = sizes
 
     def report(self) -> None:
-        """Send all changes so far. The process may go on afterwards, so this must not affect the run."""
+        """Send the changes so far to the test's process. The fork may go on, so this must not affect the run."""
         if self._is_reporting:
             return
         self._is_reporting = True
@@ -158,7 +160,9 @@ class _Recorder:
             unheard=self._runner.problems(),
             modules=sorted({names["__name__"] for names in own_modules()} - self._modules),
             covered={file: set(lines) for file, lines in list(covered().items())},
-            lost=[key for key, one in self._states.items() if opaque.has_changed(known[key].value, one, self.objects)],
+            lost=[
+                key for key, state in self._states.items() if opaque.has_changed(known[key].value, state, self.objects)
+            ],
             unobserved=[key for key, state in self._states.items() if state is None],
         )
         for key, (value, part) in self._parts.items():
@@ -177,14 +181,14 @@ class _Recorder:
             return Replaced(now)
         growth = [*self._growth.get(key, ()), (sys.maxsize, scheduler.now_us)]
         appended = []
-        for place in range(len(before), len(now)):
-            _, since_us = growth[bisect_right(growth, place, key=operator.itemgetter(0))]
-            appended.append((since_us, now[place]))
+        for position in range(len(before), len(now)):
+            _, since_us = growth[bisect_right(growth, position, key=operator.itemgetter(0))]
+            appended.append((since_us, now[position]))
         return Appended(appended) if appended else None
 
 
 def _read_available(owner: Any, part: parts.Part) -> list[Any]:
-    """Return its state, after taking out what an earlier run has left unavailable, such as its producer."""
+    """Return an object's state, after removing the `Unavailable` values that an earlier run has left in it."""
     state: list[Any] = part.read(owner)
     if isinstance(part, Items):
         if Unavailable not in map(type, state):
@@ -197,13 +201,16 @@ def _read_available(owner: Any, part: parts.Part) -> list[Any]:
     return part.read(owner) if stale else state
 
 
-def _is_same(one: Any, other: Any) -> bool:
-    """A stream makes new strings for its characters whenever it is read."""
-    return one is other or (type(one) is type(other) is str and one == other)
+def _is_same(value: Any, other: Any) -> bool:
+    """Compare by identity, but strings by value, because a stream makes new ones whenever it is read."""
+    return value is other or (type(value) is type(other) is str and value == other)
 
 
 def _assigned(before: list[tuple[Any, Any]], now: list[tuple[Any, Any]], part: Entries) -> Assigned | None:
-    """Compare by identity, because `__eq__` and `__hash__` are the user's code. An import is no change."""
+    """Return the keys that were set or deleted between two readings of an object, or None.
+
+    Compare by identity, because `__eq__` and `__hash__` are the user's code. An import is no change.
+    """
     if len(before) == len(now) and all(map(operator.is_, itertools.chain(*before), itertools.chain(*now))):
         return None
     old_values = {id(key): value for key, value in before}

@@ -23,7 +23,7 @@ _HOOKS = {"pytest_fixture_": "requested a fixture", "pytest_runtest_": "reported
 
 
 class RunnerWatch:
-    """It watches from its construction on.
+    """Notices in a fork the calls to pytest, Hypothesis or unittest that the test's process would miss.
 
     item: the running test.
     """
@@ -44,7 +44,7 @@ class RunnerWatch:
             set_attribute(subtests, "test", lambda *_, **__: nullcontext())
 
     def actions(self) -> list[DeferredCall]:
-        """Return what the test's process must repeat."""
+        """Return the calls to Hypothesis that the test's process must repeat."""
         return (
             [DeferredCall(scheduler.now_us, of_hypothesis.repeat_remarks, tuple(self._remarks))]
             if self._remarks
@@ -52,7 +52,7 @@ class RunnerWatch:
         )
 
     def problems(self) -> list[str]:
-        """Return a sentence for each thing that cannot reach the test."""
+        """Return a sentence for each use of the test framework in the fork that cannot reach the test."""
         return list(self._refused) or [
             _words(what, _IN_THE_TEST)
             for what, now in of_pytest.state_of(self._item).items()
@@ -65,12 +65,12 @@ class RunnerWatch:
                 self._refuse(what, _IN_THE_TEST)
 
     def _refuse(self, what: str, advice: str) -> NoReturn:
-        """The refusal is kept, because the application may catch the exception."""
-        words = _words(
-            what + frames.place([(one.f_code.co_filename, one.f_lineno) for one in frames.callers()]), advice
+        """Raise RuntimeError for a call that cannot work in a fork, and remember it in case that is caught."""
+        sentence = _words(
+            what + frames.place([(frame.f_code.co_filename, frame.f_lineno) for frame in frames.callers()]), advice
         )
-        self._refused[words] = None
-        raise RuntimeError(words)
+        self._refused[sentence] = None
+        raise RuntimeError(sentence)
 
 
 def _words(what: str, advice: str) -> str:

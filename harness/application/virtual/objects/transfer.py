@@ -28,7 +28,7 @@ _HOLDING = (tuple, *parts.CONTAINERS, SimpleNamespace, logging.LogRecord, warnin
 
 
 class Unavailable:
-    """Stands for a value that could not be brought back. Any use fails the test, so one that is never used is harmless.
+    """A placeholder for a value that could not be copied from a fork to the test. Only its use fails the test.
 
     why: the rest of the message after its name.
     kind: the value's class, for `isinstance`.
@@ -55,7 +55,7 @@ class Unavailable:
     __class__ = property(lambda self: self._fencepost_kind or Unavailable)
 
     def __hash__(self) -> int:
-        """It may arrive as a key. But in a set that the test makes, equal values would count as different."""
+        """Allow hashing only while changes are copied back. In the test's own set, equal values would differ."""
         __tracebackhide__ = True
         ours = [module for module in frames.calling_modules() if module.startswith(str(__package__))]
         if ours == [__name__]:  # only this method
@@ -73,20 +73,20 @@ for _method in (
     *("eq", "ne", "lt", "le", "gt", "ge", "bool", "str", "bytes", "format", "int", "float", "index", "round", "abs"),
     *("len", "iter", "next", "contains", "getitem", "setitem", "call", "await", "enter", "exit", "aenter", "aexit"),
     *_OPERATORS,
-    *(f"r{one}" for one in _OPERATORS),
+    *(f"r{operator_name}" for operator_name in _OPERATORS),
 ):
     setattr(Unavailable, f"__{_method}__", _refuse)
 
 
 def place(value: Any, name: str, former: Any = parts.ABSENT) -> None:
-    """Tell a value that is unavailable where it is put."""
+    """Give an `Unavailable` its name for messages, and the value that it replaces. Ignore any other value."""
     if type(value) is Unavailable:
         value._fencepost_name = name
         value._fencepost_former = former._fencepost_former if type(former) is Unavailable else former
 
 
 def route_to(value: Any, objects: Inventory) -> tuple[Any, ...] | None:
-    """Return the id of a known object. For a mock that a known one has made, the attributes that lead to it follow."""
+    """Return how the test's process can find a fork's object: by its id, and for a child mock by attribute names."""
     if id(value) in objects.known:
         return (id(value),)
     parent, name = of_mock.origin_of(value) if is_mock(value) else (None, "")
@@ -94,7 +94,7 @@ def route_to(value: Any, objects: Inventory) -> tuple[Any, ...] | None:
 
 
 class _Exact(pickle.Pickler):
-    """Raises an exception for anything that it cannot send.
+    """A pickler that sends objects from before the fork by reference, and raises if it cannot send a value.
 
     copied: is pickled although it is known.
     """
@@ -107,7 +107,7 @@ class _Exact(pickle.Pickler):
         return None if value is self._copied else route_to(value, self._objects)
 
     def reducer_override(self, value: Any) -> Any:
-        """Many objects guard their data with a lock, which holds none itself."""
+        """Pickle a lock as a new one, so that the many objects which guard their data with one can be sent."""
         if type(value) is threads.Lock:
             return _new_lock, ()
         return NotImplemented
@@ -120,7 +120,7 @@ class _Exact(pickle.Pickler):
 
 
 class _Lenient(_Exact):
-    """Sends an `Unavailable` for each value that it cannot send.
+    """A pickler that puts an `Unavailable` in the place of each value that it cannot pickle.
 
     lost: their ids.
     """
@@ -148,10 +148,10 @@ class _Lenient(_Exact):
 
     def _has(self, definition: Any) -> bool:
         """Whether the test's process has this class or function, or can import it."""
-        found: Any = sys.modules.get(definition.__module__)
+        resolved: Any = sys.modules.get(definition.__module__)
         for name in definition.__qualname__.split("."):
-            found = getattr(found, name, None)
-        return found is definition or id(definition) in self._objects.known
+            resolved = getattr(resolved, name, None)
+        return resolved is definition or id(definition) in self._objects.known
 
     def _recipe(self, value: Any) -> Any:
         """Return how to pickle an instance: a reduce tuple, NotImplemented for the usual way, or None if impossible.
@@ -181,7 +181,10 @@ def _new_lock() -> object:
 
 
 def _new_error(kind: type[BaseException], arguments: tuple[Any, ...]) -> BaseException:
-    """Pickle would call the constructor with the message, which fails if it takes something else."""
+    """Rebuild an exception without calling its constructor.
+
+    Pickle would call the constructor with the message, which fails if it takes something else.
+    """
     error = kind.__new__(kind)
     error.args = arguments
     return error
@@ -193,14 +196,14 @@ def dumps(value: Any, objects: Inventory) -> bytes:
 
 
 def is_complete(value: Any, objects: Inventory) -> bool:
-    """Return whether nothing in a value would be `Unavailable`."""
+    """Return whether a value can be pickled for the test's process without losing any part."""
     pickler = _Lenient(objects)
     pickler.dumps(value)
     return not pickler.lost
 
 
 def state_of(value: Any, objects: Inventory) -> bytes | None:
-    """Return a pickle of a known object itself, or None if it has none."""
+    """Return a pickle of an object's content, not a reference to it; None if it cannot be pickled."""
     pickler = _Exact(objects, copied=value)
     pickler.fast = True  # equal states give equal bytes
     try:

@@ -5,7 +5,7 @@ from typing import Any
 import pytest
 from application_history import Run, consumer
 
-from fencepost.checkers.kafka.application.groups import standing_of
+from fencepost.checkers.kafka.application.groups import lag_of
 from fencepost.checkers.kafka.application.queries import ApplicationReader
 from fencepost.checkers.policy.policy import Policy
 from fencepost.checkers.state.shared import SharedState
@@ -159,7 +159,7 @@ def test_a_consumer_that_rejoins_has_no_partitions_yet() -> None:
         run.check()
         for event in run.recorder.events:
             reader.feed(event)
-        return standing_of(reader, reader.groups["g"], run.now_us, 0).is_assigned
+        return lag_of(reader, reader.groups["g"], run.now_us, 0).is_assigned
 
     assert is_assigned(consumer())
     assert not is_assigned(consumer().kill())
