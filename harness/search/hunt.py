@@ -185,10 +185,10 @@ def _result_of(
 def medians(results: Sequence[BugSearchResult]) -> dict[str, float | None] | None:
     """Return the medians of runs, CPU time and shrunk size over the bugs that were found; None if none was found."""
     found = [result for result in results if result.rule is not None]
-    sizes = [one.shrunk.after for one in found if one.shrunk is not None]
+    sizes = [result.shrunk.after for result in found if result.shrunk is not None]
     figures: dict[str, list[float]] = {
-        "runs": [one.runs for one in found],
-        "cpu_seconds": [round(one.cpu_seconds, 3) for one in found],
+        "runs": [result.runs for result in found],
+        "cpu_seconds": [round(result.cpu_seconds, 3) for result in found],
         "faults": [size.faults for size in sizes],
         "operations": [size.operations for size in sizes],
     }

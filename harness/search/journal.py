@@ -66,12 +66,12 @@ class Journal:
     def earlier(self) -> list[Path]:
         """Return the journals of interrupted runs of this campaign, the longest first."""
         with contextlib.suppress(OSError):
-            found = [
+            journals = [
                 path
                 for path in self.path.parent.glob(f"*{SUFFIX}")
                 if self._names.fullmatch(path.name) and path != self.path and _is_journal(path)
             ]
-            return sorted(found, key=lambda path: -path.stat().st_size)
+            return sorted(journals, key=lambda path: -path.stat().st_size)
         return []
 
 

@@ -185,8 +185,8 @@ class SeedOutcome:
 def _from_format_1(data: dict[str, Any]) -> dict[str, Any]:
     """Convert a line of a journal of format 1. It has no claims, and one gap without its kind."""
     skipped = Claim(ClaimKind.COMPLETE_RUN)
-    for one in data.get("unchecked", ()):
-        skipped.checks(one["rule"]).skipped[one["reason"]] += one["count"]
+    for skip in data.get("unchecked", ()):
+        skipped.checks(skip["rule"]).skipped[skip["reason"]] += skip["count"]
     return {
         **{name: value for name, value in data.items() if name not in ("trouble", "unchecked")},
         "gaps": [] if data["trouble"] is None else [[GapKind.NOT_CHECKED, data["trouble"]]],

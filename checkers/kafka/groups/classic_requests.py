@@ -111,9 +111,9 @@ class ClassicRequests(ExchangeChecker):
 
     @handles()
     def _on_unload(self, event: ev.CoordinatorUnloaded | ev.NodeStopped) -> None:
-        for place, group in list(self._groups.items()):
-            if place[0] == event.node and event.key in (None, group.home):
-                del self._groups[place]
+        for node_and_group, group in list(self._groups.items()):
+            if node_and_group[0] == event.node and event.key in (None, group.home):
+                del self._groups[node_and_group]
 
     @handles()
     def _on_end_of_group(self, event: ev.ConsumerGroupChanged | ev.OffsetDeleted) -> None:
@@ -272,7 +272,9 @@ def _generation_problem(before: _Group, event: ev.GroupGeneration) -> str | None
         return f"after generation {before.generation}"
     if back := sorted(before.removed.keys() & event.members.keys()):
         return f"with the member {back[0]}, which it had removed"
-    if absent := sorted(one for one in before.members - before.rejoined if event.members.get(one, "") is None):
+    if absent := sorted(
+        member_id for member_id in before.members - before.rejoined if event.members.get(member_id, "") is None
+    ):
         return f"with the member {absent[0]}, which had not sent JoinGroup"
     waiting = {request.member for request in before.waiting.values() if request.member}
     if dropped := sorted(waiting.union(before.members.difference(event.replaced)).difference(event.members)):
@@ -330,7 +332,7 @@ def _join_problem(group: _Group, request: ev.GroupRequest, response: ev.GroupRes
         if group.told.keys() != group.members:
             return f"and told this leader of the members {sorted(group.told)} instead of {sorted(group.members)}"
     to_compare = group.sent if member == group.leader else (member,)
-    for one in to_compare:
-        if sorted(group.sent[one]) != sorted(group.told.get(one, group.sent[one])):
-            return f"but the leader assigns {one} the topics {group.told[one]}. It subscribes to {group.sent[one]}"
+    for name in to_compare:
+        if sorted(group.sent[name]) != sorted(group.told.get(name, group.sent[name])):
+            return f"but the leader assigns {name} the topics {group.told[name]}. It subscribes to {group.sent[name]}"
     return None

@@ -52,9 +52,9 @@ class ConsumerRequests(ExchangeChecker):
 
     @handles()
     def _on_unload(self, event: ev.CoordinatorUnloaded | ev.NodeStopped) -> None:
-        for place, group in list(self._groups.items()):
-            if place[0] == event.node and event.key in (None, group.partition):
-                del self._groups[place]
+        for lookup_key, group in list(self._groups.items()):
+            if lookup_key[0] == event.node and event.key in (None, group.partition):
+                del self._groups[lookup_key]
 
     @handles()
     def _on_request(self, request: ev.GroupRequest) -> None:
@@ -192,12 +192,12 @@ class ConsumerRequests(ExchangeChecker):
 
         The stored topics also include the matches of a regular expression.
         """
-        place = request.key, member["instance"] or name
+        lookup_key = request.key, member["instance"] or name
         if request.regex:  # A join may lack the member id.
-            self._with_regex.setdefault(place, request.index)
-        has_regex = place in self._with_regex
-        if has_regex and request.regex == "" and self._with_regex[place] < request.index:
-            del self._with_regex[place]
+            self._with_regex.setdefault(lookup_key, request.index)
+        has_regex = lookup_key in self._with_regex
+        if has_regex and request.regex == "" and self._with_regex[lookup_key] < request.index:
+            del self._with_regex[lookup_key]
         topics = {*(old["topics"] if request.topics is None else request.topics)}
         if topics == {*member["topics"]}:
             return None

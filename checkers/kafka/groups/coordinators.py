@@ -403,8 +403,8 @@ def _members_by_partition(
     group: ev.ConsumerGroupChanged, *fields: Literal["target", "assigned", "revoking"]
 ) -> dict[str, list[str]]:
     """Return, for each partition, the members that have it in one of the named fields, such as `target`."""
-    found: dict[str, list[str]] = {}
+    holders: dict[str, list[str]] = {}
     for name, member in group.members.items():
         for partition in (partition for field in fields for partition in member[field]):
-            found.setdefault(partition, []).append(name)
-    return found
+            holders.setdefault(partition, []).append(name)
+    return holders

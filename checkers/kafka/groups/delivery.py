@@ -237,7 +237,8 @@ class Delivery(ConsumerChecker):
             partition = self._partitions[group, name]
             read = partition.read.pop(event.consumer, None)
             is_in_doubt = event.member in partition.in_doubt or any(
-                isinstance(one, ev.CommitOffsets) and one.member == event.member for one in self._open.values()
+                isinstance(invocation, ev.CommitOffsets) and invocation.member == event.member
+                for invocation in self._open.values()
             )
             partition.in_doubt.discard(event.member)
             if read and event.committed and is_in_doubt:

@@ -95,23 +95,25 @@ class Sessions(ExchangeChecker, DeadlineChecker):
 
         The broker sets the session timeout of the consumer protocol, and retries a removal once in each interval.
         """
-        place = request.key, member
-        self._noted[place] = request
+        member_key = request.key, member
+        self._noted[member_key] = request
         times_us = partial(self.state.settings.group_times_us, request.key)
         sessions_us = times_us(_SESSION, "group_consumer_session_timeout_us")
         if request.session_timeout_us:
             sessions_us = [request.session_timeout_us]
-        timeouts = self._timeouts.setdefault(place, set())
+        timeouts = self._timeouts.setdefault(member_key, set())
         timeouts.update(("session", session_us) for session_us in sessions_us)
         if request.rebalance_timeout_us is not None:
             timeouts.add(("rebalance", request.rebalance_timeout_us))
-        if place not in self._deadlines:
+        if member_key not in self._deadlines:
             name = member.replace("{", "{{").replace("}", "}}")
             expected = f"Coordinator {{node}} should have removed member {name} from group {{key}}"
-            self._deadlines[place] = Deadline(SILENT, 0, expected, "It has been silent", partial(self._needs, member))
+            self._deadlines[member_key] = Deadline(
+                SILENT, 0, expected, "It has been silent", partial(self._needs, member)
+            )
         intervals_us = [self._timing[_INTERVAL], *times_us("consumer.heartbeat.interval.ms", _INTERVAL)]
         within_us = max(sessions_us) + max(intervals_us) + _MARGIN_US
-        self._deadlines[place].within_us = max(self._deadlines[place].within_us, within_us)
+        self._deadlines[member_key].within_us = max(self._deadlines[member_key].within_us, within_us)
 
     # --- too late -------------------------------------------------------------------------------------------------
 

@@ -65,10 +65,10 @@ class TornGroups:
 
     def note_repair(self, group: ev.ConsumerGroupChanged) -> bool:
         """Forget the missing records of a group that is consistent again. Return whether it had any."""
-        found = self._unrepaired(group)
-        for tear, log in found:
+        unrepaired = self._unrepaired(group)
+        for tear, log in unrepaired:
             tear.repairs[group.node] = log.entries[-1]
-        return bool(found)
+        return bool(unrepaired)
 
     def _tears_in(self, partition: str, log: ReplicaLog) -> list[_Tear]:
         return [

@@ -29,14 +29,14 @@ def initial_for(model: str, calls: Sequence[Call], per_key: bool | None, reading
     accesses = list(_accesses(model, calls))
     if model not in MAPS and any(value == given for _, value in accesses):
         return given
-    found, unknown = matched(given, (key for key, _ in accesses))
-    if not found and model not in MAPS:
+    matched_values, unknown = matched(given, (key for key, _ in accesses))
+    if not matched_values and model not in MAPS:
         return given
     if unknown:
         words = f"--initial names keys that the history does not have: {', '.join(map(literal, unknown)):.200}"
-        (reading.note if found else reading.gap)(f"{words}; correct or remove them")
-    values = [initial_of(found, key) for key, _ in accesses]
-    return found if model in MAPS or any(value != values[0] for value in values) else values[0]
+        (reading.note if matched_values else reading.gap)(f"{words}; correct or remove them")
+    values = [initial_of(matched_values, key) for key, _ in accesses]
+    return matched_values if model in MAPS or any(value != values[0] for value in values) else values[0]
 
 
 def suggest_initial(model: str, operations: Sequence[Operation] | Sequence[Call], reading: ReadContext) -> None:

@@ -107,14 +107,14 @@ def model_options(request: CheckRequest) -> dict[str, Any]:
         # A staleness such as 0.5 is read here. The check makes it a whole number when the scale of the times is
         # known.
         bounds = [
-            found
+            bound
             for text in request.options
-            if "staleness" in model.options and (found := _FRACTIONAL_STALENESS.fullmatch(text))
+            if "staleness" in model.options and (bound := _FRACTIONAL_STALENESS.fullmatch(text))
         ]
-        options = model.read_options(text for text in request.options if all(text != found[0] for found in bounds))
-        for found in bounds:
-            if options.setdefault("staleness", Decimal(found[1])) != Decimal(found[1]):
-                raise InputError(f"--option {found[0]}: staleness has another value already; give it once")
+        options = model.read_options(text for text in request.options if all(text != bound[0] for bound in bounds))
+        for bound in bounds:
+            if options.setdefault("staleness", Decimal(bound[1])) != Decimal(bound[1]):
+                raise InputError(f"--option {bound[0]}: staleness has another value already; give it once")
         if request.initial is not None and "initial" not in model.options:
             raise InputError(f"--initial: {request.model} has no initial value; remove --initial")
         if "implied_keys" in model.options:

@@ -34,7 +34,9 @@ def confirm_flaws(spec: RunSpec, results: Sequence[Result], passes: Callable[[Ru
         return
     is_confirmed = passes(spec.with_operations(with_epoch_per_transaction(list(spec.operations))))
     for result in results:
-        result.violations[:] = [_settled(one, is_confirmed) if one.flaw else one for one in result.violations]
+        result.violations[:] = [
+            _settled(violation, is_confirmed) if violation.flaw else violation for violation in result.violations
+        ]
 
 
 def _settled(violation: Violation, is_confirmed: bool) -> Violation:

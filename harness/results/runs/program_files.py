@@ -78,7 +78,9 @@ class ProgramFiles:
                 folders.clear()
                 continue
             self._searched.add(folder)
-            folders[:] = sorted(one for one in folders if one[0] != "." and one not in _SKIPPED_FOLDERS)
+            folders[:] = sorted(
+                candidate for candidate in folders if candidate[0] != "." and candidate not in _SKIPPED_FOLDERS
+            )
             for path in (folder / file for file in sorted(files)):
                 if _is_code(path):
                     self.add_file(path)
@@ -87,7 +89,7 @@ class ProgramFiles:
 
     def add_read(self, path: Path) -> None:
         """Add a file that the program has read. Of a Python package, add all: which parts it imports may vary."""
-        package = next((one for one in path.parents if one.parent.name in _PACKAGE_FOLDERS), None)
+        package = next((candidate for candidate in path.parents if candidate.parent.name in _PACKAGE_FOLDERS), None)
         if package is None:
             self.add_file(path)
         elif package not in self._searched:
@@ -118,7 +120,7 @@ class ProgramFiles:
     def _search(self, code: str, directory: Path) -> None:
         words = set(_WORD.findall(code))
         self.words |= words
-        for word in sorted(one for one in words if one.startswith("../") and one.strip("./*")):
+        for word in sorted(candidate for candidate in words if candidate.startswith("../") and candidate.strip("./*")):
             self.add_named(f"{word} {word}.*", directory)  # an import may leave out the suffix
 
     def digest(self) -> str:
@@ -152,6 +154,6 @@ def _is_code(path: Path) -> bool:
 
 
 def _existing(words: Iterable[str], directory: Path) -> Iterator[Path]:
-    for word in dict.fromkeys(one for one in words if one.strip("/*")):
+    for word in dict.fromkeys(candidate for candidate in words if candidate.strip("/*")):
         names = sorted(islice(glob.iglob(word, root_dir=directory), MOST_FILES)) if "*" in word else [word]
         yield from (directory / name for name in names if os.path.exists(directory / name))

@@ -201,9 +201,9 @@ class Aim:
             if moment.node in handover.nodes[:1] and moment.peer in zookeepers
         }
         requests = list(steps.values())
-        place = bisect_left(list(steps), handover.time_us)
+        position = bisect_left(list(steps), handover.time_us)
         if self._rng.chance(2, 3):
-            requests = requests[max(0, place - _NEAREST_STEPS) : place + 1]
+            requests = requests[max(0, position - _NEAREST_STEPS) : position + 1]
         return overtaking(context, requests) if requests else []
 
     def _interrupting(self, context: Context, messages: _Messages) -> list[Fault]:

@@ -110,13 +110,13 @@ _KINDS = {
 def weight_of(kind: HandoverKind, timing: FaultTiming) -> int:
     """Return how often branches attack a kind of handover. One that the run's workload tests weighs more."""
     is_tested = kind == HandoverKind.REBALANCE and timing.group_protocol
-    is_stressed = any(STRESSED_GROUPS[one] in PROTOCOLS[kind].groups for one in timing.stressed)
+    is_stressed = any(STRESSED_GROUPS[feature] in PROTOCOLS[kind].groups for feature in timing.stressed)
     return PROTOCOLS[kind].weight * (3 if is_tested else 2 if is_stressed else 1)
 
 
 def handovers(events: Iterable[Event]) -> list[Handover]:
     """Return the handovers among these events, in their order."""
-    found = []
+    in_order = []
     holders: dict[tuple[HandoverKind, str | None], int | None] = {}
     for event in events:
         kind = _KINDS.get(event.f)
@@ -132,5 +132,5 @@ def handovers(events: Iterable[Event]) -> list[Handover]:
         # The first leader of a new partition takes over from nobody.
         is_creation = isinstance(event, ev.LeaderStart) and event.leader_epoch == 0
         if not is_creation:
-            found.append(Handover(kind, event.time_us, nodes, event.key))
-    return found
+            in_order.append(Handover(kind, event.time_us, nodes, event.key))
+    return in_order

@@ -62,11 +62,11 @@ def later_faults(schedule: Sequence[Fault], fired_us: Mapping[int, int], time_us
     # guarantees in advance: without it, they would still check less.
     if any(not fault.is_generated or fault.beyond for fault in schedule):
         return frozenset()
-    places = {fault.name: position for position, fault in enumerate(schedule)}
-    needed = [place for place, at_us in fired_us.items() if at_us <= time_us]
+    positions = {fault.name: position for position, fault in enumerate(schedule)}
+    needed = [position for position, at_us in fired_us.items() if at_us <= time_us]
     unneeded = set(range(len(schedule)))
     while needed:
-        if (place := needed.pop()) in unneeded:
-            unneeded.remove(place)
-            needed += [places[name] for _, name in references(schedule[place])]
+        if (position := needed.pop()) in unneeded:
+            unneeded.remove(position)
+            needed += [positions[name] for _, name in references(schedule[position])]
     return frozenset(unneeded)

@@ -169,7 +169,7 @@ class Planner:
             return None
         # No other fault of the run has these names and random streams.
         first = max((stream_number(fault, position) + 1 for position, fault in enumerate(spec.schedule)), default=0)
-        own = [replace(one, draws=position) for position, one in enumerate(renamed(faults, f"b{first}"), first)]
+        own = [replace(fault, draws=position) for position, fault in enumerate(renamed(faults, f"b{first}"), first)]
         return BranchPlan(
             kind,
             own,

@@ -134,8 +134,8 @@ class Trunk:
         )
 
     def _continue(self, plan: BranchPlan) -> RunTrace | Suspicion:
-        for place in plan.left_out:
-            self._execution.injector.leave_out(place)
+        for position in plan.left_out:
+            self._execution.injector.leave_out(position)
         self._execution.add_faults(plan.faults)
         if plan.operations or plan.bursts:
             self._execution.load_clients(plan.applied_to(self.spec).operations)

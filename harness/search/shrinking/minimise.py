@@ -46,12 +46,12 @@ def _without_singles(kept: list[T], first_that_holds: FirstThatHolds[T]) -> list
     """Remove single items, cycling from the last to the first, until each remaining item is needed."""
     begin = len(kept) - 1
     while len(kept) > 1:
-        places = [*range(begin, -1, -1), *range(len(kept) - 1, begin, -1)]
-        number = first_that_holds(kept[:place] + kept[place + 1 :] for place in places)
+        positions = [*range(begin, -1, -1), *range(len(kept) - 1, begin, -1)]
+        number = first_that_holds(kept[:position] + kept[position + 1 :] for position in positions)
         if number is None:
             break
-        del kept[places[number]]
-        begin = (places[number] - 1) % len(kept)
+        del kept[positions[number]]
+        begin = (positions[number] - 1) % len(kept)
     return kept
 
 
@@ -70,7 +70,7 @@ class _Guesses:
         while gone := _best_group(self._needed):
             self.made.append((gone, self._needed))
             yield [item for position, item in enumerate(items) if position not in gone]
-            some_needed = 1 - prod(1 - self._needed[place] for place in gone)
+            some_needed = 1 - prod(1 - self._needed[position] for position in gone)
             self._needed = [
                 min(1.0, belief / some_needed) if position in gone else belief
                 for position, belief in enumerate(self._needed)
@@ -80,10 +80,10 @@ class _Guesses:
 def _best_group(needed: list[float]) -> set[int]:
     """Return the positions whose removal has the largest expected gain: never all, and none if all are needed."""
     unsure = [position for position, belief in enumerate(needed) if belief < 1]
-    order = sorted(unsure, key=lambda place: (needed[place], -place))[: len(needed) - 1]
+    order = sorted(unsure, key=lambda position: (needed[position], -position))[: len(needed) - 1]
     best, best_gain, chance = 0, 0.0, 1.0
-    for size, place in enumerate(order, start=1):
-        chance *= 1 - needed[place]
+    for size, position in enumerate(order, start=1):
+        chance *= 1 - needed[position]
         if size * chance > best_gain:
             best, best_gain = size, size * chance
     return set(order[:best])

@@ -55,8 +55,10 @@ def shrink(shrinker: Shrinker) -> None:
         while before != shrinker.spec and shrinker.seconds_left:
             before = shrinker.spec
             # The steps of a procedure name its nodes, and decide its length.
-            for one in _PASSES if shrinker.spec.procedure is None else (drop_all_faults, drop_faults, simplify_faults):
-                one(shrinker)
+            for shrinking_pass in (
+                _PASSES if shrinker.spec.procedure is None else (drop_all_faults, drop_faults, simplify_faults)
+            ):
+                shrinking_pass(shrinker)
 
 
 def drop_all_faults(shrinker: Shrinker) -> None:
@@ -263,16 +265,16 @@ def drop_nodes(shrinker: Shrinker) -> None:
 
 def simplify_faults(shrinker: Shrinker) -> None:
     """Try a milder kind, no optional fields, the first hit of a failpoint, shorter durations and round numbers."""
-    for place in range(len(shrinker.spec.schedule)):
-        if place >= len(shrinker.spec.schedule):
+    for position in range(len(shrinker.spec.schedule)):
+        if position >= len(shrinker.spec.schedule):
             break  # a fault lost its name, which removed the faults that referred to it
 
-        def change(changed: Fault, place: int = place) -> bool:
+        def change(changed: Fault, position: int = position) -> bool:
             faults = list(shrinker.spec.schedule)
-            faults[place] = changed
+            faults[position] = changed
             return shrinker.accepts(faults=faults)
 
-        _simplify_fault(lambda place=place: shrinker.spec.schedule[place], change)  # type: ignore[misc]
+        _simplify_fault(lambda position=position: shrinker.spec.schedule[position], change)  # type: ignore[misc]
 
 
 def _simplify_fault(current: Callable[[], Fault], change: Callable[[Fault], bool]) -> None:
@@ -303,10 +305,10 @@ def _simplify_fault(current: Callable[[], Fault], change: Callable[[Fault], bool
 
 def simplify_operations(shrinker: Shrinker) -> None:
     """Try fewer batches, single records and round times."""
-    for place in range(len(shrinker.spec.operations)):
-        for simpler in _simpler_fields(shrinker.spec.operations[place]):
+    for position in range(len(shrinker.spec.operations)):
+        for simpler in _simpler_fields(shrinker.spec.operations[position]):
             workload = list(shrinker.spec.operations)
-            workload[place] |= simpler
+            workload[position] |= simpler
             shrinker.accepts(workload=workload)
 
 
@@ -322,17 +324,17 @@ def _simpler_fields(operation: Op) -> Iterator[Op]:
 
 def simplify_transactions(shrinker: Shrinker) -> None:
     """Try fewer steps, single records, round pauses, the default timeout, one attempt and a commit."""
-    for place in range(len(shrinker.spec.operations)):
-        _simplify_transaction(shrinker, place)
+    for position in range(len(shrinker.spec.operations)):
+        _simplify_transaction(shrinker, position)
 
 
-def _simplify_transaction(shrinker: Shrinker, place: int) -> None:
+def _simplify_transaction(shrinker: Shrinker, position: int) -> None:
     def current() -> Op:
-        return shrinker.spec.operations[place]
+        return shrinker.spec.operations[position]
 
     def having(operation: Op) -> dict[str, Any]:
         workload = shrinker.spec.operations
-        return {"workload": [*workload[:place], operation, *workload[place + 1 :]]}
+        return {"workload": [*workload[:position], operation, *workload[position + 1 :]]}
 
     if current().f != "txn":
         return
@@ -374,10 +376,10 @@ def simplify_members(shrinker: Shrinker) -> None:
         if tuple(workload) != shrinker.spec.operations:
             shrinker.accepts(workload=workload)
     for name in ("protocol", "assignor", "auto_commit", "restart", "busy_us"):
-        for place in range(len(shrinker.spec.operations)):
+        for position in range(len(shrinker.spec.operations)):
             workload = list(shrinker.spec.operations)
-            if workload[place].group and (simpler := workload[place].without(name)) != workload[place]:
-                workload[place] = simpler
+            if workload[position].group and (simpler := workload[position].without(name)) != workload[position]:
+                workload[position] = simpler
                 shrinker.accepts(workload=workload)
 
 
