@@ -125,7 +125,7 @@ class Header(_TypedObject):
     stale_requests: int = 0
     #: Also at the end, how many requests a server answered after their senders had given up.
     late_answers: int = 0
-    #: Whether expected losses are tolerated.
+    #: Whether losses by design are tolerated.
     excuses: bool = True
     #: Set only in the views of a migration, whose `mode` is that of one side.
     is_migration: bool = False

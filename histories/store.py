@@ -4,7 +4,7 @@
 | --- | --- |
 | `spec.json` | the run's spec, with its seed, schedule and workload |
 | `history.jsonl` | the history (see `fencepost.histories.history`) |
-| `results.json` | verdict, digest, violations and expected losses |
+| `results.json` | verdict, digest, violations and losses by design |
 | `replay.txt` | the command that repeats the run |
 | `recording.gz` | only of a real application: all that it sent, with its records |
 | `output.json` | only of an application in virtual time: the lines that it printed |

@@ -110,7 +110,7 @@ class Checks:
 
     compared: the checks that were made.
     violated: those that found a violation.
-    tolerated: those that found an expected loss, by its reason.
+    tolerated: those that found a loss by design, by its reason.
     skipped: the checks that could not be made, by their reason.
     """
 
@@ -236,7 +236,7 @@ class Claim:
         self.counts[what] += number
 
     def count_loss(self, reason: str | None) -> None:
-        """Count a lost record or commit: an expected loss with the name of its reason, or a violation with None."""
+        """Count a lost record or commit: a loss by design with the name of its reason, or a violation with None."""
         self.count(Count.LOST if reason is None else Count.EXPECTED_LOSSES)
         if reason is not None:
             self.losses[reason] += 1

@@ -1,4 +1,4 @@
-"""What a checker reports: violations, expected losses, and its part of the verdict.
+"""What a checker reports: violations, losses by design, and its part of the verdict.
 
 `unknown` means that the history lacks what the checker needs, or that the checker failed. `not-applicable` means that
 its rules do not concern the run. Neither is ever reported as `valid`.
@@ -50,7 +50,7 @@ class Violation:
 
 @dataclass(frozen=True, slots=True)
 class LossByDesign:
-    """An expected loss: a finding that Kafka's guarantees allow. It is listed, but it is not a violation.
+    """A loss by design: a finding that Kafka's guarantees allow. It is listed, but it is not a violation.
 
     reason: a short name, such as "last-replica-standing". The other fields are those of `Violation`.
     """

@@ -2,7 +2,7 @@
 
 A checker gets the events of a history in order, and knows nothing else but the header and the shared state. It reports
 findings; the policy decides which of them are violations. It counts each comparison that it makes or skips, and so
-settles its part of a claim. An expected loss is stored as an `LossByDesign`.
+settles its part of a claim. A loss by design is stored as an `LossByDesign`.
 """
 
 from collections.abc import Hashable, Iterable, Mapping
@@ -147,7 +147,7 @@ class BaseChecker(EventRouter):
         against: Event | None = None,
         details: Details = NO_DETAILS,
     ) -> Reason | None:
-        """Report that `event` shows a breach of `rule`. The policy makes it a violation or an expected loss.
+        """Report that `event` shows a breach of `rule`. The policy makes it a violation or a loss by design.
 
         others: the indexes of earlier events that show it.
         node, key: what it is about; by default the event's.
@@ -155,8 +155,8 @@ class BaseChecker(EventRouter):
         is_on_one_branch: metadata that a quorum has forgotten cannot explain the finding.
         decisive: the event that the violation points at, if `event` only marks when it was noticed.
         against: the earlier event that has what `event` was compared with. It is only shown; unlike `others`, it cannot
-        make the finding an expected loss.
-        Returns the reason of an expected loss, or None for a violation.
+        make the finding a loss by design.
+        Returns the reason of a loss by design, or None for a violation.
         Raises ValueError if the rule is not in `rules`.
         """
         checks = self.checks_of(rule)

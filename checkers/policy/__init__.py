@@ -1,1 +1,1 @@
-"""Decides whether a finding is a violation or an expected loss. Checkers only report findings and their causes."""
+"""Decides whether a finding is a violation or a loss by design. Checkers only report findings and their causes."""

@@ -118,7 +118,7 @@ FIRST_START_OFFSET = Reason(
 LOST_WITH_LOG = Reason(
     "lost-with-log",
     "a log had lost what they rest on",
-    "An expected loss took the records, markers or state that the rule rests on.",
+    "A loss by design took the records, markers or state that the rule rests on.",
 )
 UNCLEAN_ELECTION = Reason(
     "unclean-election-asked-for", "an unclean election was requested", "An administrator requested an unclean election."

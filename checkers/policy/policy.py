@@ -1,4 +1,4 @@
-"""The policy: one ordered list of steps that decides whether a finding is a violation or an expected loss.
+"""The policy: one ordered list of steps that decides whether a finding is a violation or a loss by design.
 
 A finding is a violation unless a step says otherwise. Each step may overrule the steps before it.
 """
@@ -29,9 +29,9 @@ class Finding(NamedTuple):
 
 
 class Decision(NamedTuple):
-    """Whether a finding is a violation or an expected loss.
+    """Whether a finding is a violation or a loss by design.
 
-    reason: why the finding is an expected loss; None for a violation.
+    reason: why the finding is a loss by design; None for a violation.
     before, after: sentences for its message.
     """
 
@@ -68,7 +68,7 @@ class Policy:
 
 
 def _known_reason(policy: Policy, finding: Finding, decision: Decision) -> Decision | None:
-    """A finding whose cause is one of the known reasons is an expected loss."""
+    """A finding whose cause is one of the known reasons is a loss by design."""
     return Decision(finding.cause.reason)
 
 

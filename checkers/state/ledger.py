@@ -427,7 +427,7 @@ def _missing_in_epoch(partition: PartitionLedger, log: ReplicaLog, epoch: int) -
 def _remember_losses(
     partition: PartitionLedger, start: LeaderStart, groups: dict[Cause, list[LogEntry]], policy: Policy
 ) -> None:
-    """Remember losses, so that each is reported once. An expected loss never covers an unexpected one."""
+    """Remember losses, so that each is reported once. A loss by design never covers an unexpected one."""
     unexpected = {entry for cause, entries in groups.items() if not policy.tolerates(cause) for entry in entries}
     for cause, entries in groups.items():
         if cause.reason == REPLACED_LEADER:

@@ -150,7 +150,7 @@ class RemoteCopy:
     """One attempt to copy a segment to tiered storage.
 
     entries, absent: the log of its leader up to its end, as in `ReplicaLog`.
-    is_stored: the store has it now.
+    is_stored: the remote store has it now.
     """
 
     begun: SegmentCopying

@@ -1,4 +1,4 @@
-"""Answers what tiered storage has, from the store's events and the logs of `__remote_log_metadata`.
+"""Answers what tiered storage has, from the remote store's events and the logs of `__remote_log_metadata`.
 
 No broker's own view counts. A segment has reached a state once its record is committed in that topic.
 """
@@ -54,7 +54,7 @@ class RemoteTier:
         return next((loss.consequence() for loss in losses if loss is not None), NO_CAUSE)
 
     def copies_at(self, partition: PartitionLedger, log: ReplicaLog, offset: int) -> Iterator[RemoteCopy]:
-        """Yield the finished segments in the store that have the log's record at this offset."""
+        """Yield the finished segments in the remote store that have the log's record at this offset."""
         for copy in partition.copies.values():
             is_candidate = copy.is_stored and copy.begun.start_offset <= offset < copy.begun.end_offset
             if is_candidate and log.holds(copy.entries[offset]) and self.has_reached(copy, SegmentState.COPY_FINISHED):

@@ -1,7 +1,7 @@
 """Explains what the surviving nodes cannot do after the heal.
 
 The failed nodes are those that a fault still affects, and the brokers that a client has unregistered. Each method
-returns the cause of an expected loss, or `NO_CAUSE` if the failed nodes do not explain a finding. Example: broker 3
+returns the cause of a loss by design, or `NO_CAUSE` if the failed nodes do not explain a finding. Example: broker 3
 stays down. That explains a failed write to a partition with the replicas 2 and 3 and min.insync.replicas=2. It explains
 nothing about a partition with the replicas 1, 2 and 3.
 

@@ -11,7 +11,7 @@ _SECTIONS = {
     "Docker Compose": ("formats.compose.project", "docker.compose_services", "docker.containers", "docker.compose"),
     "Storage": ("described.storage", "described.volumes"),
     "Memory and probes": ("described.staying_up",),
-    "Stores of other programs": ("described.stores",),
+    "State topics of other programs": ("described.stores",),
     "One cluster": ("described.identities",),
     "ZooKeeper": ("docker.ensemble",),
     "Machines": ("described.machines", "described.scheduling", "reading.addresses"),

@@ -38,7 +38,7 @@ _HEADER = """\
 - `observations`: those that can occur. A checker applies only if its inputs are among them.
 - `late_answers`: how many requests a server answered after their senders had given up.
 - `stale_requests`: how many requests between servers came with an old epoch. Most refusals are not events.
-- `excuses`: whether expected losses are tolerated.
+- `excuses`: whether losses by design are tolerated.
 - `recovery_us`: the time limits for the recovery of connections, quorum, brokers, replicas, groups and clients.
 - `api_timeout_us`: the clients' read timeout.
 - `scheduled_faults`, `scheduled_operations`: their numbers. A valid run begins at least one of each.

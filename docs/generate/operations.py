@@ -39,8 +39,8 @@ Hand-written produces, transactions and polls are `asked`. The verdict is UNKNOW
 The writes that `cluster.run` adds after the heal do not count. If such a failure is the point of your test, set
 `"asked": false`. A valid run has a note if no transaction committed, no poll returned a record, or every produce to
 some partition failed, and if only writes after the heal succeeded.
-A lost record of an `asked` produce with `acks` 0 or 1 is an
-[expected loss](rules.md#expected-losses), and a violation with `--strict`."""
+A lost record of an `asked` produce with `acks` 0 or 1 is a
+[loss by design](rules.md#losses-by-design), and a violation with `--strict`."""
 
 _STEPS = """\
 A `send` does not wait, and `flush` waits for all sends. `offsets` sends the polled positions, or the given one.

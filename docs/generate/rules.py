@@ -50,7 +50,7 @@ def render() -> str:
         "The rules of applications and client libraries count for the pipeline or role that they check.",
         "\n".join(f"- **{kind.words}**: {', '.join(names)}" for kind in ClaimKind if (names := _rules_of(kind))),
         *sections,
-        "## Expected losses",
+        "## Losses by design",
         "A finding is a violation unless these steps, in order, decide otherwise:",
         "\n".join(f"{number}. {step.__doc__}" for number, step in enumerate(STEPS, 1)),
         "Each reason covers [only what it concerns](results.md#what-follows-from-a-loss-or-a-missing-node), "

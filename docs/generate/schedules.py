@@ -85,7 +85,7 @@ while an in-sync replica keeps its log. `--faults beyond` generates faults that 
 
 _AFTER_BEYOND = """\
 Until all servers have recovered, or to the end if committed metadata is gone, violations of rules that depend on what
-was destroyed are [expected losses](rules.md#expected-losses):
+was destroyed are [losses by design](rules.md#losses-by-design):
 
 - If synced metadata is lost, only the rules marked *local* still apply. For example, a node votes once per epoch,
   rejects old epochs, acknowledges only committed writes, and stops rather than truncate committed data.

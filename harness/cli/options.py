@@ -32,7 +32,7 @@ class Option:
     """The declaration of an option. As a decorator, it adds the option to a command.
 
     names: its flags, and perhaps its parameter's name, with spaces between them. Of several long flags, the help shows
-        only the first. The others are earlier spellings, which keep working.
+        only the first. The others are synonyms, or earlier spellings that keep working.
     unset: what applies without it, if that is not a fixed value.
     settings: further arguments of `click.option`.
     """
@@ -48,6 +48,10 @@ class Option:
     def here(self, note: str = "", unset: str = "", **settings: Any) -> "Option":
         """Return the option with one command's default, and with a note on what is special there."""
         return Option(self._names, self._kind, f"{self._meaning} {note}".strip(), unset, **self._settings | settings)
+
+    def spelled(self, names: str) -> "Option":
+        """Return the option with other flags."""
+        return Option(names, self._kind, self._meaning, self._unset, **self._settings)
 
     def __call__(self, command: Command) -> Command:
         settings = {"is_flag": True} if self._kind is FLAG else {"type": self._kind}
@@ -191,10 +195,10 @@ FAULTS = Option(
     metavar="all|core|KIND,...",
 )
 SCHEDULE = Option(
-    "--schedule",
+    "--schedule --scenario schedule",
     FileOrName(completion.schedules),
-    "The faults to inject: a JSON file, an example (see `fencepost faults examples`), or a stored run.",
-    metavar="FILE|EXAMPLE|RUN_DIR",
+    "The faults to inject: a scenario (see `fencepost faults scenarios`), a JSON file, or a stored run.",
+    metavar="SCENARIO|FILE|RUN_DIR",
 )
 
 # --- searches ---------------------------------------------------------------------------------------------------------
@@ -282,7 +286,7 @@ STRICT = Option("--strict --no-excuses no_excuses", FLAG, "Fail also for losses 
 STORE = Option("--store", PATH, "Directory for stored runs.", default=DEFAULT_STORE)
 #: The command must call `remove_junit` once it has accepted all arguments.
 JUNIT = Option("--junit", PATH, "Also write the verdicts as JUnit XML.", metavar="FILE", callback=_checked_junit)
-VERBOSE = Option("--verbose", FLAG, "Print every step, violation, expected loss, generated setting and skipped fault.")
+VERBOSE = Option("--verbose", FLAG, "Print every step, violation, loss by design, generated setting and skipped fault.")
 JSON = Option("--json as_json", FLAG, "Print JSON instead of text.")
 VERDICT = (STRICT, STORE, JUNIT, VERBOSE, JSON)
 

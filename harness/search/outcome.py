@@ -36,7 +36,7 @@ class SeedOutcome:
     seed: of a named case, its number in the campaign.
     case: its name; None for a seed.
     digest: the hash of the run's history.
-    excused: the expected losses, which Kafka allows with these settings and faults.
+    excused: the losses by design, which Kafka allows with these settings and faults.
     away: the downtime that the clients saw.
     gaps: why the verdict cannot be `valid`, for example because no fault was injected.
     claims: what the run was to show, and how far it has.

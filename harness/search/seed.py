@@ -70,7 +70,7 @@ def _outcome_of(config: CampaignConfig, result: RunResult) -> SeedOutcome:
         data = report(result, config.not_modelled)
         outcome.digest = result.digest
         outcome.violations = violations_in(data)
-        outcome.excused = data["excused"]  # expected losses
+        outcome.excused = data["excused"]  # losses by design
         outcome.coverage = result.coverage
         outcome.away = result.away  # downtime
         outcome.kernel_events = result.kernel_events

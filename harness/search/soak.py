@@ -1,7 +1,7 @@
 """A soak: a campaign that can be stopped and resumed. A log (the ledger) records which seeds ran on which commit.
 
 The log has one JSON line for each batch of seeds, with the fields `commit`, `mode`, `first`, `seeds`, `verdicts`,
-`failing` (the seeds that were not valid), `excused` (the number of expected losses by reason), `digest` and
+`failing` (the seeds that were not valid), `excused` (the number of losses by design by reason), `digest` and
 `duration_us` (how long faults are injected; 30 s if absent). This is format 1. A later format will have a `format`
 field, and unknown fields are ignored.
 
@@ -75,9 +75,9 @@ class Ledger:
 
 @dataclass(slots=True)
 class Total:
-    """The totals for one mode, commit, duration and model: seeds by verdict, and expected losses by reason.
+    """The totals for one mode, commit, duration and model: seeds by verdict, and losses by design by reason.
 
-    unnoted: the number of seeds whose expected losses the log does not record.
+    unnoted: the number of seeds whose losses by design the log does not record.
     """
 
     mode: Mode
@@ -96,7 +96,7 @@ class Total:
 
     def words(self) -> str:
         """Return the totals as one line."""
-        counts = {**self.verdicts, "expected losses": self.excused.total()}
+        counts = {**self.verdicts, "losses by design": self.excused.total()}
         shown = "   ".join(f"{name} {number}" for name, number in counts.items())
         reasons = ", ".join(f"{number} x {reason}" for reason, number in sorted(self.excused.items()))
         unrecorded = f"not recorded for {count(self.unnoted, 'seed')}" if self.unnoted else ""

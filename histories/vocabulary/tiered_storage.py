@@ -7,7 +7,7 @@ from fencepost.histories.vocabulary.declaration import Epoch, KeyedObservation, 
 
 
 class SegmentCopying(ReplicaEvent, f="segment-copying", section=Section.TIERED_STORAGE):
-    """A leader began to copy a segment to the store.
+    """A leader began to copy a segment to the remote store.
 
     segment is the id of this attempt.
     """
@@ -20,7 +20,7 @@ class SegmentCopying(ReplicaEvent, f="segment-copying", section=Section.TIERED_S
 
 
 class StoreEvent(KeyedObservation, section=Section.TIERED_STORAGE, key="partition"):
-    """The store has carried out a broker's request."""
+    """The remote store has carried out a broker's request."""
 
     topic_id: str
     segment: str
@@ -30,11 +30,11 @@ class StoreEvent(KeyedObservation, section=Section.TIERED_STORAGE, key="partitio
 
 
 class SegmentStored(StoreEvent, f="segment-stored"):
-    """The store got a segment."""
+    """The remote store got a segment."""
 
 
 class SegmentDeleted(StoreEvent, f="segment-deleted"):
-    """The store deleted a segment."""
+    """The remote store deleted a segment."""
 
 
 class LocalLogStart(ReplicaEvent, f="local-log-start", section=Section.TIERED_STORAGE):
@@ -45,7 +45,7 @@ class LocalLogStart(ReplicaEvent, f="local-log-start", section=Section.TIERED_ST
 
 
 class RemoteRead(ReplicaEvent, f="remote-read", section=Section.TIERED_STORAGE):
-    """A leader served records from the store.
+    """A leader served records from the remote store.
 
     A real client's batch has one name in records.
     """

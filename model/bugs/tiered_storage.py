@@ -140,7 +140,7 @@ BUGS = (
     _bug(
         "KAFKA-17801",
         "kraft",
-        "A read from the store lists too few aborted transactions. The bound of that list is below the end of the "
+        "A remote read lists too few aborted transactions. The bound of that list is below the end of the "
         "response. In Kafka the sparse offset index decides by how much; in the model it is one batch.",
         "apache/kafka pull request 17676",
         ("LsoIsRight",),

@@ -2,7 +2,7 @@
 
 A node that loses durable data may hold the last copy, and Kafka cannot be expected to survive that. So the nemesis
 first asks `last_copy_on`, and replaces a disk or corrupts a record only if other nodes hold everything that is
-committed. Data in flight at that moment can still be lost; the checkers recognise this as an expected loss.
+committed. Data in flight at that moment can still be lost; the checkers recognise this as a loss by design.
 """
 
 from collections.abc import Iterable

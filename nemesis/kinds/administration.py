@@ -75,8 +75,8 @@ class ReassignPartition(AdministrationKind):
 
 @kind
 class ElectLeader(AdministrationKind):
-    """Requests a `preferred` or `unclean` leader election. Records that a requested unclean election loses are an
-    expected loss.
+    """Requests a `preferred` or `unclean` leader election. Records that a requested unclean election loses are a
+    loss by design.
 
     Stands for: kafka-leader-election, for example after all in-sync replicas are lost.
     """

@@ -1,4 +1,4 @@
-"""Faults between the brokers and the store of tiered storage."""
+"""Faults between the brokers and the remote store."""
 
 from typing import Any, ClassVar
 
@@ -10,7 +10,7 @@ from fencepost.nemesis.kinds.partitions import WholeClusterKind, links_between
 
 
 class StoreKind(WholeClusterKind):
-    """Acts on the links between all brokers and the store. It counts as a fault of the store, not of the brokers."""
+    """Acts on the links between all brokers and the remote store. The brokers still count as healthy."""
 
     modes: ClassVar[tuple[Mode, ...]] = ("kraft",)
     only_if_named = True
@@ -28,25 +28,25 @@ class StoreKind(WholeClusterKind):
 
 @kind
 class StoreOutage(StoreKind):
-    """Cuts all brokers off from the store of tiered storage.
+    """Cuts all brokers off from the remote store.
 
     Stands for: an outage of S3.
     """
 
     name = "store-outage"
-    description = "the store was cut off"
+    description = "the remote store was cut off"
 
 
 @kind
 class SlowStore(StoreKind):
-    """Adds `latency_us` to the links between the brokers and the store of tiered storage.
+    """Adds `latency_us` to the links between the brokers and the remote store.
 
     Stands for: a throttled bucket.
     """
 
     name = "slow-store"
     needs = ("latency_us",)
-    description = "the store was slow"
+    description = "the remote store was slow"
 
     def begin(self, injection: Injection) -> None:
         self._slow_down(injection, injection.fault.latency_us or 0)
@@ -64,13 +64,13 @@ class SlowStore(StoreKind):
 
 @kind
 class LoseStoreAnswers(StoreKind):
-    """The store of tiered storage carries out writes and deletions, and closes the connection without an answer.
+    """The remote store carries out writes and deletions, and closes the connection without an answer.
 
     Stands for: a gateway that times out after an upload has succeeded.
     """
 
     name = "lose-store-answers"
-    description = "the store's answers to writes were lost"
+    description = "the remote store's answers to writes were lost"
 
     def links(self, injection: Injection) -> list[Link]:
         return links_between(injection.cluster.stores, injection.cluster.brokers, False, True)

@@ -116,7 +116,7 @@ def test_a_users_project_with_the_usual_plugins(installed: Installation) -> None
     installed.install("wire", "aiokafka", "pytest-cov", "pytest-xdist", "pytest-asyncio", "pytest-timeout", "freezegun")
     project = shutil.copytree(Path(__file__).with_name("users_project"), installed.folder / "project")
     options = "-n 2 --timeout 300 --cov shop --cov-branch --cov-report json --tb short"
-    output = installed.run(f"cd project && PYTHONHASHSEED=0 pytest -q {options} checks.py", (1,))
+    output = installed.run(f"cd project && pytest -q {options} checks.py", (1,))
     outcomes = sorted(re.findall(r"^(FAILED|ERROR) checks.py::(\w+)", output, re.MULTILINE))
     assert outcomes == [
         ("ERROR", "test_wrong_shared_cluster"),

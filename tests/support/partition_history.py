@@ -328,7 +328,7 @@ class PartitionHistory:
         return {rule: count for result in results for rule, count in result.counts.items()}
 
     def reasons(self) -> list[str]:
-        """The reasons of the expected losses."""
+        """The reasons of the losses by design."""
         return [excuse.reason for result in self.results() for excuse in result.excused]
 
     def message(self, rule: str) -> str:

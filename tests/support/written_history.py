@@ -148,5 +148,5 @@ class WrittenHistory:
         return sorted({violation.rule for violation in self.violations()})
 
     def excuses(self) -> list[str]:
-        """The reasons of the expected losses, sorted."""
+        """The reasons of the losses by design, sorted."""
         return sorted({excuse.reason for result in self.results() for excuse in result.excused})

@@ -3,8 +3,8 @@
 *RetainedRecordsKept.* Example: orders has retention.bytes=9000000, and orders-0 has got 8 MB. After a restart its log
 starts at offset 8, with 4 MB left (KAFKA-20732). The lowest limits that the topic has ever had count.
 
-*RetainedRecordsKept.* The verdict is UNKNOWN if no final read got a record from the store, or if retention may have
-deleted records.
+*RetainedRecordsKept.* The verdict is UNKNOWN if no final read got a record from the remote store, or if retention may
+have deleted records.
 """
 
 from types import MappingProxyType

@@ -12,7 +12,7 @@ session and a request timeout into the second half of the recovery period; or if
 workload may go on changing the group meanwhile. Time does not count while the application of one of its consumers is
 busy, or waits in a slow operation, or while an ACL denies a request to the group.
 
-*GroupEventuallyConverges.* A finding is an expected loss if the surviving nodes cannot serve the group's partition of
+*GroupEventuallyConverges.* A finding is a loss by design if the surviving nodes cannot serve the group's partition of
 __consumer_offsets, or if that partition has lost a membership record of a member that has heard nothing new since.
 
 *GroupEventuallyConverges.* Kafka does not promise these for a classic group, so they are counted as not checked:

@@ -12,7 +12,7 @@ records; that is the cause given with a finding about it.
 partition, so the coordinator could give it to m2 as well (KAFKA-16147).
 
 *LegalTargetAssignment*, *ValidPartitionEpoch*, *ValidStableGroupState*, *OneOwnerPerEpoch*, *EpochsMonotone.* A finding
-is an expected loss if compaction has removed a record of that group, and an expected loss took the record that replaced
+is a loss by design if compaction has removed a record of that group, and a loss by design took the record that replaced
 it. That ends when the coordinator has the group stable or empty, and correct.
 
 *NoSpuriousMemberFencing.* Example: the response to a static member's join is lost. Its retry gets

@@ -38,7 +38,7 @@ def account_for_records(reader: OperationReader, lost: Mapping[str, str | None],
         elif (absence := reader.why_absent(key, send, reads[-1][0] if reads else None)) is None:
             unexplained[key] = unexplained.get(key, 0) + 1
         else:
-            # No read has it, for a known reason: for example an expected loss, retention or a deleted topic.
+            # No read has it, for a known reason: for example a loss by design, retention or a deleted topic.
             if absence.fate == Count.EXPECTED_LOSSES and absence.reason is not None:
                 claim.count_loss(absence.reason.name)
             else:

@@ -145,7 +145,7 @@ class OperationReader(Reader):
     def why_absent(self, key: str, send: Send, read: Event | None) -> Absence | None:
         """Return why a final read lacks an acknowledged record whose loss is not reported; None if nothing says why.
 
-        The reasons, in order: no read, a write with weak `acks`, an expected loss in its transaction's logs, and a
+        The reasons, in order: no read, a write with weak `acks`, a loss by design in its transaction's logs, and a
         catastrophic fault.
 
         read: its invocation; None if none that began after the answer has succeeded.

@@ -1,7 +1,7 @@
 """Reads the history of simulated clients. The cluster's own observations only resolve what clients cannot know.
 
 They say which of two topics with one name got a record, whether a leader acknowledged an indeterminate write, and what
-the newest leader's log has. They also supply the cause of a loss. An expected loss is listed once, by
+the newest leader's log has. They also supply the cause of a loss. A loss by design is listed once, by
 `LeaderCompleteness`, so its records are neither promised nor read here. Neither are the offsets of a `Fork`, at which
 the replicas may differ.
 

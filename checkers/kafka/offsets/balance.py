@@ -131,7 +131,7 @@ class CommitBalance:
         return why_offset_unread(self._header, self._state, commit.group, partition) or self._why_blocked(commit.group)
 
     def _why_blocked(self, group: str) -> Reason | None:
-        """A read waits for the open transactions in its group's partition, of which an expected loss can leave one."""
+        """A read waits for the open transactions in its group's partition, of which a loss by design can leave one."""
         if group not in self._timed_out or self._header.is_real_kafka:
             return None
         home = self._state.metadata.home(OFFSETS_TOPIC, group)

@@ -10,9 +10,9 @@ it has truncated, and which no leader has committed (KAFKA-20634). The next comm
 
 - A fetch without requireStable may return an older commit, until the high watermark covers what the coordinator loaded.
 - The offsets of a topic whose deletion a client requested, in a history from before `offset-deleted`.
-- A commit whose record was lost in an expected loss.
+- A commit whose record was lost in a loss by design.
 - A commit that compaction had removed from the log that the coordinator loaded, if a later commit, which replaced it,
-  was lost in an expected loss. A replica that truncates the later record does not get the earlier one back.
+  was lost in a loss by design. A replica that truncates the later record does not get the earlier one back.
 
 The two stores keep the commits in order. `CommitBalance` makes sure that a final read has followed each of them.
 """

@@ -9,7 +9,7 @@ Examples of violations:
 - MonotonicEpoch: voter 2 is in epoch 5, loses power, and restarts in epoch 4.
 
 *ElectionSafety*, *SingleLeader*, *VoteOncePerEpoch*, *MonotonicEpoch.* In a static quorum, a voter with a wiped disk
-may forget its epoch and its votes. A second leader is then an expected loss only if the voters that remember their vote
+may forget its epoch and its votes. A second leader is then a loss by design only if the voters that remember their vote
 could not have prevented it.
 
 Where voters can change, a wiped disk explains no second vote or leader, because a node with an empty disk is no longer

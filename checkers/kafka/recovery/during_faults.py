@@ -10,8 +10,8 @@ clock that passes its `Deadline`.
 *UnfencedBoundedTime*, *LeaderBoundedTime*, *IsrBoundedTime*, *CoordinatorBoundedTime*, *CommitBoundedTime.* This needs
 an active controller that reaches a healthy majority of the quorum or the ensemble, and the brokers involved.
 
-*IsrBoundedTime.* A follower that is behind its leader's local log also needs the store and the metadata of tiered
-storage. Its limit restarts when it is rebuilt from there.
+*IsrBoundedTime.* A follower that is behind its leader's local log also needs the remote store and the metadata of
+tiered storage. Its limit restarts when it is rebuilt from there.
 
 Examples of violations:
 

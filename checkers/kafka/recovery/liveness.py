@@ -10,7 +10,7 @@ restarts nodes, there is no final state: these rules are counted as not checked,
 Examples of violations:
 
 - EventuallyLeaderElected: the voters name different leaders. A quorum or an ensemble that has lost its majority for
-  good cannot elect one. That is an expected loss, and no other recovery is required.
+  good cannot elect one. That is a loss by design, and no other recovery is required.
 - ControllerAvailability: an exception makes the controller renounce its epoch, but its replica still leads the quorum
   (KAFKA-13104).
 - EventuallyMetadataConverges: a broker stays at offset 40, although offset 90 is committed.

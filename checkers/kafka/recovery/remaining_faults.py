@@ -4,7 +4,7 @@ Some faults are permanent, such as a broker that never returns. The `survivors` 
 service, such as joining a group or deleting a topic, may then fail without any bug: it waits for the failed node, or
 for a transaction that cannot end without that node.
 
-Each function returns a `Cause`. One with a `reason` makes the finding an expected loss. Without one, the finding stays
+Each function returns a `Cause`. One with a `reason` makes the finding a loss by design. Without one, the finding stays
 a violation, and the cause only adds its sentence.
 """
 
@@ -55,7 +55,7 @@ def waits_for_failed_node(
 
 
 def blocked_by_transaction(state: SharedState, survivors: Survivors, rule: Rule, places: list[str]) -> Cause:
-    """Return the transaction that blocks a service. It is an expected loss only if that transaction cannot end.
+    """Return the transaction that blocks a service. It is a loss by design only if that transaction cannot end.
 
     An open transaction blocks read_committed and stable fetches of offsets in its partitions. A client that waits for a
     transaction does not poll, so it blocks the rebalance of its group.

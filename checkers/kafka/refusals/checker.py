@@ -10,7 +10,7 @@ That is not so in the middle of a migration. With simulated processing times, on
 checked.
 
 *NoFalseRefusal.* A sequence may be out of order only if a write of that client has failed, or a leader has lacked one
-of its records. It is an expected loss if a later batch overtook the refused one at a leader without state for the
+of its records. It is a loss by design if a later batch overtook the refused one at a leader without state for the
 producer (KAFKA-14359), or if a second such leader has just stored the overtaken batch.
 """
 

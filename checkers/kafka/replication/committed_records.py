@@ -20,7 +20,7 @@ indeterminate request may arrive at any later time. ZooKeeper deletes by name, s
 in /admin/delete_topics, the removal of the next topic of that name is counted as not checked.
 
 *TopicLastsUntilDeleted.* If a client's retry has succeeded, each of its unanswered attempts can still delete one later
-topic of that name. That is an expected loss. An indeterminate request also deletes only one topic for
+topic of that name. That is a loss by design. An indeterminate request also deletes only one topic for
 each attempt of its client or of a broker.
 
 `state.loss_causes` finds the cause of any other loss.

@@ -23,7 +23,7 @@ truncation can lower it, and the first fetch sets it to the leader's, which may 
   registers again leaves the controller's committed ISR, unless it is the last member.
 - A replica whose deletion was requested, or that has no log. NamedStateExists checks whether it must have one.
 - The offsets that a ZooKeeper-mode leader lost before it resumed its epoch, in a restart that the controller missed. A
-  difference there is an expected loss, and all other offsets are compared.
+  difference there is a loss by design, and all other offsets are compared.
 - A replica that was reassigned and is still listed by a replaced leader. Its broker has deleted the log, and starts
   with an empty one if the replica is assigned to it again.
 - Records whose loss is already recorded. A replica may keep them only until it follows the leader that lacks them.

@@ -6,7 +6,7 @@ problem may be the reason why requests failed, so the recovery rules report no v
 
 After a catastrophic fault, the rules that assume what it destroyed are not checked until all servers have recovered.
 Example: two of three controllers restart with empty disks and elect one of themselves. The third exits, because the
-leader's log lacks metadata that it knows to be committed. The topics that are gone are an expected loss.
+leader's log lacks metadata that it knows to be committed. The topics that are gone are a loss by design.
 """
 
 from fencepost.checkers.core.findings import Result

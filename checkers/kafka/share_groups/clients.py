@@ -2,12 +2,12 @@
 
 *ShareAcknowledgementKept.* Example: a consumer accepts offset 7, the leader is killed, and its successor delivers 7
 again. A real client may hold a response back, so a delivery counts only if the consumer's previous records came after
-the confirmation. It does not name the broker either. So a delivery is an expected loss if a fault that began before the
+the confirmation. It does not name the broker either. So a delivery is a loss by design if a fault that began before the
 confirmation may have left a deposed leader.
 
 *ShareRecordDelivered.* On real brokers, one consumer drains each group after the faults. Each record of the final read
 must then have been accepted, rejected, or delivered as often as the limit allows. With `latest`, that holds from the
-first delivered offset. A lost response uses an attempt unseen, so a record is an expected loss if there were as many
+first delivered offset. A lost response uses an attempt unseen, so a record is a loss by design if there were as many
 faults and ended consumers in its time as it had attempts left.
 """
 

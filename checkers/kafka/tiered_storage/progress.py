@@ -6,7 +6,7 @@ each task from then on. ReassignmentEnds checks that new replicas catch up. The 
 real client's records, so only their copies are checked.
 
 *NoOrphanedSegment.* Example: an upload succeeds without an answer, and the broker marks it as deleted without asking
-the store. An unfinished copy is no orphan while its metadata remains, because it expires with the others.
+the remote store. An unfinished copy is no orphan while its metadata remains, because it expires with the others.
 """
 
 from typing import NamedTuple
@@ -38,7 +38,7 @@ from fencepost.histories.tiered_storage import AS_WHOLE_LOG, CATCH_UP_ROUNDS, RE
 CATCHES_UP = tiering_rule(
     "TieringCatchesUp", "After the faults, a leader copies its closed segments, and both tiers delete what has expired."
 )
-NO_ORPHAN = tiering_rule("NoOrphanedSegment", "The metadata topic lists each segment that the store has.")
+NO_ORPHAN = tiering_rule("NoOrphanedSegment", "The metadata topic lists each segment that the remote store has.")
 
 
 class _Offsets(NamedTuple):
@@ -113,7 +113,7 @@ class TieringProgress(RecoveryChecker):
             cause = NO_CAUSE
         elif tier.has_reached(copy, SegmentState.COPY_STARTED) and cause == NO_CAUSE:
             return
-        what = f"the store has {_words(copy)}, but the metadata topic does not list it"
+        what = f"the remote store has {_words(copy)}, but the metadata topic does not list it"
         if self.is_new(copy.begun.key, cause):
             self.report_unrecovered(NO_ORPHAN, what, copy.begun.index, key=copy.begun.key, cause=cause)
 
@@ -175,14 +175,14 @@ class TieringProgress(RecoveryChecker):
             # NoOrphanedSegment reports one that the metadata topic has lost.
             is_unneeded = copy.is_stored and copy.begun.end_offset <= then.start
             if is_unneeded and self._tier.why_forgotten(copy, SegmentState.COPY_STARTED) == NO_CAUSE:
-                return f"the store still has {_words(copy)}, although the log starts at {log.start}"
+                return f"the remote store still has {_words(copy)}, although the log starts at {log.start}"
         limit_us = self._limit(local, recovery, RETENTION_TIME)
         oldest = list(self._tier.copies_at(partition, log, log.start))
         if limit_us is None or not oldest or any(copy.begun.index > recovery.index for copy in oldest):
             return None
         entries = [entry for copy in oldest for entry in copy.entries[copy.begun.start_offset :]]
         if self._is_older(entries, limit_us, local, recovery):
-            return f"the store still has {_words(oldest[0])}, beyond retention.ms"
+            return f"the remote store still has {_words(oldest[0])}, beyond retention.ms"
         return None
 
     def _is_older(self, entries: list[LogEntry], limit_us: int, local: ev.LocalSegments, recovery: Event) -> bool:

@@ -1,15 +1,15 @@
-"""Compares the store with the replicas' logs.
+"""Compares the remote store with the replicas' logs.
 
 *CommittedOffsetInSomeTier.* Example: segments with the offsets 3 to 9 and 5 to 7 expire together, and the log then
 starts at 8 (KAFKA-16890).
 
 *CommittedOffsetInSomeTier.* The highest log start offset of any replica counts, because a new leader may not know it
-yet. If `__remote_log_metadata` has an expected loss, so do the segments whose records it took.
+yet. If `__remote_log_metadata` has a loss by design, so do the segments whose records it took.
 
 *TiersAgree.* LsoIsRight checks the aborted transactions of the same responses.
 
-*CopiedBeforeLocalDeletion.* Example: after an unclean election, the store has other records at the offsets 4 to 7. The
-new leader takes its own for copied (KAFKA-15241).
+*CopiedBeforeLocalDeletion.* Example: after an unclean election, the remote store has other records at the offsets 4 to
+7. The new leader takes its own for copied (KAFKA-15241).
 
 *RebuiltFollowerMatchesLeader.* LogStateMatchesLog then compares the follower's epochs and producers with that log.
 """
@@ -43,7 +43,7 @@ IN_SOME_TIER = tiering_rule(
     "CommittedOffsetInSomeTier",
     "Each committed offset from the log start on is in the leader's local log, or in a finished remote segment.",
 )
-AGREE = tiering_rule("TiersAgree", "A read from the store returns the records that the leader's log had.")
+AGREE = tiering_rule("TiersAgree", "A read from the remote store returns the records that the leader's log had.")
 START_SURVIVES = tiering_rule("LogStartSurvivesRestart", "A restart does not lower the start of a tiered log.")
 ONLY_STABLE = tiering_rule("OnlyStableOffsetsCopied", "A leader copies nothing above its last stable offset.")
 COPIED_FIRST = tiering_rule(
@@ -132,7 +132,7 @@ class RemoteSegments(BaseChecker):
         is_needed = event.end_offset > start and self._tier.has_reached(copy, SegmentState.COPY_FINISHED)
         if is_needed and not self._is_deleted(IN_SOME_TIER, event):
             what = f"At {seconds(event.time_us)} broker {event.broker} deleted {_offsets(event)} of {event.key}"
-            message = f"{what} from the store, but the log starts at offset {start}"
+            message = f"{what} from the remote store, but the log starts at offset {start}"
             self.report(IN_SOME_TIER, message, event, node=event.broker, against=copy.begun)
 
     @handles()
@@ -165,7 +165,8 @@ class RemoteSegments(BaseChecker):
         copy = partition.copies[event.segment]
         own = [entry.record for entry in log.entries[event.start_offset : event.end_offset]]
         if event.end_offset > copy.offsets_shared_with(log).stop or not _are_named(own, event):
-            what = f"served {_offsets(event)} from the store as {list(event.records[:4])}, but its log had {own[:4]}"
+            served = list(event.records[:4])
+            what = f"served {_offsets(event)} from the remote store as {served}, but its log had {own[:4]}"
             self._report(AGREE, event, what, copy.begun)
 
     @handles()

@@ -13,7 +13,7 @@ commits an output for offset 7. Then A commits its output too.
 back to the committed offsets after an abort. At read_uncommitted a worker also transforms aborted inputs; that is an
 expected outcome.
 
-*ExactlyOnceTransform.* An expected loss explains a finding if it took the input, what its transactions wrote, or the
+*ExactlyOnceTransform.* A loss by design explains a finding if it took the input, what its transactions wrote, or the
 group's offset or owner of that partition. The loss of a later input explains a repetition, until the group has
 processed a record from after that loss.
 """

@@ -17,10 +17,10 @@ Examples of violations:
 - TxnAtomicity: the records of one transaction end with COMMIT, and its offsets with ABORT.
 
 *ProducerFencing.* A replica may forget a producer after `producer.id.expiration.ms`, and then accepts any epoch. That
-is an expected loss.
+is a loss by design.
 
 *ProducerOrder.* In protocol version 1, a later batch can overtake one whose verification takes longer than
-`producer.id.expiration.ms`. That is an expected loss if the transaction does not commit.
+`producer.id.expiration.ms`. That is a loss by design if the transaction does not commit.
 
 *MarkerEndsItsOwnTxn.* Records that only a deposed leader has do not count, because they will be truncated.
 

@@ -10,7 +10,7 @@ Examples of violations:
   ZOOKEEPER-4785). Both lose power, and the leader of epoch 6 never gets that history.
 - ZkNoIllegalState: a leader asks a server to truncate its log below its snapshot.
 
-*ZkOneLeaderPerEpoch*, *ZkLogMatching*, *ZkCommittedTxnDurable.* A wiped disk makes a finding an expected loss only if a
+*ZkOneLeaderPerEpoch*, *ZkLogMatching*, *ZkCommittedTxnDurable.* A wiped disk makes a finding a loss by design only if a
 majority can then form without the lost transactions or epoch, and only in the epochs that existed then.
 """
 

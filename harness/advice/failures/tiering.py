@@ -1,4 +1,4 @@
-"""Sets up the simulation of tiered topics so that their oldest records are only in the store.
+"""Sets up the simulation of tiered topics so that their oldest records are only in the remote store.
 
 A replica that has lost its disk is then rebuilt from there. In these runs `__remote_log_metadata` is replicated like
 the topic. The user's own is assessed by itself.

@@ -46,7 +46,7 @@ ROWS = {
         FailureRow(
             EXPIRED_RECORDS,
             "retention or compaction cleans a topic that must last",
-            "needs the store of another program, or --permanent",
+            "needs the state topic of another program, or --permanent",
         ),
         FailureRow("crash-during-maintenance", "one broker is down, and another stops, crashes or is cut off", _TWO),
         FailureRow("power-during-maintenance", "one broker is down, and another loses power", _TWO),

@@ -49,7 +49,7 @@ class Limits:
 def fitting_limits(loads: Sequence[Load], volumes: Sequence[BrokerVolumes]) -> Limits | None:
     """Return limits with which each of these loads leaves a fifth of the volumes free; None if there are none."""
     usable = [replace(own, sizes_bytes=tuple(int(size * _USABLE) for size in own.sizes_bytes)) for own in volumes]
-    # A limit of size would delete what a store must keep.
+    # A limit of size would delete what a state topic must keep.
     changeable = [policy for policies, _ in loads for policy in policies if policy.deletes and policy.purpose is None]
     best = None
     low_mib = _SEGMENTS_IN_A_REPLICA

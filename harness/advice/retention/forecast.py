@@ -62,7 +62,7 @@ class RetentionForecast:
     demand: str = ""
     #: Whether the input describes any topic of the user's.
     has_topics: bool = True
-    #: With tiered storage, how long the disks last without the store.
+    #: With tiered storage, how long the disks last without the remote store.
     store_outage: str = ""
 
     @property
@@ -209,14 +209,14 @@ def forecast_of(description: Description, options: RetentionOptions) -> Retentio
     outage = space.store_outage()
     stated = (*description.unmodelled, *options.of_brokers, *(item for own in nodes for item in own))
     if not outage and not has_topics and any(item.name == TIERED_BROKERS and is_on(item.value) for item in stated):
-        outage = "for how long the disks last if the store is down, give the output of kafka-topics --describe"
+        outage = "for how long the disks last if the remote store is down, give the output of kafka-topics --describe"
     return RetentionForecast(
         ranked, variants, volumes, brokers, space.demand(), has_topics=has_topics, store_outage=outage
     )
 
 
 def _policies(description: Description, options: RetentionOptions, brokers: dict[str, Property]) -> Iterator[Policy]:
-    """A store that is not described is left out, because its program may create it with the right settings."""
+    """A state topic that is not described is left out, because its program may create it with the right settings."""
     named = {store.topic: store.purpose for store in description.stores}
     topics = [*description.topics, *([DescribedTopic("")] if options.has_new_topics else [])]
     topics += [topic for topic in remote_metadata_topics(description, options.of_brokers) if topic not in topics]

@@ -13,7 +13,7 @@ from fencepost.histories.tiered_storage import REMOTE_METADATA_TOPIC
 
 
 class _Keeps(Enum):
-    """What a store must keep."""
+    """What a state topic must keep."""
 
     #: cleanup.policy is compact and nothing else.
     EACH_KEY = auto()

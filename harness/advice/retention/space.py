@@ -220,10 +220,12 @@ class Space:
         writes = f"1 MiB/s to {names_of([policy])}"
         if len(self._sized) < len(self._brokers):
             growth = size_words(3600 * _MIB * number / policy.partitions)
-            return f"if the store is down, {writes} adds {growth} an hour to a disk (give --volume-size for a time)"
+            return (
+                f"if the remote store is down, {writes} adds {growth} an hour to a disk (give --volume-size for a time)"
+            )
         if not time_ms:
-            return f"at {writes}, local retention leaves no room for an outage of the store"
-        return f"if the store is down, {writes} fills a disk in {time_words(time_ms)}"
+            return f"at {writes}, local retention leaves no room for an outage of the remote store"
+        return f"if the remote store is down, {writes} fills a disk in {time_words(time_ms)}"
 
     def demand(self) -> str:
         """Say what a broker needs, where the input has no sizes or no topics to compare."""

@@ -65,7 +65,7 @@ class Sightings:
     def add_rows(self, screen: Screen, has_failed: bool) -> None:
         """Add the first of each sort, and the others if there is room. A failure needs the room of fatal errors."""
         if self._flawed:
-            screen.caveats("tolerated", [f"KAFKA-17754, a flaw of the protocol{_where(self._flawed)}"])
+            screen.caveats("by design", [f"KAFKA-17754, a flaw of the protocol{_where(self._flawed)}"])
         sorts: dict[str, list[str]] = {}
         for one, runs in self._waste.values():
             sorts.setdefault("storm" if one.request else "busy", []).append(one.words + _where(runs))

@@ -107,7 +107,7 @@ class Table:
         lines = [f"{owner}: {', '.join(name for _, _, name in methods)}" for owner, methods in by_class]
         screen.listed("not called", lines, Rank.VERBOSE)
         if self._documented:
-            screen.caveats("tolerated", [f"documented as fatal: {', '.join(self._documented)}"])
+            screen.caveats("by design", [f"documented as fatal: {', '.join(self._documented)}"])
         if reasons := dict.fromkeys(row.reason for row in self.rows if row.reason):
             screen.listed("note", [f"not applicable: {'; '.join(reasons)}"], Rank.NOTE)
 

@@ -66,6 +66,7 @@ _LISTS = f"{_listing('Rows', ROWS)}\n\n{_listing('Facts', FactName)}"
 
 
 class AdviseOptions(SimulationOptions):
+    paths: tuple[Path, ...]
     must_survive: tuple[str, ...]
     must_stay_writable: tuple[str, ...]
     rows: tuple[str, ...]
@@ -74,7 +75,7 @@ class AdviseOptions(SimulationOptions):
     must_roll_back: bool
     assume: tuple[str, ...]
     permanent: tuple[str, ...]
-    not_a_store: tuple[str, ...]
+    ordinary_topics: tuple[str, ...]
     volume_size: str | None = None
     patch: bool
     reassignment: bool
@@ -118,7 +119,7 @@ class AdviseOptions(SimulationOptions):
 @Option("--assume", _FACTS, "Assert facts that the files do not show, or that differ in production.", multiple=True)
 @Option("--permanent", Text("topic,..."), "Topics whose records must never expire. * matches any text.", multiple=True)
 @Option(
-    "--not-a-store",
+    "--ordinary-topics --not-a-store ordinary_topics",
     Text("topic,..."),
     "Treat these topics as ordinary ones, although their names suggest the state of a program such as Connect.",
     multiple=True,
@@ -147,18 +148,21 @@ class AdviseOptions(SimulationOptions):
 @declared(shared.COMMAND_CONFIG, *(one for one in shared.SIMULATED_CLUSTER if one.name not in _OWN))
 @shared.BROKERS
 @declared(shared.JOBS, shared.DASK, shared.STORE, shared.JUNIT, shared.JSON)
+@click.argument("paths", nargs=-1, type=PATH, metavar="[FILE]...")
 @reads(AdviseOptions)
 def advise(options: AdviseOptions) -> int:
     """Find out which failures lose data or stop your cluster, and which changes help.
 
     \b
     fencepost advise --server-properties server.properties
-    fencepost advise --cluster-file compose.yaml --must-survive broker,disk
+    fencepost advise compose.yaml --must-survive broker,disk
     fencepost advise --cluster-file values.yaml --patch | git apply
     fencepost advise --cluster-file today/ --planned planned/
     helm template shop ./chart | fencepost advise --cluster-file -
     fencepost advise --bootstrap-server localhost:9092 --format markdown
     fencepost advise --server-properties server.properties --migration --partitions 4000
+
+    FILE is short for --cluster-file FILE.
 
     Each kind of failure is simulated on each role, alone, in pairs and during maintenance. The answer says what to
     change, then lists the failures, mildest first. The exit code is 1 if any row loses data, unless --must-survive or
@@ -169,6 +173,7 @@ def advise(options: AdviseOptions) -> int:
     from fencepost.harness.cli.configuration_files import describe_cluster
     from fencepost.harness.cli.run_spec import build_spec
 
+    options = replace(options, cluster_file=(*options.cluster_file, *options.paths))
     form = "json" if options.as_json else options.form
     for is_given, name, other in (
         (options.patch, "patch", "reassignment"),
@@ -371,7 +376,7 @@ def _forecast(options: AdviseOptions, description: "Description", groups: "list[
         brokers=groups[0].spec.shape.brokers,
         has_new_topics=any(group.has_new_topics for group in groups),
         permanent=topics("--permanent", options.permanent),
-        not_stores=topics("--not-a-store", options.not_a_store),
+        not_stores=topics("--ordinary-topics", options.ordinary_topics),
         volume_bytes=quantity_bytes(size) if size else None,
         of_brokers=named("--broker-property", options.broker_property),
         of_topics=named("--topic-config", options.topic_config),

@@ -45,10 +45,9 @@ if TYPE_CHECKING:
 CLUSTER = (
     Option("--topic topics", Text("NAME[:PARTITIONS[:REPLICAS]]"), "Create this topic first.", multiple=True),
     shared.SCHEDULE.here(
-        "It can also be a scenario, such as zombie, or `all` of them. zombie:billing hits only that service or group.",
+        "`all` runs each scenario for applications. zombie:billing hits only that service or group.",
         type=Name("name", lambda context: [*SCENARIOS, "all", *completion.schedules(context)], "lost-ack"),
         multiple=True,
-        metavar="SCENARIO|FILE|EXAMPLE|RUN_DIR",
     ),
     Option(
         "--pipeline pipelines",

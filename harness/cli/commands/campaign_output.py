@@ -193,7 +193,7 @@ def add_verdict(
         named = ({**loss, "message": f"seed {seed}: {loss['message']}"} for seed, loss in losses)
         output.add_tolerated(screen, verdict, named)
     elif verdict != "invalid":
-        screen.caveats("tolerated", totals.tolerated_lines(campaign.expected_losses, conclusion.claims))
+        screen.caveats("by design", totals.tolerated_lines(campaign.expected_losses, conclusion.claims))
     with screen.verbose_if(verdict == "invalid"):
         output.add_unchecked(screen, verdict, conclusion.claims)
 

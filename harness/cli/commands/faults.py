@@ -13,7 +13,7 @@ from fencepost.histories.errors import EXIT_VALID
 from fencepost.histories.modes import MODES, Mode
 from fencepost.nemesis.core.cluster import supports_mode
 
-WHAT = ("kinds", "targets", "points", "examples")
+WHAT = ("kinds", "targets", "points", "scenarios", "examples")
 
 
 class FaultListOptions(Options):
@@ -22,20 +22,22 @@ class FaultListOptions(Options):
     as_json: bool
 
 
-@click.command(short_help="List the kinds of fault, targets, points and examples.")
-@click.argument("what", type=Choice(WHAT), default="kinds")
+@click.command(short_help="List the kinds of fault, targets, points and scenarios.")
+@click.argument("what", type=Choice(WHAT), default="kinds", metavar="[kinds|targets|points|scenarios]")
 @shared.MODE.here("Only what this mode supports is listed.")
 @shared.JSON
 @reads(FaultListOptions)
 def faults(options: FaultListOptions) -> int:
     """List the names that a schedule can use: kinds of fault, targets, points (failpoints in the protocol at which a
-    fault can be injected) or example schedules.
+    fault can be injected) or scenarios (schedules that come with Fencepost).
 
     \b
     fencepost faults
     fencepost faults points --mode zk
     """
-    rows = {"kinds": _kinds, "targets": _targets, "points": _points, "examples": _examples}[options.what]()
+    # `examples` is the earlier name of the scenarios for a cluster.
+    lists = {"kinds": _kinds, "targets": _targets, "points": _points, "scenarios": _scenarios, "examples": _examples}
+    rows = lists[options.what]()
     rows = [row for row in rows if options.mode is None or supports_mode(row["modes"], options.mode)]
     if options.as_json:
         click.echo(json.dumps(rows, indent=2))
@@ -103,6 +105,16 @@ def _points() -> list[dict[str, Any]]:
     return [
         {"name": name, "heading": heading, "modes": modes, "meaning": meaning} for heading, name, modes, meaning in rows
     ]
+
+
+def _scenarios() -> list[dict[str, Any]]:
+    from fencepost.harness.application.deployment.scenarios import SCENARIOS
+
+    of_applications = [
+        {"name": name, "heading": "for an application", "modes": ["kraft", "zk"], "meaning": scenario.description}
+        for name, scenario in SCENARIOS.items()
+    ]
+    return [*of_applications, *(row | {"heading": "for a cluster"} for row in _examples())]
 
 
 def _examples() -> list[dict[str, Any]]:

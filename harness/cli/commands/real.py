@@ -45,7 +45,7 @@ REAL_RUN = (
     shared.DURATION.here(unset="as long as the schedule, or 30s"),
     shared.SEED.here("Real servers never behave exactly the same twice.", "that of the stored run, or 1"),
     shared.FAULTS,
-    shared.SCHEDULE,
+    shared.SCHEDULE.spelled("--schedule"),  # here --scenario is the earlier spelling of --flaw
     *shared.VERDICT,
 )
 #: The options of a campaign. The first three ask for one.

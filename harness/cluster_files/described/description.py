@@ -23,7 +23,7 @@ from fencepost.harness.cluster_files.described.facts import (
 from fencepost.harness.cluster_files.described.identities import NodeIdentity
 from fencepost.harness.cluster_files.described.machines import Site
 from fencepost.harness.cluster_files.described.slots import HostedLimits, NodeGroup
-from fencepost.harness.cluster_files.described.stores import Store
+from fencepost.harness.cluster_files.described.stores import StateTopic
 from fencepost.harness.cluster_files.described.topics import DescribedTopic
 from fencepost.harness.cluster_files.described.volumes import BrokerVolumes
 from fencepost.harness.formats.yaml_tree import YamlText, as_flag
@@ -138,7 +138,7 @@ class Description:
     groups: list[NodeGroup] = field(default_factory=list)
     limits: HostedLimits = field(default_factory=HostedLimits)
     volumes: list[BrokerVolumes] = field(default_factory=list)
-    stores: list[Store] = field(default_factory=list)
+    stores: list[StateTopic] = field(default_factory=list)
     resources: list[Any] = field(default_factory=list, repr=False)
     irrelevant: set[str] = field(default_factory=set)
     read_files: set[Path] = field(default_factory=set)

@@ -14,7 +14,7 @@ from fencepost.model.configuration.properties_file import Property
 
 
 class Purpose(Enum):
-    """What a store holds, in the words of messages."""
+    """What a state topic holds, in the words of messages."""
 
     CONNECT_CONFIGS = "Connect's configurations"
     CONNECT_OFFSETS = "Connect's offsets"
@@ -30,7 +30,7 @@ class Purpose(Enum):
 
 
 @dataclass(frozen=True, slots=True)
-class Store:
+class StateTopic:
     """A topic that a program's setting names."""
 
     topic: str
@@ -54,7 +54,7 @@ _USUAL_NAMES = {
     Purpose.COORDINATOR: r"__consumer_offsets|__transaction_state",
 }
 _OF_CONNECT = {Purpose.CONNECT_CONFIGS: "config", Purpose.CONNECT_OFFSETS: "offset", Purpose.CONNECT_STATUS: "status"}
-#: The settings that name a store. A dot stands for any separator or none. Later ones win.
+#: The settings that name a state topic. A dot stands for any separator or none. Later ones win.
 _SETTINGS = {
     **{purpose: f"{word}s?.storage.topic" for purpose, word in _OF_CONNECT.items()},
     Purpose.SCHEMA_HISTORY: "(?:schema.history.internal|database.history).kafka.topic",
@@ -75,12 +75,12 @@ def usual_purpose(topic: str) -> Purpose | None:
     return next((purpose for purpose, pattern in _USUAL_NAMES.items() if re.fullmatch(pattern, topic)), None)
 
 
-def named_stores(text: str, source: str) -> Iterator[Store]:
+def named_stores(text: str, source: str) -> Iterator[StateTopic]:
     """Yield the stores that a file of any form names."""
     text = re.sub(r"(?m)^[ \t]*#.*", "", text)
     for sign, (topic, purpose) in _REGISTRIES.items():
         if re.search(sign, text, re.IGNORECASE) and not _values(_SETTINGS[purpose], text, source):
-            yield Store(topic, purpose, source)
+            yield StateTopic(topic, purpose, source)
     for purpose, setting in _SETTINGS.items():
         names = _values(setting, text, source)
         factors = []
@@ -90,7 +90,7 @@ def named_stores(text: str, source: str) -> Iterator[Store]:
             # Several workers in one file may not all state a factor. The weakest one then stands for each.
             own = [factors[position]] if len(factors) == len(names) else factors
             few = min((one for one in own if one.value in ("1", "2")), key=lambda one: one.value, default=None)
-            yield Store(name.value, purpose, name.origin, few)
+            yield StateTopic(name.value, purpose, name.origin, few)
 
 
 def _values(setting: str, text: str, source: str) -> list[Property]:

@@ -249,7 +249,7 @@ def _checked(plan: Plan, run: Run, time: _TestTime) -> CoroutineRun:
             )
         )
     note_run(result.verdict, result.run.claims)
-    warn_of([*notes, *result.report["application"]["notes"]])
+    warn_of(result.report["application"]["notes"])
     return CoroutineRun(result, endings.get(0, Ending()).value, cluster)
 
 

@@ -196,7 +196,7 @@ class ClusterRun:
 
     @property
     def notes(self) -> list[str]:
-        """What a valid run did not test, and its expected losses, as the command line prints them."""
+        """What a valid run did not test, and its losses by design, as the command line prints them."""
         result, faults = self._result, self._result.spec.schedule
         if result.verdict != VALID:
             return []

@@ -26,7 +26,7 @@ def recheck(
 ) -> dict[str, Any]:
     """Return the report on a history file, or on the history in a run directory.
 
-    excuses: whether expected losses are tolerated; None keeps the setting in the history's header.
+    excuses: whether losses by design are tolerated; None keeps the setting in the history's header.
     user_rules: those that the run names, and any others.
     Raises InputError if the history cannot be read. An unfinished or edited history is never `valid`.
     """

@@ -106,7 +106,7 @@ def verdict_report(
     results: "Sequence[Result]",
     explained: dict[int, Explanation] | None = None,
 ) -> dict[str, Any]:
-    """Return the part of a report that any history has: verdict, violations, expected losses and checkers' notes.
+    """Return the part of a report that any history has: verdict, violations, losses by design and checkers' notes.
 
     explained: as in `RunResult`; the violations that it lacks are added.
     """

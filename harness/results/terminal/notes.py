@@ -1,7 +1,7 @@
 """Chooses the notes that are shown beside a verdict, such as what a valid run did not test.
 
 Each checker may write notes, and most are only for the stored results. The terminal, JUnit reports and pytest's
-warnings all take their selection from here. An expected loss is lost data that Kafka does not promise to keep, as after
+warnings all take their selection from here. A loss by design is lost data that Kafka does not promise to keep, as after
 an unclean election. It is reported, but is no violation.
 """
 
@@ -39,14 +39,14 @@ def notes_of(data: Mapping[str, Any]) -> list[str]:
 
 
 def by_reason_words(reasons: Mapping[str, int], thing: str) -> list[str]:
-    """Return one line for all reasons, or none: "3 expected losses: 2 last-replica-standing, 1 unclean-election"."""
+    """Return one line for all reasons, or none: "3 losses by design: 2 last-replica-standing, 1 unclean-election"."""
     each = [f"{number:,} {reason}" if len(reasons) > 1 else reason for reason, number in reasons.items()]
     return [f"{count(sum(reasons.values()), thing)}: {', '.join(each)}"] if each else []
 
 
 def expected_losses(reasons: Iterable[str]) -> list[str]:
-    """Return a line for each reason, given once for each loss: "2 expected losses: last-replica-standing"."""
+    """Return a line for each reason, given once for each loss: "2 losses by design: last-replica-standing"."""
     return [
-        Note.of(NoteKind.EXPECTED_LOSS, reason, f"{count(number, 'expected loss')}: {reason}")
+        Note.of(NoteKind.EXPECTED_LOSS, reason, f"{count(number, 'loss')} by design: {reason}")
         for reason, number in Counter(reasons).items()
     ]

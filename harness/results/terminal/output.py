@@ -3,7 +3,7 @@
 `data` is the run's result, as in `results.json`. The `add_` functions put rows on a screen, each with a rank, by which
 the screen drops rows if room is short. The `print_` functions print at once.
 
-In `data`, `away` is the downtime, `judged` the configuration, and `excused` the expected losses.
+In `data`, `away` is the downtime, `judged` the configuration, and `excused` the losses by design.
 """
 
 import shlex
@@ -279,12 +279,12 @@ def add_tolerated(screen: Screen, verdict: Verdict, excused: Iterable[Mapping[st
     """Add the losses that are expected with this configuration: their number by reason, or each with --verbose."""
     if not screen.verbose:
         reasons = Counter(loss["reason"] for loss in excused)
-        add_caveats(screen, verdict, "tolerated", by_reason_words(reasons, "expected loss"))
+        add_caveats(screen, verdict, "by design", by_reason_words(reasons, "loss"))
         return
     by_reason: dict[str, list[str]] = {}
     for loss in excused:
         by_reason.setdefault(loss["reason"], []).append(f"{loss['reason']}: {loss['message']}")
-    screen.listed("tolerated", [line for lines in by_reason.values() for line in lines])
+    screen.listed("by design", [line for lines in by_reason.values() for line in lines])
 
 
 def print_replay_lines(page: Printer, replay: str, explains: bool, indent: int = 2) -> None:

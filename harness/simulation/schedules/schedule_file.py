@@ -81,8 +81,8 @@ def given_schedule(given: Path, takes_steps: bool = False) -> GivenSchedule:
     known = examples() | (procedures() if takes_steps else {})
     if not given.exists() and str(given) not in known:
         near = nearest(given.stem, known)
-        hint = f"did you mean {near[0]}?" if near else f"the examples are {', '.join(known)}"
-        raise InputError(f"--schedule {given}: there is no such file, and no example of that name; {hint}")
+        hint = f"did you mean {near[0]}?" if near else f"the scenarios are {', '.join(known)}"
+        raise InputError(f"--schedule {given}: there is no such file, and no scenario of that name; {hint}")
     path = given if given.exists() else known[str(given)]
     if path.is_dir():
         path = run_file(path, SPEC)

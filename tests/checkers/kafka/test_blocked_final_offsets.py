@@ -1,4 +1,4 @@
-"""A group's offsets may go unread behind a transaction only if an expected loss keeps that from ending."""
+"""A group's offsets may go unread behind a transaction only if a loss by design keeps that from ending."""
 
 from stored_specs import spec_named
 

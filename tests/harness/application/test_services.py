@@ -234,7 +234,6 @@ def test_live(live_cluster):
     live_cluster.wait_until_caught_up()
     assert [one.value for one in live_cluster.records("b")] == [b"order 100000000", b"order 100000001"]
 
-@pytest.mark.filterwarnings("ignore:PYTHONHASHSEED")
 @pytest.mark.parametrize("habit", ["careful", "careless"])
 @pytest.mark.virtual_cluster(config="fencepost.toml")
 def test_virtual(virtual_cluster, habit):

@@ -130,10 +130,10 @@ def test_help_imports_nothing_heavy():
         (["run", "--seed", "1", "--topic-config", "min.insync.replica=1"], "did you mean min.insync.replicas"),
         (["run", "--seed", "1", "--topic-config", "min.insync.replicas=9"], "must be at most"),
         (["run", "--seed", "1", "--server-properties", "none"], "none: cannot be read: No such file or directory"),
-        (["run", "--schedule", "none"], "no example of that name; the examples are "),
+        (["run", "--schedule", "none"], "no scenario of that name; the scenarios are "),
         (
             ["run", "--schedule", "zombie.json"],
-            "--schedule zombie.json: there is no such file, and no example of that "
+            "--schedule zombie.json: there is no such file, and no scenario of that "
             "name; did you mean zombie-controller?",
         ),
         (
@@ -349,5 +349,12 @@ def test_a_missing_package_is_named():
 def test_the_usual_words_lead_to_our_commands_and_options(monkeypatch, capsys, tmp_path):
     monkeypatch.chdir(tmp_path)
     fencepost = in_process(monkeypatch, capsys)
-    assert "with --schedule" in fencepost("exec", "--scenario", "zombie", "--", "true")[2]
+    assert fencepost("run", "--scenario", "none") == fencepost("run", "--schedule", "none")
+    assert "no fault would be injected" in fencepost("exec", "--", "true", "--scenario", "zombie")[2]
+    assert "with --schedule" in fencepost("real", "zookeeper", "--scenario", "zombie")[2]
+    assert {"lost-ack", "kip-101"} <= set(fencepost("faults", "scenarios")[1].split())
+    (tmp_path / "server.properties").write_text("broker.id=7\nzookeeper.connect=zk:2181\n")
+    shown = fencepost("advise", "server.properties", "--show-input")
+    assert shown == fencepost("advise", "--cluster-file", "server.properties", "--show-input")
+    assert shown[0] == 0
     assert fencepost("init") == fencepost("exec", "--init")

@@ -250,7 +250,7 @@ def test_verbose_prints_coverage_gaps_and_each_expected_loss(config, capsys):
     campaign = run_campaign(config, quiet)
     campaign_output.print_campaign(campaign, verbose=True)
     text = capsys.readouterr().out
-    assert "tolerated  last-replica-standing: seed 4: 1 record\n" in text
+    assert "by design  last-replica-standing: seed 4: 1 record\n" in text
     assert "         faults never injected: " in text
     assert f"  digest     {campaign.digest}\n  summary    {campaign.summary}\n" in text
 

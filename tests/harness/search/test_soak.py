@@ -72,7 +72,7 @@ def test_a_log_without_expected_losses_is_read(session):
     del lines[0]["excused"]
     session.ledger.write_text("".join(json.dumps(line) + "\n" for line in lines))
     sums = soaks.totals(soaks.read_ledger(session.ledger).batches)
-    assert "expected losses 1 (1 x last-replica-standing; not recorded for 2 seeds)" in sums[0].words()
+    assert "losses by design 1 (1 x last-replica-standing; not recorded for 2 seeds)" in sums[0].words()
 
 
 def test_an_interrupted_batch_is_run_again(session):
@@ -186,7 +186,7 @@ def test_the_command_prints_the_totals(session, monkeypatch, capsys, tmp_path):
         f"fencepost: {session.ledger} line 2: this line is incomplete and is ignored; its seeds are run again\n"
     )
     assert out == (
-        f"kraft  {commit:<14} 30 s   4 seeds   valid 4   invalid 0   unknown 0   expected losses 1 "
+        f"kraft  {commit:<14} 30 s   4 seeds   valid 4   invalid 0   unknown 0   losses by design 1 "
         "(1 x last-replica-standing)\n"
     )
 
@@ -194,7 +194,7 @@ def test_the_command_prints_the_totals(session, monkeypatch, capsys, tmp_path):
 @pytest.mark.parametrize(
     ("last", "code", "words"),
     [
-        (4, 2, "tolerated  1 finding because the last in-sync replica lost unsynced data"),
+        (4, 2, "by design  1 finding because the last in-sync replica lost unsynced data"),
         (7, 1, "ElectionSafety at 1.500 s: seed 7 is bad"),
     ],
 )

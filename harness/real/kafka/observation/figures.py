@@ -31,7 +31,7 @@ def figures(header: Header, events: Sequence[Event]) -> dict[str, list[str]]:
         reads = {event.key: event for event in events if isinstance(event, FinalRead) and event.type == OK}.values()
         remote = sum(read.remote_records for read in reads)
         total = count(sum(len(read.records) for read in reads), "record")
-        lines["tiered"] = [f"the final reads got {remote:,} of {total} from the store"]
+        lines["tiered"] = [f"the final reads got {remote:,} of {total} from the remote store"]
     if low_rate := _low_rate(header, events):
         lines["rate"] = low_rate
     if denied:

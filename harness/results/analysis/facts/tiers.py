@@ -1,4 +1,4 @@
-"""What the store and the replicas have of a tiered partition."""
+"""What the remote store and the replicas have of a tiered partition."""
 
 from collections.abc import Iterable, Iterator
 
@@ -11,7 +11,7 @@ from fencepost.histories.text.plurals import count
 
 
 def stored_words(events: Iterable[Event], partition: str) -> str:
-    """Say what the store has of a partition after these events, such as "offsets 0 to 7 in 2 segments"."""
+    """Say what the remote store has of a partition after these events, such as "offsets 0 to 7 in 2 segments"."""
     stored: dict[str, tuple[int, int]] = {}
     for event in events:
         if isinstance(event, ev.SegmentStored) and event.key == partition:
@@ -44,4 +44,6 @@ def both_tiers(history_index: HistoryIndex, event: ev.ReplicaEvent) -> Iterator[
     """Remark on where the records were just before the event."""
     if history_index.last(event.index, ev.SegmentStored, key=event.key) is not None:
         local = local_words(history_index.logs(event.key).at(event.index - 1).of(event.node))
-        yield Remark(CONTEXT, f"its disk had {local}, and the store {stored_at(history_index, event.key, event.index)}")
+        yield Remark(
+            CONTEXT, f"its disk had {local}, and the remote store {stored_at(history_index, event.key, event.index)}"
+        )

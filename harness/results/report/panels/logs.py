@@ -76,10 +76,10 @@ def log_panel(
 
 
 def tiers_panel(history_index: HistoryIndex, partition: str, moments: Sequence[PanelMoment]) -> dict[str, Any] | None:
-    """Return a table of what the store and each replica have, or None if nothing of the partition was copied."""
+    """Return a table of what the remote store and each replica have, or None if nothing of the partition was copied."""
 
     def state(index: int) -> Cells:
-        cells = {"the store": (stored_at(history_index, partition, index), "")}
+        cells = {"the remote store": (stored_at(history_index, partition, index), "")}
         for broker, log in sorted(history_index.logs(partition).at(index).replicas.items()):
             style = "leads" if _role(history_index, partition, broker, index).leads else ""
             cells[history_index.names(broker)] = f"{local_words(log)} on disk\nlog start {log.start}", style

@@ -1,4 +1,4 @@
-"""A wrong state of a group is an expected loss only while compaction and an expected loss explain it."""
+"""A wrong state of a group is a loss by design only while compaction and a loss by design explain it."""
 
 import pytest
 from checked_history import results_of
@@ -43,7 +43,7 @@ def snapshot(history: PartitionHistory, group: str, why: str, epoch: int, state:
 
 
 def findings(history: PartitionHistory) -> tuple[list[str], list[str]]:
-    """The broken rules, and the reasons of the expected losses."""
+    """The broken rules, and the reasons of the losses by design."""
     records = next(checker for checker in CHECKERS if checker.name == "committed-records")
     result = results_of(history.header, history.events, records, ConsumerGroupStates)[-1]
     return [one.rule for one in result.violations], [one.reason for one in result.excused]

@@ -243,7 +243,7 @@ def test_truncating_below_the_high_watermark(high_watermark, rules):
     assert history.rules() == rules
 
 
-# --- expected losses --------------------------------------------------------------------------------------------------
+# --- losses by design -------------------------------------------------------------------------------------------------
 
 
 def test_a_loss_is_expected_when_too_few_voters_still_had_the_batch():

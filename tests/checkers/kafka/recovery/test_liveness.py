@@ -209,7 +209,7 @@ def test_a_deleted_topic_needs_no_isr():
 
 
 def reasons(history: WrittenHistory) -> list[tuple[str, str]]:
-    """Return the expected losses with their reasons."""
+    """Return the losses by design with their reasons."""
     return sorted((excuse.rule, excuse.reason) for result in history.results() for excuse in result.excused)
 
 

@@ -1,4 +1,4 @@
-"""Committed records and their loss: each rule, and each cause of an expected loss, with and without a violation."""
+"""Committed records and their loss: each rule, and each cause of a loss by design, with and without a violation."""
 
 import pytest
 from partition_history import FAIL, INFO, KEY, OK, TOPIC, TOPIC_ID, PartitionHistory
@@ -183,7 +183,7 @@ def test_weaker_acks_and_other_answers_promise_nothing(acks: int, answer: str) -
     assert history.rules() == {}
 
 
-# --- expected loss: a requested unclean election ----------------------------------------------------------------------
+# --- loss by design: a requested unclean election ---------------------------------------------------------------------
 
 
 def unclean(

@@ -1,4 +1,4 @@
-"""An expected loss explains only the findings that rest on something that it took."""
+"""A loss by design explains only the findings that rest on something that it took."""
 
 import pytest
 from checked_history import result_of

@@ -22,7 +22,6 @@ from fencepost.strategies import application_faults
 aiokafka = pytest.importorskip("aiokafka")
 pytestmark = [
     pytest.mark.virtual_cluster("orders", brokers=1, controllers=1),
-    pytest.mark.filterwarnings("ignore:PYTHONHASHSEED"),
 ]
 #: asyncio logs the exception of a task only when that is collected.
 KEPT: list[asyncio.Task] = []
@@ -250,7 +249,7 @@ def test_records(virtual_cluster, read, written):
     for record in virtual_cluster.run(application).records(read):
         assert record.value == b"first"
 """
-    output = run_pytest(tmp_path, source, "-W", "ignore:PYTHONHASHSEED").stdout
+    output = run_pytest(tmp_path, source).stdout
     assert re.findall(r"FAILED \S+::(\S+)", output) == ["test_orders[none]", "test_records[ordres]"], output
     assert "no example of this test" in output
 
@@ -267,9 +266,14 @@ def test_a_connection_that_the_test_has_opened_is_another_service(virtual_cluste
 
 @pytest.mark.soak
 @pytest.mark.skipif(os.environ.get("PYTHONHASHSEED") == "0", reason="the hashes are fixed")
-def test_it_says_that_hashes_differ_between_processes(virtual_cluster) -> None:
-    with pytest.warns(FencepostWarning, match="run pytest with PYTHONHASHSEED=0"):
-        virtual_cluster.run(send)
+def test_only_a_failure_says_that_hashes_differ_between_processes(virtual_cluster) -> None:
+    async def fail(servers):
+        await send(servers)
+        raise ValueError
+
+    virtual_cluster.run(send)
+    with pytest.raises(AssertionError, match="PYTHONHASHSEED=0"):
+        virtual_cluster.run(fail)
 
 
 @pytest.mark.soak

@@ -32,7 +32,6 @@ from fencepost.harness.property.context import FencepostWarning, context
 aiokafka = pytest.importorskip("aiokafka")
 pytestmark = [
     pytest.mark.virtual_cluster("orders", brokers=1, controllers=1),
-    pytest.mark.filterwarnings("ignore:PYTHONHASHSEED"),
 ]
 KILL = {"kind": "kill", "at": "2s", "duration": "1s", "target": "client"}
 LAST_ORDER = None
@@ -441,5 +440,5 @@ def test_last():
     assert (shop.SEEN, shop.handled, type(shop.charge)) == (set(), 0, type(check))
 """
     pytest.importorskip("faststream")
-    done = run_pytest(tmp_path, source, "-W", "ignore:PYTHONHASHSEED")
+    done = run_pytest(tmp_path, source)
     assert done.returncode == 0, done.stdout

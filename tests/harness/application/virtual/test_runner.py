@@ -37,7 +37,6 @@ from pytest_soft import expect
 
 pytestmark = [
     pytest.mark.virtual_cluster("orders", brokers=1, controllers=1),
-    pytest.mark.filterwarnings("ignore:PYTHONHASHSEED"),
 ]
 few = settings(max_examples=2, phases=[Phase.generate], deadline=None)
 

@@ -195,7 +195,7 @@ def test_a_tiered_partition_shows_the_store_beside_the_local_logs() -> None:
     history.add("segment-stored", 1000, "orders-0", {}, segment="s", start_offset=0, end_offset=2, broker=1)
     history.add("local-log-start", 1, "orders-0", {"leader_epoch": 0}, local_start_offset=2)
     assert {name: cells[-1][0] for name, cells in history.panel("orders-0")["rows"]} == {
-        "the store": "offsets 0 to 1 in 1 segment",
+        "the remote store": "offsets 0 to 1 in 1 segment",
         "broker 1": "offset 2 on disk\nlog start 0",
         "broker 2": "offsets 0 to 2 on disk\nlog start 0",
     }

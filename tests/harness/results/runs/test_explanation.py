@@ -194,7 +194,7 @@ def test_the_terminal_the_debugger_and_the_page_have_the_same_steps(
 
 def test_the_steps_say_what_each_tier_had() -> None:
     remarks = str([step["remarks"] for step in _explained("KAFKA-16890")[1]["steps"]])
-    assert "its disk had offset 3, and the store offsets 0 to 2 in 3 segments" in remarks
+    assert "its disk had offset 3, and the remote store offsets 0 to 2 in 3 segments" in remarks
 
 
 def test_the_debugger_shows_both_tiers(
@@ -204,5 +204,5 @@ def test_the_debugger_shows_both_tiers(
     command("bugs", "replay", "KAFKA-16890", "--store", tmp_path)
     monkeypatch.setattr("sys.stdin", io.StringIO("show orders-0\n"))
     printed = command("debug", *tmp_path.glob("kraft-*"))[1]
-    assert re.findall("the store has (.*)", printed) == ["offsets 0 to 1, offset 3 in 3 segments"]
+    assert re.findall("the remote store has (.*)", printed) == ["offsets 0 to 1, offset 3 in 3 segments"]
     assert re.search(r"broker 2 +2 +offset 3 +3", printed)

@@ -149,7 +149,7 @@ def test_a_case_has_its_duration_and_its_notes(tmp_path: Path) -> None:
     }
     write_junit(tmp_path / "junit.xml", "run", lambda: [case_of("one", results, "", 1.5)])
     assert ElementTree.parse(tmp_path / "junit.xml").findtext(".//testcase/system-out") == (
-        "note: poll never succeeded\nnote: 1 expected loss: wiped-disk"
+        "note: poll never succeeded\nnote: 1 loss by design: wiped-disk"
     )
     assert (tmp_path / "junit.xml").read_text().count('time="1.500"') == 2
 
