@@ -59,7 +59,7 @@ _REPEATED = {
 
 
 class _Step(NamedTuple):
-    """A row of the sweep.
+    """A Kafka request that a library's sweep fails in several ways: one row of its results.
 
     suffix: tells it from the first row of its request. Such a row has only `columns`.
     cause: the fault without which the request does not come.
@@ -74,12 +74,12 @@ class _Step(NamedTuple):
 
 
 def cases_of(watched: ApplicationResult, library: Library) -> list[SweepCase]:
-    """Return the cases for what a driver has sent in its run without faults, row by row."""
+    """Return the cases that fail each request which a client library has sent in its run without faults."""
     cases, consumed = list[SweepCase](), set[str]()
     for instance, role in enumerate(map(Role, ClientFacts.of(watched.run.header).roles)):
         target = RoleTarget(role, instance, watched, library)
         # A pipeline's consumer is an ordinary one. But its producer has a coordinator of its own.
-        requests = {title: one for title, one in _requests_of(target).items() if title not in consumed}
+        requests = {title: request for title, request in _requests_of(target).items() if title not in consumed}
         cases += [case for step in _steps(target, requests) for case in _cases_of_step(target, step)]
         cases += other_cases(target)
         cases += usage_cases(target, requests)
@@ -89,7 +89,7 @@ def cases_of(watched: ApplicationResult, library: Library) -> list[SweepCase]:
 
 
 def _requests_of(target: RoleTarget) -> dict[str, Request]:
-    """Return, by title, the requests that a role has sent, and two that a case can provoke."""
+    """Return by API name the requests that a client has sent without faults, and two that a fault can provoke."""
     errors: dict[str, list[ErrorCase]] = {}
     # The cluster has kept the last request of each kind. Its content decides which errors are possible.
     for frame in sorted((tally.last for tally in target.tallies.values()), key=lambda frame: frame.api.key):
@@ -100,7 +100,8 @@ def _requests_of(target: RoleTarget) -> dict[str, Request]:
     if target.role is Role.CONSUMER and target.facts.can_fail_over:
         errors[_VALIDATION] = cases_by_title(_VALIDATION)
     return {
-        title: Request(target.role, title, "", 1, True, True, list(dict.fromkeys(own))) for title, own in errors.items()
+        title: Request(target.role, title, "", 1, True, True, list(dict.fromkeys(request_errors)))
+        for title, request_errors in errors.items()
     }
 
 
@@ -124,7 +125,7 @@ def _steps(target: RoleTarget, requests: dict[str, Request]) -> Iterator[_Step]:
         earlier, error = _REPEATED[target.role].get(title, ("", ""))
         if earlier in requests:
             step_fault = _failures(target, requests[earlier]).once(
-                next(one for one in cases_by_title(earlier) if one.error == error), error
+                next(error_case for error_case in cases_by_title(earlier) if error_case.error == error), error
             )
             yield _Step(request, "again", step_fault.aimed(target.hosts, _occurrence(earlier)))
 
@@ -134,7 +135,10 @@ def _failures(target: RoleTarget, request: Request) -> Failures:
 
 
 def _occurrence(title: str) -> int:
-    """A request that recurs fails when the library has some state. The driver commits its third transaction."""
+    """Return which request of this API is to fail, counted from 1.
+
+    A recurring request fails only once the library has some state. The driver commits its third transaction.
+    """
     return WARM if title in ("Produce", "Fetch") else 3 if title in WORK or title.endswith("Heartbeat") else 1
 
 
@@ -163,7 +167,7 @@ def _cases_of_step(target: RoleTarget, step: _Step) -> Iterator[SweepCase]:
 
 
 def _server_of(target: RoleTarget, request: Request) -> str:
-    """Return the target of the broker that a request goes to, or that it looks for."""
+    """Return a fault's target for the broker that a request goes to, or that it looks up."""
     servers = list(target.servers.values())
     return {"Metadata": servers[0], "FindCoordinator": servers[-1]}.get(request.title, "here")
 
@@ -172,7 +176,9 @@ def _step_faults(target: RoleTarget, request: Request) -> Iterator[StepFault]:
     """Yield each way to fail a request. Among those that are equally likely to find a bug, the best comes first."""
     failures, title = _failures(target, request), request.title
     typical = likeliest_of_each_class(request.errors)
-    retriable = [one for one in request.errors if one.error_class is ErrorClass.RETRIABLE and not one.is_applied]
+    retriable = [
+        error for error in request.errors if error.error_class is ErrorClass.RETRIABLE and not error.is_applied
+    ]
     if retriable and target.facts.can_fail_over:
         moved = failures.lasting(retriable[0], _MOVED, SHORT_US)
         moved = moved._replace(what=f"{moved.what}, and its broker changes meanwhile", likelihood=Likelihood.HIGH)
@@ -185,9 +191,9 @@ def _step_faults(target: RoleTarget, request: Request) -> Iterator[StepFault]:
         yield from _slow_errors(failures)
     unlisted = failures.once(ErrorCase(title, _UNLISTED, ErrorClass.FINAL), "unlisted")
     yield unlisted._replace(fault=replace(unlisted.fault, realistic=False))
-    for place, error in enumerate(retriable):
-        short = failures.lasting(error, f"{error.error}:short" if place else _SHORT, SHORT_US)
-        yield short._replace(likelihood=Likelihood.LOW if place else Likelihood.HIGH)
+    for position, error in enumerate(retriable):
+        short = failures.lasting(error, f"{error.error}:short" if position else _SHORT, SHORT_US)
+        yield short._replace(likelihood=Likelihood.LOW if position else Likelihood.HIGH)
     yield from failures.of_response(target.work_point if title == "Fetch" else None)
     if target.facts.can_fail_over:
         what = f"the broker dies before {title} arrives, and stays down"
@@ -206,9 +212,9 @@ def _slow_errors(failures: Failures) -> Iterator[StepFault]:
 
     After an indeterminate error, that happens if the leader has truncated the batch meanwhile.
     """
-    retriable = [one for one in failures.request.errors if one.error_class is ErrorClass.RETRIABLE]
-    definite = [one for one in retriable if not one.is_applied]
-    indeterminate = [one for one in retriable if one._replace(is_applied=False) not in definite]
+    retriable = [error for error in failures.request.errors if error.error_class is ErrorClass.RETRIABLE]
+    definite = [error_case for error_case in retriable if not error_case.is_applied]
+    indeterminate = [error_case for error_case in retriable if error_case._replace(is_applied=False) not in definite]
     for error in (*definite[:1], *indeterminate):
         step_fault = failures.once(error._replace(is_applied=False), f"{error.error}:slow")
         fault = replace(step_fault.fault, delay_us=_SLOW_US, realistic=not error.is_applied)

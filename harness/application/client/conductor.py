@@ -59,7 +59,7 @@ class _Phase(Enum):
 class Conductor:
     """Leads one run of a client library through its phases, and says when it is over.
 
-    Call its methods only while the cluster is held.
+    Call its methods only while you hold the cluster's lock.
 
     words: what the run waits for.
     gap: why it has ended without showing everything, if the history cannot say.
@@ -76,7 +76,9 @@ class Conductor:
         #: (time, whether all partitions can take writes), for each change of that.
         self._serving: list[tuple[int, bool]] = []
         # What the partitions allow now, before any fault.
-        can_fail_over = all(len(one.assigned) > one.min_isr for one in execution.view.replicas().values())
+        can_fail_over = all(
+            len(partition.assigned) > partition.min_isr for partition in execution.view.replicas().values()
+        )
         self._facts = replace(facts, serving=self._serving, can_fail_over=can_fail_over)
         header = execution.header.updated(
             Header(application=context.header(self._healed_us).to_data(), client=asdict(self._facts))
@@ -122,7 +124,7 @@ class Conductor:
     # --- the phases of the run ----------------------------------------------------------------------------------------
 
     def look(self) -> bool:
-        """Take the next step if it is due. Return whether the run is over."""
+        """Check the drivers' progress, and inject or end faults if that is due. Return whether the run is over."""
         execution, reports, now_us = self._execution, self._reports, self._execution.cluster.now_us
         for event in execution.recorder.events[self._events :]:
             if event.f in reports.CONSUMES or event.type == FAULT:
@@ -135,34 +137,37 @@ class Conductor:
             self._serving.append((now_us, is_serving))
         execution.header.client = asdict(replace(self._facts, checked_us=now_us))
         # After a wrong line, a crash or a programming error, more waiting would show nothing.
-        if any(one.nonsense or one.crash or one.internal_error for one in reports.instances):
+        if any(instance.nonsense or instance.crash or instance.internal_error for instance in reports.instances):
             return True
         # `alive_us` has the times of an instance's signs of life, so one without any has not started yet.
-        if not all(one.alive_us for one in reports.instances):
+        if not all(instance.alive_us for instance in reports.instances):
             is_late = now_us - max(self._began_us, self._faults_end_us()) > limit_us(reports.wire)
             return is_late and self._give_up("an instance of the driver had not printed startup_complete")
-        found = periods(reports, self._serving, now_us)
-        if not found or found[-1].end_us < now_us:
+        stable_periods = periods(reports, self._serving, now_us)
+        if not stable_periods or stable_periods[-1].end_us < now_us:
             return self._wait_for_cluster(now_us)
-        return self._look_at(found[-1], self._has_worked(found))
+        return self._look_at(stable_periods[-1], self._has_worked(stable_periods))
 
-    def _has_worked(self, found: Sequence[Period]) -> bool:
+    def _has_worked(self, stable_periods: Sequence[Period]) -> bool:
         """Return whether the drivers have worked long enough for the faults that are still to come."""
-        started_us = max(one.alive_us[0] for one in self._reports.instances)
-        worked_us = sum(max(0, one.end_us - max(one.start_us, started_us)) for one in found)
+        started_us = max(instance.alive_us[0] for instance in self._reports.instances)
+        worked_us = sum(max(0, period.end_us - max(period.start_us, started_us)) for period in stable_periods)
         faults = range(len(self._execution.spec.schedule))
         is_waiting = not self._facts.has_faults or not (self._healed_us or self._begun.issuperset(faults))
-        return worked_us >= (WORK_US if is_waiting else _LEAST_WORK_US) and found[-1].end_us > self._faults_end_us()
+        return (
+            worked_us >= (WORK_US if is_waiting else _LEAST_WORK_US)
+            and stable_periods[-1].end_us > self._faults_end_us()
+        )
 
     def _look_at(self, period: Period, has_worked: bool) -> bool:
-        """Go on to the next phase if every role has made progress in this period. Return whether the run is over."""
+        """Go on to the next phase if every client has made progress in this period. Return whether the run is over."""
         reports = self._reports
-        standings = [RemainingWork(reports, role, period) for role in Role if reports.of_role(role)]
-        behind = [one for one in standings if not one.is_done]
+        remaining = [RemainingWork(reports, role, period) for role in Role if reports.of_role(role)]
+        behind = [work for work in remaining if not work.is_done]
         when = "after the faults" if period.outage is None else f"while broker {period.outage.node} is down"
         self.words = f"waiting for the {behind[0].role} to go on {when}" if behind else "the driver works"
         is_late = period.end_us - period.start_us >= limit_us(reports.wire)
-        self.stalled = [one.role for one in behind if one.stall is not None or (is_late and not one.waits)]
+        self.stalled = [work.role for work in behind if work.stall is not None or (is_late and not work.waits)]
         if self.stalled:
             return True
         if behind or not has_worked:
@@ -182,7 +187,10 @@ class Conductor:
         return self._phase in (_Phase.BROKER_STOPPED, _Phase.SURVIVED_STOP)
 
     def _end_outage(self) -> bool:
-        """Return whether the run is over. If no recovery from a fault has been seen yet, bring the broker back."""
+        """End the phase in which one broker stays down.
+
+        Return whether the run is over. If no recovery from a fault has been seen yet, bring the broker back.
+        """
         self._phase = _Phase.SURVIVED_STOP if self._has_stopped else _Phase.SURVIVED_FAULT
         # One of the faults is the conductor's own stop. Any other is one from which the roles have recovered.
         is_over = self._has_stopped and len(self._reports.wire.faults) > 1
@@ -197,7 +205,9 @@ class Conductor:
         self._execution.inject([stop])
 
     def _wait_for_cluster(self, now_us: int) -> bool:
-        """Wait for the next period, and end the faults if that takes too long. Return whether the run is over.
+        """Wait until the cluster serves again, and end the faults if that takes too long.
+
+        Return whether the run is over.
 
         After other faults, the cluster may be unable to do without the broker that the seed has left down.
         """
@@ -214,7 +224,8 @@ class Conductor:
         """Return when the last fault ends, or when one begins that has a time or is to last."""
         wire = self._reports.wire
         ends_us = [
-            one.event.time_us if is_outage(one, self._reports) else end_of(one, wire) for one in wire.faults.values()
+            fault.event.time_us if is_outage(fault, self._reports) else end_of(fault, wire)
+            for fault in wire.faults.values()
         ]
         timed = self._execution.spec.schedule
         if self._has_stopped:
@@ -239,6 +250,8 @@ class Conductor:
         """Return whether every partition has a leader, and an ISR of running brokers with so many to spare."""
         brokers, partitions = set(self._execution.view.running_brokers()), self._execution.view.replicas().values()
         return bool(partitions) and all(
-            one.leader is not None and brokers >= set(one.isr) and len(one.isr) >= one.min_isr + spare
-            for one in partitions
+            partition.leader is not None
+            and brokers >= set(partition.isr)
+            and len(partition.isr) >= partition.min_isr + spare
+            for partition in partitions
         )

@@ -1,4 +1,4 @@
-"""The command of a driver, and its first start, in which it only describes its library.
+"""Starts a test driver, the small program that uses a client library, and asks it to describe that library.
 
 A driver gets its job as JSON in an environment variable. Its first line names the library and the features that this
 lacks. `describe` starts it once only to read that line, so that the real runs can be planned.
@@ -35,13 +35,17 @@ def shipped_driver(library: str, python: str | None) -> list[str]:
 
 
 def environments(jobs: Sequence[Job]) -> list[dict[str, str]]:
-    """Return the variables of each instance."""
+    """Return the environment variables that give each instance of the driver its job."""
     return [{"FENCEPOST_JOB": json.dumps(job, separators=(",", ":"))} for job in jobs]
 
 
 def secrets_in(properties: Mapping[str, str]) -> list[str]:
-    """Return the values that must not be printed or stored."""
-    return [value for name, value in properties.items() if value and any(one in name.lower() for one in _SECRET_NAMES)]
+    """Return the values of the secret client properties, which must not be printed or stored."""
+    return [
+        value
+        for name, value in properties.items()
+        if value and any(secret_name in name.lower() for secret_name in _SECRET_NAMES)
+    ]
 
 
 def hiding_secrets(properties: Mapping[str, str]) -> AbstractContextManager[None]:
@@ -49,14 +53,14 @@ def hiding_secrets(properties: Mapping[str, str]) -> AbstractContextManager[None
     return hiding(secrets_in(properties))
 
 
-def describe(words: Sequence[str], properties: Mapping[str, str], limit_s: float = _DESCRIBE_S) -> Library:
+def describe(argv: Sequence[str], properties: Mapping[str, str], limit_s: float = _DESCRIBE_S) -> Library:
     """Start the driver as in a run, and return what its first line says.
 
     Raises InputError if it cannot be started, and DriverError if it does not print that line within `limit_s`.
     """
     lines: list[bytes] = []
     command = Command(
-        words,
+        argv,
         None,
         variables=environments([describing_job(properties)]),
         listener=lambda _, more: lines.extend([] if lines else filter(bytes.strip, more)),
@@ -70,9 +74,9 @@ def describe(words: Sequence[str], properties: Mapping[str, str], limit_s: float
     try:
         if lines:
             return _library(lines[0], properties)
-        said = "".join(cluster.diagnostics.output[-1:])
+        last_line = "".join(cluster.diagnostics.output[-1:])
         why = "the driver has ended" if has_ended else f"the driver has run for {min(limit_s, _DESCRIBE_S):g} s"
-        why += " without printing startup_complete" + (f": {said}" if said else "; see the driver protocol")
+        why += " without printing startup_complete" + (f": {last_line}" if last_line else "; see the driver protocol")
     except ProtocolError as error:
         why = f"the driver broke the protocol: {error}"
     for secret in secrets_in(properties):

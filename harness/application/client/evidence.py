@@ -98,15 +98,15 @@ class ViolationSteps:
         self._past = HistoryIndex(header, events)
 
     def explain(self, violation: ReportedViolation) -> None:
-        """Give a violation its steps, and the requests behind them."""
+        """Add to a violation the faults, calls and requests that led to it."""
         involved = [self._events[index] for index in violation.events]
         decisive, key = involved[-1], violation.key
         partition = key if topic_of(str(key)) in TOPICS else None
         groups = self._requests(violation.rule, involved, key, partition)
         summaries = [_summary(group, partition) for group in groups]
-        steps = [self._step(one.sent_us[0], one.words, one.events, one.broker) for one in summaries]
+        steps = [self._step(summary.sent_us[0], summary.words, summary.events, summary.broker) for summary in summaries]
         first_us = min([decisive.time_us, *(step.time_us for step in steps)])
-        others = [one for one in involved if isinstance(one, DriverLine)]
+        others = [event for event in involved if isinstance(event, DriverLine)]
         for event in (*others, *self._faults(first_us, decisive.time_us, involved)):
             steps.append(self._step(event.time_us, event_sentence(event, self._past), [event.index], event.node))
         steps.sort(key=lambda step: step.time_us)
@@ -116,18 +116,22 @@ class ViolationSteps:
     def _requests(
         self, rule: str, involved: list[Event], key: str | None, partition: str | None
     ) -> list[list[Exchange]]:
-        """Return the requests to show, equal ones as a group."""
+        """Return the requests that explain a violation. Equal ones form a group."""
         decisive = involved[-1]
         instances = [decisive.instance] if isinstance(decisive, DriverLine) else self._facts.instances(_ROLES[rule])
-        own = [exchange for exchange in self._exchanges if exchange.session.instance in instances]
-        own = [exchange for exchange in own if _concerns(exchange, partition) and not self._is_cut_short(exchange)]
+        exchanges = [exchange for exchange in self._exchanges if exchange.session.instance in instances]
+        exchanges = [
+            exchange for exchange in exchanges if _concerns(exchange, partition) and not self._is_cut_short(exchange)
+        ]
         if rule in _STALLS:
-            groups = _since_last_success(own, decisive)
+            groups = _since_last_success(exchanges, decisive)
         elif rule in _GIVE_UPS:
-            notable = [exchange for exchange in own if _is_notable(exchange) and exchange.sent_us <= decisive.time_us]
+            notable = [
+                exchange for exchange in exchanges if _is_notable(exchange) and exchange.sent_us <= decisive.time_us
+            ]
             groups = [[exchange] for exchange in notable[-_LAST:]]
         else:
-            groups = [[exchange] for exchange in self._with_record(own, involved, key)]
+            groups = [[exchange] for exchange in self._with_record(exchanges, involved, key)]
         return groups if len(groups) <= _FIRST + _LAST else groups[:_FIRST] + groups[-_LAST:]
 
     def _is_cut_short(self, exchange: Exchange) -> bool:
@@ -135,34 +139,38 @@ class ViolationSteps:
         end_us = self._facts.checked_us
         return exchange.sent_us > end_us - _CUT_SHORT_US and (exchange.ended_us or end_us) >= end_us
 
-    def _step(self, time_us: int, words: str, events: list[int], node: int | None) -> Step:
+    def _step(self, time_us: int, text: str, events: list[int], node: int | None) -> Step:
         position = bisect_right(self._events, time_us, key=lambda event: event.time_us) - 1
         kind = "fault" if events and self._events[events[0]].type == FAULT else "event"
         return Step(
             time_us=time_us,
             node=node,
             kind=kind,
-            words=words if kind == "fault" else f"{seconds(time_us)} {words}",
+            words=text if kind == "fault" else f"{seconds(time_us)} {text}",
             remarks=[],
             events=events,
             position=position,
             message=None,
         )
 
-    def _with_record(self, own: list[Exchange], involved: list[Event], key: str | None) -> list[Exchange]:
+    def _with_record(self, exchanges: list[Exchange], involved: list[Event], key: str | None) -> list[Exchange]:
         """Return the requests that had a wrong record, the last errors before them, and those of its transaction."""
-        indexes, decisive = {one.index for one in involved}, involved[-1]
-        chosen = [one for one in self._exchanges if any(event.index in indexes for event in one.events)]
-        lines_us = [one.time_us for one in involved if isinstance(one, DriverLine)]
-        times_us = lines_us or [one.sent_us for one in chosen if one in own] or [decisive.time_us]
-        before = [one for one in own if min(times_us) - _RECENT_US <= one.sent_us <= max(times_us)]
-        chosen += [one for one in before if one.errors and one not in chosen][-_ERRORS:]
+        indexes, decisive = {event.index for event in involved}, involved[-1]
+        chosen = [exchange for exchange in self._exchanges if any(event.index in indexes for event in exchange.events)]
+        lines_us = [event.time_us for event in involved if isinstance(event, DriverLine)]
+        times_us = lines_us or [exchange.sent_us for exchange in chosen if exchange in exchanges] or [decisive.time_us]
+        before = [exchange for exchange in exchanges if min(times_us) - _RECENT_US <= exchange.sent_us <= max(times_us)]
+        chosen += [exchange for exchange in before if exchange.errors and exchange not in chosen][-_ERRORS:]
         if key == OUTPUT:  # the topic that the transactional pipeline writes
-            chosen += [one for one in before if one.api in _OF_TRANSACTIONS and one.sent_us >= min(times_us)]
-        return sorted(dict.fromkeys(chosen), key=lambda one: one.sent_us)
+            chosen += [
+                exchange
+                for exchange in before
+                if exchange.api in _OF_TRANSACTIONS and exchange.sent_us >= min(times_us)
+            ]
+        return sorted(dict.fromkeys(chosen), key=lambda exchange: exchange.sent_us)
 
     def _faults(self, first_us: int, last_us: int, involved: list[Event]) -> list[Event]:
-        """Return those that were active or had just ended, the nearest to the first step."""
+        """Return the faults that were active during a violation's requests or just before, the nearest first."""
         recent = [
             fault
             for fault in self._past.faults
@@ -184,16 +192,16 @@ def _about(event: AppRequest, partition: str | None) -> bool:
 
 
 def _concerns(exchange: Exchange, partition: str | None) -> bool:
-    return not exchange.events or any(_about(one, partition) for one in exchange.events)
+    return not exchange.events or any(_about(event, partition) for event in exchange.events)
 
 
 def _is_notable(exchange: Exchange) -> bool:
     return bool(exchange.errors) or exchange.api not in _ROUTINE
 
 
-def _since_last_success(own: list[Exchange], decisive: Event) -> list[list[Exchange]]:
+def _since_last_success(exchanges: list[Exchange], decisive: Event) -> list[list[Exchange]]:
     """Return the last success before a stall, and the notable or unanswered requests since, equal ones grouped."""
-    successes = [exchange for exchange in own if exchange.is_progress and exchange.sent_us <= decisive.time_us]
+    successes = [exchange for exchange in exchanges if exchange.is_progress and exchange.sent_us <= decisive.time_us]
     last_successes = []
     if successes:
         start = successes[-1]
@@ -201,9 +209,9 @@ def _since_last_success(own: list[Exchange], decisive: Event) -> list[list[Excha
             # A pipeline can fetch ahead while its producer is stuck.
             start = next(exchange for exchange in reversed(successes) if exchange.api != "Fetch")
         last_successes = [start, successes[-1]]
-        own = own[own.index(start) :]
+        exchanges = exchanges[exchanges.index(start) :]
     groups: dict[object, list[Exchange]] = {}
-    for exchange in own:
+    for exchange in exchanges:
         if exchange in last_successes:
             groups[exchange] = [exchange]
         elif _is_notable(exchange) or exchange.ended_us is None:
@@ -222,14 +230,14 @@ def _signature(exchange: Exchange) -> tuple[object, ...]:
 
 def _summary(group: list[Exchange], partition: str | None) -> ExchangeSummary:
     first = group[0]
-    events = [one for one in first.events if _about(one, partition)]
-    request = "; ".join(filter(None, (_request(one) for one in events if one.type == INVOKE)))
-    results = [result for one in events if one.type == OK for result in _results(one, partition)]
+    events = [event for event in first.events if _about(event, partition)]
+    request = "; ".join(filter(None, (_request(event) for event in events if event.type == INVOKE)))
+    results = [result for event in events if event.type == OK for result in _results(event, partition)]
     if first.coordinator is not None:
         results.append(f"broker {first.coordinator}")
     # The other partitions of a Produce request have errors of their own.
-    is_own = first.errors != [CLOSED] and any(isinstance(one, AppProduce) for one in events)
-    errors = list(dict.fromkeys(one.error for one in events if one.error)) if is_own else first.errors
+    is_own = first.errors != [CLOSED] and any(isinstance(event, AppProduce) for event in events)
+    errors = list(dict.fromkeys(event.error for event in events if event.error)) if is_own else first.errors
     return ExchangeSummary(
         instance=first.session.instance,
         broker=first.session.broker_id,
@@ -237,9 +245,9 @@ def _summary(group: list[Exchange], partition: str | None) -> ExchangeSummary:
         version=first.version,
         request=request,
         response="no response" if first.ended_us is None else "; ".join([*errors, *results]) or "ok",
-        sent_us=[one.sent_us for one in group],
+        sent_us=[exchange.sent_us for exchange in group],
         answered_us=first.ended_us,
-        events=[one.index for one in events],
+        events=[event.index for event in events],
     )
 
 

@@ -76,7 +76,9 @@ def jobs_of(
     is_plain: bool = False,
     calls: Collection[Usage] = (),
 ) -> list[Job]:
-    """Return the job of each instance. A second member of a group causes rebalances; they also end some stalls.
+    """Return the role, settings and steps of each instance of the driver, for one seed.
+
+    A second member of a group causes rebalances, which also end some stalls.
 
     is_plain: no group has one, and no job has unusual habits. That is for the sweep and the run that tries the driver.
     calls: those that the driver knows.
@@ -108,11 +110,17 @@ def jobs_of(
 
 
 def jobs_of_case(seed: int, properties: Mapping[str, str], variant: Variant, calls: Collection[Usage]) -> list[Job]:
-    """Return the plain jobs of a short run. The library has all the time to retry, unless its records are to expire."""
+    """Return the driver's jobs for one case of a sweep.
+
+    The library gets all the time that it needs to retry, unless its records are to expire.
+    """
     plain = next(job for job in jobs_of(seed, (), properties, is_plain=True) if job["role"] == variant.role)
     if variant.is_cooperative is not None:
         plain["cooperative"] = variant.is_cooperative
-    jobs = [plain | _job(Stream(seed, f"{variant.role} {one}"), variant.role, one) for one in range(variant.members)]
+    jobs = [
+        plain | _job(Stream(seed, f"{variant.role} {member}"), variant.role, member)
+        for member in range(variant.members)
+    ]
     for job in jobs:
         job["producer"].pop("delivery.timeout.ms", None)
         if variant.expires:
@@ -148,7 +156,7 @@ def _with_random_calls(rng: Stream, job: Job, known: Collection[Usage]) -> Job:
 
 
 def _reading_with(job: Job, calls: list[Usage]) -> Job:
-    """Return the job with those of these calls that fit it and each other."""
+    """Return a consumer's job with those optional ways to read that fit its settings and each other."""
     # A commit in the background could pass a stored record before the driver has printed it.
     unfit = {Usage.AUTO_STORE: job["consumer"]["enable.auto.commit"], Usage.SINGLE_READS: Usage.BATCH_READS in calls}
     calls = [usage for usage in calls if not unfit.get(usage)]
@@ -176,7 +184,10 @@ def can_retry(job: Job) -> bool:
 
 
 def _with_habits(rng: Stream, job: Job) -> Job:
-    """Let a job use its library in other ways. Half of the steps stay plain, and show its commits and its progress."""
+    """Add less usual calls to a driver's job, such as short deadlines.
+
+    Half of the steps stay plain, so that commits and progress can still be checked.
+    """
     plain = {"commit": True} if job["role"] == Role.CONSUMER else {}
     habits = {name: values for name, values in _HABITS.items() if rng.chance(1, 2)}
     steps = []
@@ -191,12 +202,15 @@ def _with_habits(rng: Stream, job: Job) -> Job:
 
 
 def describing_job(properties: Mapping[str, str]) -> Job:
-    """Return the job that asks only for the first line. It has all fields, so a driver reads it as any other."""
+    """Return the job that asks a driver only to describe its library. It has all fields, like any other job."""
     return jobs_of(0, (), properties)[0] | {"role": DESCRIBE}
 
 
 def _job(rng: Stream, role: Role, member: int) -> Job:
-    """The first consumer stays and commits by itself, so that every run has such commits and can show a stall."""
+    """Generate the settings and steps for one instance of the driver.
+
+    The first consumer stays and commits by itself, so that every run has such commits and can show a stall.
+    """
     is_second_consumer = role is Role.CONSUMER and member > 0
     producer = _PRODUCER | {"linger.ms": rng.choice((0, 5, 50)), "compression.type": rng.choice(("none", "gzip"))}
     if role is Role.PIPELINE:
@@ -224,7 +238,7 @@ def _job(rng: Stream, role: Role, member: int) -> Job:
 
 
 def _producer_steps(rng: Stream) -> list[dict[str, Any]]:
-    """Some producers wait after each step, and others have many sends open."""
+    """Generate what a producer sends. Some wait after each step, and others have many sends in flight."""
     waits_in_20 = rng.choice((0, 0, 1, 20))
     return [
         {
@@ -240,7 +254,10 @@ def _producer_steps(rng: Stream) -> list[dict[str, Any]]:
 
 
 def _reading_steps(rng: Stream, role: Role) -> list[dict[str, Any]]:
-    """The second transaction writes its records and is aborted, so that every run has one."""
+    """Generate when a consumer or a pipeline polls, pauses and commits.
+
+    The second transaction writes its records and is aborted, so that every run has one.
+    """
     commits_in_6 = 5 if role is Role.PIPELINE else 3
     return [
         {

@@ -21,7 +21,7 @@ _PLAIN_ROUNDS = 4
 
 
 class Load(StrEnum):
-    """A dimension in which a job goes far beyond the plain ones."""
+    """An extreme load for a client library: many records, large records, or a slow caller."""
 
     MANY_RECORDS = "many-records"
     LARGE_RECORDS = "large-records"
@@ -29,14 +29,14 @@ class Load(StrEnum):
 
 
 def loads_of(role: str, calls: Collection[Usage]) -> list[Load]:
-    """Return those that apply to a role of a driver which lists these calls."""
+    """Return the extreme loads that this client can be tested with, given the calls that its driver supports."""
     if role != Role.PRODUCER:
         return [Load.SLOW_CALLER]
     return [Load.MANY_RECORDS, Load.LARGE_RECORDS] if Usage.RECORD_COUNTS in calls else [Load.LARGE_RECORDS]
 
 
 def with_load(job: Job, load: Load, many: int = MANY_RECORDS) -> Job:
-    """Return the job with one loaded step among its own."""
+    """Return a driver's job in which one step has this extreme load."""
     steps = job["steps"] * _PLAIN_ROUNDS
     if load is Load.SLOW_CALLER:
         # The consumer must have joined its group by then.

@@ -36,7 +36,7 @@ WARM = 8
 
 
 def other_cases(target: RoleTarget) -> Iterator[SweepCase]:
-    """Yield the cases of a role."""
+    """Yield the cases in which a client's brokers fail, its process does, or its group changes."""
     yield from _of_brokers(target)
     if target.facts.can_fail_over:
         yield from _of_one_broker(target)
@@ -83,7 +83,10 @@ def _of_brokers(target: RoleTarget) -> Iterator[SweepCase]:
 
 
 def _of_open_requests(target: RoleTarget, reset: Fault) -> Iterator[SweepCase]:
-    """Requests pile up, and then the client cannot know which have taken effect. A producer's retry may fail too."""
+    """Yield the cases in which a client's connections break with several requests in flight.
+
+    Requests pile up, and then the client cannot know which have taken effect. A producer's retry may fail too.
+    """
     what = "its connections break with several requests open"
     later = Trigger(FAULT_BEGAN, after="held", delay_us=1_500_000)
     error = replace(cases_by_title("Produce")[0].fault(LONG_US), at_point=later, times=1)
@@ -114,7 +117,10 @@ def _of_one_broker(target: RoleTarget) -> Iterator[SweepCase]:
 
 
 def _of_instances(target: RoleTarget) -> Iterator[SweepCase]:
-    """With a second member, the partitions go to that one, and some come back."""
+    """Yield the cases that hit a client's own process, alone and in a group of two.
+
+    With a second member, the partitions go to that one, and some come back.
+    """
     titles = ["instance"]
     if target.role is Role.CONSUMER or (
         target.role is Role.PIPELINE and Feature.GROUP_METADATA not in target.facts.unsupported

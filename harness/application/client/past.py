@@ -1,4 +1,4 @@
-"""Gives a reader's input a past, before its driver starts: records of several leaders, and a commit in their middle.
+"""Prepares a consumer's input before its test: records of several leader epochs, and a commit in their middle.
 
 A consumer of a new group on a new log hides bugs: a wrong reset goes to where it began, and there is no leader epoch to
 validate. The last partition gets no commit, so that the consumer must still ask for its first offset.
@@ -31,18 +31,18 @@ _NO_TAGS = b"\0"
 
 
 class PastWriter(Writer):
-    """Also moves leaders and commits offsets."""
+    """Fills a topic under several leaders, and commits an offset in the middle, before a consumer is tested."""
 
     def prepare(self, role: Role) -> None:
         """Prepare the input of a consumer or a pipeline. Raises InputError."""
         topic, epochs = WORK_TOPICS[role], []
         for turn in range(_LEADERS):
             if turn:
-                rotated = [[*one.assigned[1:], one.assigned[0]] for one in self._replicas(topic)]
+                rotated = [[*partition.assigned[1:], partition.assigned[0]] for partition in self._replicas(topic)]
                 with_retries(self._server, topic, partial(self._move_leaders, topic, rotated))
             for index in range(PARTITIONS):
                 self.write(topic, _records(index, range(turn * _BATCH, (turn + 1) * _BATCH)), index)
-            epochs.append([one.leader_epoch for one in self._replicas(topic)[:-1]])
+            epochs.append([partition.leader_epoch for partition in self._replicas(topic)[:-1]])
         with_retries(self._server, topic, partial(self._commit, GROUPS[role], topic, epochs[_COMMITTED // _BATCH]))
         if role is Role.PIPELINE:
             for index in range(PARTITIONS - 1):
@@ -66,13 +66,13 @@ class PastWriter(Writer):
         for broker in brokers:
             ask_broker(self._server, broker, _REASSIGN, body + 2 * _NO_TAGS)
             ask_broker(self._server, broker, _ELECT_LEADERS, struct.pack(">i", 1) + string(topic) + indexes + _TIMEOUT)
-            if [one.leader for one in self._replicas(topic)] == [order[0] for order in orders]:
+            if [partition.leader for partition in self._replicas(topic)] == [order[0] for order in orders]:
                 return
         raise LookupError("its leaders have not moved")
 
     def _commit(self, group: str, topic: str, epochs: list[int]) -> None:
-        found = ask_broker(self._server, self._replicas(topic)[0].assigned[0], _FIND_COORDINATOR, string(group))
-        code, coordinator = struct.unpack_from(">hi", found)
+        response = ask_broker(self._server, self._replicas(topic)[0].assigned[0], _FIND_COORDINATOR, string(group))
+        code, coordinator = struct.unpack_from(">hi", response)
         check_code(topic, code)
         # No generation and no member, and one topic.
         body = string(group) + struct.pack(">ihi", -1, 0, 1) + string(topic) + struct.pack(">i", len(epochs))

@@ -76,7 +76,7 @@ class ClientPlan(Plan):
     roles: Sequence[Role] = tuple(Role)
 
     def jobs(self, run: Run) -> list[Job]:
-        """Return the job of each instance that runs. A shrunk run keeps only those in `run.only`."""
+        """Return the work of each instance of the driver. A shrunk run keeps only the instances in `run.only`."""
         if (variant := variant_of(run)) is not None:
             return jobs_of_case(run.seed, self.properties, variant, self.library.calls)
         jobs = jobs_of(
@@ -90,15 +90,18 @@ class ClientPlan(Plan):
         return [jobs[index] for index in run.only if index < len(jobs)] or jobs
 
     def symptom(self, violation: ReportedViolation) -> tuple[str, ...]:
-        """Several bugs can break one rule. They differ in the known bug that is named, or in the call or the error."""
+        """Return what shrinking must preserve of a violation.
+
+        Several bugs can break one rule. They differ in the known bug that is named, or in the call or the error.
+        """
         return violation.rule, violation.client_bug or "", *violation.details.symptom
 
     def parts(self, run: Run, rule: str) -> dict[str, list[int]]:
         """For shrinking: return the instances of the role that this rule is about, if the run has others too."""
-        role = next((one.role for known, one in GUARANTEES.items() if known.name == rule), None)
+        role = next((guarantee.role for known, guarantee in GUARANTEES.items() if known.name == rule), None)
         roles = [] if role is None or run.only else [job["role"] for job in self.jobs(run)]
-        own = [index for index, one in enumerate(roles) if one == role]
-        return {f"the {role}": own} if 0 < len(own) < len(roles) else {}
+        instances = [index for index, instance_role in enumerate(roles) if instance_role == role]
+        return {f"the {role}": instances} if 0 < len(instances) < len(roles) else {}
 
     def errors_in(self, result: ApplicationResult) -> list[Fault]:
         """For shrinking: return the errors that brokers have sent, as faults that inject them directly."""
@@ -107,14 +110,19 @@ class ClientPlan(Plan):
         possible = {} if ClientFacts.of(result.run.header).is_case else kafka_errors()
         return [
             Fault(Fail.name, duration_us=0, request=api, error=error, applied=False, realistic=True)
-            for api, error in dict.fromkeys((one.api, error) for one in result.exchanges for error in one.errors)
+            for api, error in dict.fromkeys(
+                (exchange.api, error) for exchange in result.exchanges for error in exchange.errors
+            )
             if (error, False) in possible.get(api, ())
         ]
 
 
 @dataclass(slots=True)
 class ClientResult(ApplicationResult):
-    """`data` also has the library and its guarantees, and each violation the requests that led to it."""
+    """The result of one run of a client library.
+
+    `data` also has the library and its guarantees, and each violation the requests that led to it.
+    """
 
     exchanges: Sequence[Exchange] = ()
 
@@ -129,7 +137,7 @@ class ClientResult(ApplicationResult):
 
 
 def perform(plan: Plan, run: Run, watch: ProgressListener) -> ApplicationResult:
-    """Run the driver once in all its roles, and check it. Raises InputError."""
+    """Run a client library's producer, consumer and pipeline once under faults, and check them. Raises InputError."""
     assert isinstance(plan, ClientPlan)
     jobs = plan.jobs(run)
     # The jobs differ from run to run, so the run without faults does not say what this one must read or commit.
@@ -150,7 +158,7 @@ def perform(plan: Plan, run: Run, watch: ProgressListener) -> ApplicationResult:
 
 
 def _until_healed(fault: PlannedFault) -> PlannedFault:
-    """The conductor ends a fault that would remain, to see the driver recover from that too."""
+    """Turn a permanent fault into one that the test ends later, to see the library recover from that too."""
     if not isinstance(fault, Fault) or not fault.remains:
         return fault
     return replace(fault, remains=None, duration_us=UNTIL_HEALED_US)
@@ -160,7 +168,7 @@ def _facts(library: Library, run: Run, jobs: Sequence[Job]) -> ClientFacts:
     """Return what the checker must know of this run, such as the classes of its injected errors."""
     errors = [fault for fault in run.faults if isinstance(fault, Fault) and fault.kind == Fail.name]
     classes = {f"{fault.request}:{fault.error}": _class_of(str(fault.request), str(fault.error)) for fault in errors}
-    retriable = [name for name, own in classes.items() if own is ErrorClass.RETRIABLE]
+    retriable = [name for name, error_class in classes.items() if error_class is ErrorClass.RETRIABLE]
     variant = variant_of(run)
     is_case = variant is not None
     is_single = is_case and len(run.faults) == len(retriable) == errors[0].times == 1 if errors else False
@@ -186,7 +194,9 @@ def _facts(library: Library, run: Run, jobs: Sequence[Job]) -> ClientFacts:
 
 def _class_of(request: str, error: str) -> ErrorClass | None:
     """Return the class of an error outside a transaction, or None if the request does not list it."""
-    return next((one.error_class for one in reversed(cases_by_title(request)) if one.error == error), None)
+    return next(
+        (error_case.error_class for error_case in reversed(cases_by_title(request)) if error_case.error == error), None
+    )
 
 
 def _conduct(
@@ -236,12 +246,12 @@ def _explained(
     checked: ApplicationResult, transcript: Transcript, waste: Sequence[Waste], uncalled: list[str]
 ) -> ClientResult:
     """Return the result with the requests behind each violation, and with the table of the library's guarantees."""
-    result = ClientResult(*(getattr(checked, one.name) for one in fields(checked)))
+    result = ClientResult(*(getattr(checked, attribute.name) for attribute in fields(checked)))
     result.exchanges = transcript.exchanges
-    own = [one for one in violations_in(result.report) if one.checker == ClientLibrary.name]
-    if own:
+    violations = [violation for violation in violations_in(result.report) if violation.checker == ClientLibrary.name]
+    if violations:
         evidence = ViolationSteps(result.run.header, result.events, transcript.exchanges)
-        for violation in own:
+        for violation in violations:
             evidence.explain(violation)
     result.report["extra"] = outcomes_of(result.run) | sightings_of(result, waste) | {"uncalled": uncalled}
     result.report |= Table([result.report["extra"]]).to_data() | result.sightings.to_data()

@@ -49,15 +49,15 @@ class Library(NamedTuple):
 
     @property
     def is_too_old(self) -> bool:
-        """Whether its version is known to be older than the driver supports."""
-        own, oldest = (
+        """Whether the library's version is known to be older than the driver supports."""
+        installed, oldest = (
             [int(part) for part in re.findall(r"\d+", text or "")[:3]] for text in (self.version, self.oldest_version)
         )
-        return bool(own) and own < oldest[: len(own)]
+        return bool(installed) and installed < oldest[: len(installed)]
 
 
 class Report(NamedTuple):
-    """An event of the history, without its time and its instance."""
+    """A line of a driver as an event of the history, still without its time and its instance."""
 
     f: str
     value: dict[str, Any]
@@ -65,7 +65,7 @@ class Report(NamedTuple):
 
 
 class Line:
-    """One JSON object. Its methods raise ProtocolError."""
+    """One line of a driver's output, which is a JSON object. Its methods raise ProtocolError."""
 
     def __init__(self, data: Any, name: str | None = None) -> None:
         if not isinstance(data, dict):
@@ -85,7 +85,7 @@ class Line:
         return cls(data)
 
     def get(self, field: str, kind: type, default: Any = _REQUIRED) -> Any:
-        """Return a field. With a default, it may be missing or null."""
+        """Return a field of the line, and check its type. With a default, it may be missing or null."""
         value = self._data.get(field)
         if value is None and default is not _REQUIRED:
             return default
@@ -94,7 +94,7 @@ class Line:
         return value
 
     def text(self, field: str) -> str:
-        """Return a name or a key."""
+        """Return a field that must be a short text, such as a name or a record's key."""
         value: str = self.get(field, str)
         if not 0 < len(value) <= _MAX_NAME:
             raise ProtocolError(f"the field {field} of {self.name} must have 1 to {_MAX_NAME} characters")
@@ -102,12 +102,12 @@ class Line:
 
     def texts(self, field: str, default: Any = _REQUIRED) -> list[str]:
         values: list[str] = self.get(field, list, default)
-        if not all(isinstance(one, str) for one in values):
+        if not all(isinstance(value, str) for value in values):
             raise ProtocolError(f"the field {field} of {self.name} must be a list of strings")
         return values
 
     def items(self, field: str) -> list["Line"]:
-        return [Line(one, f"{field} of {self.name}") for one in self.get(field, list)]
+        return [Line(entry, f"{field} of {self.name}") for entry in self.get(field, list)]
 
     def partition(self) -> str:
         return f"{self.text('topic')}-{self.get('partition', int)}"
@@ -122,7 +122,7 @@ class Line:
             unsupported=tuple(sorted(set(unsupported))),
             oldest_version=self.get("oldest_version", str, None) and self.text("oldest_version"),
             documented=tuple(self.texts("documented_fatal", [])),
-            polling=tuple(one for one in Polling if one in polling),
+            polling=tuple(way for way in Polling if way in polling),
             calls=tuple(usage for usage in Usage if usage in calls),
             methods=tuple(self.texts("methods", [])),
         )
@@ -136,7 +136,7 @@ class Line:
 
 
 class Translator:
-    """Makes the events of one run.
+    """Turns the JSON lines of a driver into events of the history.
 
     secrets: texts that an error message must not bring into the history.
     used_methods: those that the driver has reported. They are no events.
@@ -224,11 +224,11 @@ class Translator:
         return Report(events.DriverRecord.F, {"offset": offset, **hashes}, line.partition())
 
     def _commit(self, line: Line) -> Report:
-        offsets = {one.partition(): one.get("offset", int) for one in line.items("offsets")}
+        offsets = {entry.partition(): entry.get("offset", int) for entry in line.items("offsets")}
         return Report(events.DriverCommit.F, {"offsets": offsets, "success": line.get("success", bool)})
 
     def _rebalance(self, line: Line) -> Report:
-        partitions = [one.partition() for one in line.items("partitions")]
+        partitions = [partition.partition() for partition in line.items("partitions")]
         value = {"partitions": partitions, "is_assigned": line.name == "partitions_assigned"}
         if line.name == "partitions_lost":
             value["is_lost"] = True

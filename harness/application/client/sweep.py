@@ -1,4 +1,4 @@
-"""A library as the subject of a campaign: first the cases of its sweep, and then seeds with random faults.
+"""The campaign of a client library: first the cases of its sweep, and then seeds with random faults.
 
 The sweep fails each request of the library in each way. The likeliest cases come first, and the roles take turns.
 """
@@ -36,7 +36,7 @@ _SHARE = 0.75
 
 @dataclass(kw_only=True)
 class SweepingSubject(ApplicationSubject):
-    """Runs the cases, and then generated faults.
+    """A client library under test: it gets the cases of its sweep, and then generated faults.
 
     is_limited: the cases count for the time limit. Otherwise that begins after them.
     is_demanded: the campaign cannot be VALID without all of them.
@@ -62,8 +62,8 @@ class SweepingSubject(ApplicationSubject):
 
     def rounds(self, campaign: Campaign) -> Iterator[Round]:
         cases = [
-            subjects.Case(case.name, partial(_run_case, self.plan, case, self.delay_s(campaign.config, place)))
-            for place, case in enumerate(in_turns(self.cases))
+            subjects.Case(case.name, partial(_run_case, self.plan, case, self.delay_s(campaign.config, position)))
+            for position, case in enumerate(in_turns(self.cases))
         ]
         self._done = campaign.named
         yield Round("sweep", cases, len(cases), self.is_limited, _SHARE if self.is_limited else 1)
@@ -92,7 +92,7 @@ def with_sweep(
     is_limited: bool,
     is_demanded: bool,
 ) -> SweepingSubject:
-    """Return the subject with the cases that these texts of `--case` name, or with all. Raises InputError."""
+    """Add to a library's campaign the sweep's cases that `--case` selects, or all. Raises InputError."""
     assert isinstance(subject.plan, ClientPlan)
     cases = cases_of(watched, subject.plan.library)
     require_matches(patterns, cases, "library", "client")
@@ -128,7 +128,7 @@ def cases_data(grid: Grid) -> list[dict[str, Any]]:
 
 
 def add_sweep(screen: Screen, grid: Grid) -> None:
-    """Add the totals, and for each broken rule the option that repeats its first case."""
+    """Print the totals of a library's sweep, and for each broken rule the option that repeats its first case."""
     if not grid.cells:
         screen.listed("sweep", ["none; --sweep fails each request in each way"], Rank.HINT)
         return

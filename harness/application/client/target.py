@@ -1,4 +1,4 @@
-"""One role of a library as its sweep sees it, and the faults that all its cases share."""
+"""A library's producer, consumer or pipeline as its sweep sees it, and the faults that all its cases share."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
@@ -39,7 +39,7 @@ STAY_DOWN = Fault("kill", UNTIL_HEALED_US, target="here")
 
 @dataclass(frozen=True, slots=True)
 class RoleTarget:
-    """A role, and what is known about it.
+    """A library's producer, consumer or pipeline, with the requests that it has sent without faults.
 
     instance: its number in `watched`, the run without faults.
     """
@@ -55,16 +55,16 @@ class RoleTarget:
 
     @property
     def tallies(self) -> Tallies:
-        """The requests that it has sent."""
+        """The counts of the requests that this client has sent without faults."""
         return {
-            sender: one
-            for sender, one in self.watched.record.processes.requests.items()
+            sender: tally
+            for sender, tally in self.watched.record.processes.requests.items()
             if sender.instance == self.instance
         }
 
     @property
     def can_close(self) -> bool:
-        """Whether its driver closes it when the job says so. Every driver closes a consumer."""
+        """Whether the driver can close this client on demand. Every driver can close a consumer."""
         return self.role is Role.CONSUMER or Usage.CLOSE in self.library.calls
 
     def all_down(self, duration_us: int) -> list[Fault]:
@@ -73,28 +73,28 @@ class RoleTarget:
 
     @property
     def hosts(self) -> list[int]:
-        """The node of a case's first instance."""
+        """The node id of the client's host in a case's run, as a list of one."""
         return list(ApplicationHeader.of(self.watched.run.header).hosts[:1])
 
     @property
     def work_point(self) -> str:
-        """The point that it reaches with each piece of its work."""
+        """The failpoint that the client reaches with each acknowledged write, or with each fetch of records."""
         return APPLICATION + ("acknowledged" if self.role is Role.PRODUCER else f"fetched:{WORK_TOPICS[self.role]}")
 
     @property
     def servers(self) -> dict[str, str]:
-        """The targets of the brokers that it depends on, by name."""
-        found = {"leader": f"leader {WORK_TOPICS[self.role]}-0"}
+        """The fault targets for the brokers that the client depends on, such as its leader and its coordinator."""
+        by_name = {"leader": f"leader {WORK_TOPICS[self.role]}-0"}
         if self.role in GROUPS:
             partitions = int(self.watched.run.header.properties["offsets.topic.num.partitions"])
-            found["coordinator"] = f"coordinator {OFFSETS_TOPIC}-{group_partition(GROUPS[self.role], partitions)}"
+            by_name["coordinator"] = f"coordinator {OFFSETS_TOPIC}-{group_partition(GROUPS[self.role], partitions)}"
         if self.role is Role.PIPELINE:
-            found["transaction-coordinator"] = f"transaction-coordinator {self.role}-0"
-        return found
+            by_name["transaction-coordinator"] = f"transaction-coordinator {self.role}-0"
+        return by_name
 
     def elections(self, trigger: Trigger) -> list[Fault]:
-        """Return the faults that give each of its partitions another leader, while the old one keeps running."""
-        first = {one.key: one.replicas for one in reversed(self.watched.events) if isinstance(one, LeaderStart)}
+        """Return the faults that give the client's partitions another leader, while the old one keeps running."""
+        first = {event.key: event.replicas for event in reversed(self.watched.events) if isinstance(event, LeaderStart)}
         faults: list[Fault] = []
         for key in partitions_of(WORK_TOPICS[self.role]):
             # Of three replicas, the first leads a new log, and the last one that has a past.
@@ -105,7 +105,7 @@ class RoleTarget:
         return faults
 
     def case(self, title: str, step_fault: StepFault, faults: Sequence[Fault]) -> SweepCase:
-        """Return the case of a row and a column, in which the role runs alone."""
+        """Return a case of the sweep in which only this client runs, under these faults."""
         name = f"{PREFIX}{self.role}/{title}/{step_fault.column}"
         return SweepCase(
             row=Row(self.role.value, title),

@@ -38,13 +38,13 @@ class Exchange:
 
     @property
     def is_progress(self) -> bool:
-        """Whether it has written, read or committed something."""
+        """Whether the request has written, read or committed something."""
         has_succeeded = self.ended_us is not None and not self.errors
         return has_succeeded and any(isinstance(event, AppProduce | AppFetch | AppCommit) for event in self.events)
 
 
 class Transcript:
-    """An observer of the gateway.
+    """Records each request of a client library, with its response.
 
     exchanges: in the order of their requests.
     """
@@ -73,19 +73,21 @@ class Transcript:
                 exchange.coordinator = response.values.get("node_id")
 
     def abandon(self, session: Session) -> None:
-        """End the unanswered exchanges of a connection that was closed."""
+        """Mark the unanswered requests of a closed connection as ended."""
         events = self._new_events(session)
         for exchange in self._open.pop(session, {}).values():
             exchange.ended_us, exchange.errors = self._execution.cluster.now_us, [CLOSED]
             # A request and its completion have the same `process` in the history.
-            processes = {one.process for one in exchange.events}
-            exchange.events += [one for one in events if one.process in processes]
+            processes = {event.process for event in exchange.events}
+            exchange.events += [event for event in events if event.process in processes]
 
     def _new_events(self, session: Session) -> list[AppRequest]:
-        """The gateway has recorded its operations just before it calls an observer."""
+        """Return the events that the history has got for this connection since the last request or response."""
         events, taken = self._execution.recorder.events, self._taken
         self._taken = len(events)
-        return [one for one in events[taken:] if isinstance(one, AppRequest) and one.connection == session.number]
+        return [
+            event for event in events[taken:] if isinstance(event, AppRequest) and event.connection == session.number
+        ]
 
 
 def _errors(values: Any) -> Iterator[str]:
@@ -93,5 +95,5 @@ def _errors(values: Any) -> Iterator[str]:
         if name.endswith("error_code") and value:
             yield str(value)
         elif isinstance(value, list) and value and isinstance(value[0], dict):
-            for one in value:
-                yield from _errors(one)
+            for entry in value:
+                yield from _errors(entry)

@@ -34,7 +34,7 @@ _AFTER_SLOW_STEP_US = 20_000_000
 
 
 def usage_cases(target: RoleTarget, requests: Collection[str]) -> Iterator[SweepCase]:
-    """Yield the cases of a role that sends these requests."""
+    """Yield the cases that vary how a client is called: other ways to read, a slow caller, and each close."""
     if target.role is Role.CONSUMER:
         yield from _of_reading(target)
     if target.role is not Role.PRODUCER:
@@ -61,7 +61,7 @@ def _of_reading(target: RoleTarget) -> Iterator[SweepCase]:
 
 
 def _of_slow_caller(target: RoleTarget) -> Iterator[SweepCase]:
-    """The reset comes after the slow step has begun, and the role must go on after both."""
+    """Yield the case in which a consumer exceeds max.poll.interval.ms, and a connection breaks meanwhile."""
     reset = Fault("reset", at_us=_AFTER_SLOW_STEP_US, target=target.servers["leader"], others="clients")
     step_fault = StepFault(
         "reset", "its caller exceeds max.poll.interval.ms, and a connection breaks", Area.REBALANCE, reset, ""
@@ -97,7 +97,10 @@ def _of_closing(target: RoleTarget) -> Iterator[SweepCase]:
 
 
 def _of_unused_producer(target: RoleTarget) -> Iterator[SweepCase]:
-    """The faults outlast the time that a close without a timeout may take."""
+    """Yield the cases that close a producer which has sent nothing, while the brokers cannot be reached.
+
+    The faults outlast the time that a close without a timeout may take.
+    """
     states = {
         DOWN_LONG: ("all brokers are down", target.all_down(2 * LONG_US)),
         SILENT_LONG: ("its connections deliver nothing", [replace(SILENCE, duration_us=2 * LONG_US)]),

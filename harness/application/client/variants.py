@@ -41,7 +41,7 @@ class Polling(StrEnum):
 
 
 class Variant(NamedTuple):
-    """What a case asks of its driver.
+    """How the driver must use the library in one case of a sweep.
 
     members: the number of instances.
     is_cooperative: None leaves it to the seed.
@@ -67,7 +67,7 @@ class Variant(NamedTuple):
 
 
 def variant_of(run: Run) -> Variant | None:
-    """Return the variant of a case, or None for any other run."""
+    """Return how the driver must use the library in this run, or None if it is no case of a sweep."""
     if not run.name.startswith(PREFIX):
         return None
     role, title, column = run.name.removeprefix(PREFIX).removesuffix(SHRUNK).split("/")
@@ -82,7 +82,7 @@ def variant_of(run: Run) -> Variant | None:
         closes=bool(parts & {ON_CLOSE, CLOSING}),
         closes_under_fault=CLOSING in parts,
         expires=column in _EXPIRING,
-        polling=next((one for one in Polling if one in parts), None),
+        polling=next((way for way in Polling if way in parts), None),
         calls=tuple(usage for usage in READING if parts & {usage, TOGETHER}),
         commits_often=column == REJOINED,
         has_close_timeout=UNTIMED not in parts,

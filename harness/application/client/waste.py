@@ -40,11 +40,13 @@ class Waste(NamedTuple):
 
 
 def storms_in(exchanges: Iterable[Exchange], roles: Sequence[str]) -> Iterator[Waste]:
-    """Yield a storm for each instance, broker and kind of request that has one. Requests that do work do not count."""
+    """Yield each kind of request that a client has repeated to one broker without a pause, and without progress."""
     sent_us: dict[tuple[int, int, str], list[int]] = {}
-    for one in exchanges:
-        if not one.is_progress:
-            sent_us.setdefault((one.session.instance, one.session.broker_id, one.api), []).append(one.sent_us)
+    for exchange in exchanges:
+        if not exchange.is_progress:
+            sent_us.setdefault((exchange.session.instance, exchange.session.broker_id, exchange.api), []).append(
+                exchange.sent_us
+            )
     for (instance, _, request), times_us in sent_us.items():
         rates = [len(list(same)) for _, same in groupby(times_us, lambda time_us: time_us // _SECOND_US)]
         if stormy := [rate for rate in rates if rate >= _STORM_PER_S]:
@@ -59,7 +61,7 @@ class CpuWatch:
         self._samples: dict[tuple[int, int], list[tuple[int, float]]] = {}
 
     def add(self, now_us: int, uses: Mapping[int, CpuUse]) -> None:
-        """Take a sample of each running instance."""
+        """Note the CPU time that each running instance has used so far."""
         for instance, use in uses.items():
             if use.age_s >= _WARM_UP_S:
                 self._samples.setdefault((instance, use.pid), []).append((now_us, use.cpu_s))

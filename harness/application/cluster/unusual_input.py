@@ -90,6 +90,6 @@ class UnusualWriter(Writer):
         with self._server.locked() as execution:
             images = [broker.image for broker in execution.cluster.running_brokers().values()]
             limits = [image.config("topic", topic, "max.message.bytes") for image in images]
-        limits += [one.configs.get("max.message.bytes") for one in cluster.topics if one.name == topic]
+        limits += [created.configs.get("max.message.bytes") for created in cluster.topics if created.name == topic]
         limit = next(filter(None, limits), cluster.properties.get("message.max.bytes", _DEFAULT_BYTES))
         return int(_SHARE_OF_LIMIT * min(int(limit), _MOST_BYTES))

@@ -37,7 +37,7 @@ class RelayedBatch:
 
 
 class BatchNames:
-    """The attempts of one run, and the batches that were found to be theirs.
+    """Matches the batches in real brokers' logs with the Produce requests that sent them.
 
     attempts: by their names.
     """
@@ -49,14 +49,14 @@ class BatchNames:
         self._known: dict[tuple[str, batches.BatchHeader], RecordBatch] = {}
 
     def on_sent(self, partition: str, name: str) -> None:
-        """Note an attempt whose bytes are in the context."""
+        """Index a batch that a client has sent by its content, to find it in a log later."""
         data = self._context.batches[name].ljust(batches.HEADER_BYTES)
         self.attempts[name] = RelayedBatch(name, batches.read_header(data).base_timestamp_ms)
         self._by_content[partition, self._content(data)].append(self.attempts[name])
 
     def batches_in(self, partition: str, records: bytes) -> list[RecordBatch]:
-        """Return the whole batches in a fetch's response. One that no client has sent is a gap of the run."""
-        found, start = [], 0
+        """Return the whole batches in a Fetch response. One that no client has sent makes the verdict UNKNOWN."""
+        stored, start = [], 0
         while start + batches.HEADER_BYTES <= len(records):
             header = batches.read_header(records[start : start + batches.HEADER_BYTES])
             end = start + max(batches.HEADER_BYTES, batches.LOG_OVERHEAD_BYTES + header.length)
@@ -64,9 +64,9 @@ class BatchNames:
                 break
             if (partition, header) not in self._known:
                 self._known[partition, header] = self._batch(partition, header, records[start:end])
-            found.append(self._known[partition, header])
+            stored.append(self._known[partition, header])
             start = end
-        return found
+        return stored
 
     def _batch(self, partition: str, header: batches.BatchHeader, data: bytes) -> RecordBatch:
         batch = RecordBatch(
@@ -88,11 +88,18 @@ class BatchNames:
         return batch
 
     def _attempt(self, partition: str, header: batches.BatchHeader, data: bytes) -> RelayedBatch | None:
-        """Of equal attempts, take the one with this offset, or else the first that can have been appended."""
+        """Return which sending of a batch has put it into the log.
+
+        Of equal attempts, take the one with this offset, or else the first that can have been appended.
+        """
         equal = self._by_content[partition, self._content(data)]
         return min(
-            (one for one in equal if one.offset in (None, header.base_offset)),
-            key=lambda one: (one.offset is None, one.is_refused, one.timestamp_ms != header.base_timestamp_ms),
+            (attempt for attempt in equal if attempt.offset in (None, header.base_offset)),
+            key=lambda attempt: (
+                attempt.offset is None,
+                attempt.is_refused,
+                attempt.timestamp_ms != header.base_timestamp_ms,
+            ),
             default=None,
         )
 

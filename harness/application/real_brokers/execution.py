@@ -43,7 +43,7 @@ _NO_REFUSALS = (None, errors.TOPIC_ALREADY_EXISTS, errors.REQUEST_TIMED_OUT, err
 
 
 class RealExecution(WireExecution):
-    """The stand-ins of started servers, with their topics. Raises InputError if those cannot be created.
+    """A run in which simulated nodes relay to real brokers. Raises InputError if its topics cannot be created.
 
     release: of the servers.
     """
@@ -61,7 +61,10 @@ class RealExecution(WireExecution):
         self._tick()
 
     def _tick(self) -> None:
-        """Schedule an event for each second. Stand-ins have no timers, and the server sleeps until the next event."""
+        """Schedule an empty event each second.
+
+        The relaying nodes have no timers, and the server sleeps until an event.
+        """
         self.cluster.schedule(1_000_000, self._tick)
 
     def _new_cluster(self, spec: RunSpec, config: EffectiveConfig, refusals: object) -> StandInCluster:
@@ -85,7 +88,9 @@ class RealExecution(WireExecution):
                 with suppress(OSError):
                     # The search for a transaction coordinator makes Kafka create __transaction_state.
                     self.view.ask(broker, "find_coordinator", key="-", key_type=1)
-                    self._create(broker, [one for one in self.wire_spec.topics if one.name not in self.view.topics()])
+                    self._create(
+                        broker, [topic for topic in self.wire_spec.topics if topic.name not in self.view.topics()]
+                    )
             return self.view.why_unhealthy is None and self.view.topics().keys() >= {*names}
 
         if not self._await(is_ready):
@@ -115,7 +120,7 @@ class RealExecution(WireExecution):
     # --- watching the real cluster ------------------------------------------------------------------------------------
 
     def look(self) -> None:
-        """Bring the view up to date. Raises EOFError or OSError if the servers' process has failed."""
+        """Poll the real cluster's leaders, logs and health. Raises EOFError or OSError if its process has failed."""
         cluster, was_healthy = self.cluster, self.view.why_unhealthy is None
         with self.relay.locked():
             self._servers.order("restart_exited", cluster.stopped_servers())
@@ -130,7 +135,7 @@ class RealExecution(WireExecution):
             self._note_health(was_healthy)
 
     def _note_health(self, was_healthy: bool) -> None:
-        """Report the cluster's health after a look.
+        """Report the health of the real cluster after each poll.
 
         When it is whole again, trigger the faults that wait for that, such as the next step of a rolling restart. While
         it recovers, record that in the history. If it is unhealthy without a cause or for too long, set
@@ -149,7 +154,7 @@ class RealExecution(WireExecution):
             self.context.note_gap(self.why_unavailable)
 
     def _await(self, is_done: Callable[[], bool]) -> bool:
-        """Look until it is done, or for as long as a recovery may take."""
+        """Poll the real cluster until the condition holds or a recovery is overdue. Return whether it holds."""
         deadline_s = time.monotonic() + _RECOVERY_S
         while time.monotonic() < deadline_s:
             self.look()
@@ -196,7 +201,7 @@ class RelayServer(WireServer):
         super().stop()
 
     def skip(self, time_us: int) -> None:
-        """Real brokers need the real time."""
+        """Sleep for this time, because the clock of real brokers cannot be moved ahead."""
         self.sleep(time_us / 1_000_000)
 
     def _watch(self) -> None:

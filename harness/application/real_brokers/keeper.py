@@ -25,7 +25,7 @@ _POLL_S = 1.0
 
 
 class Started(NamedTuple):
-    """The keeper's first message, unless that is the lines of an error.
+    """The message with which the process of the real servers reports that they have started.
 
     addresses: of each broker.
     unsupported: why each kind of fault that these servers lack cannot be injected.
@@ -36,14 +36,14 @@ class Started(NamedTuple):
 
 
 class Order(NamedTuple):
-    """A call of a method of `RealCluster`."""
+    """A call of a method of `RealCluster`, sent to the process that has the real servers."""
 
     method: str
     arguments: tuple[Any, ...] = ()
 
 
 class KeeperStatus(NamedTuple):
-    """The answer to None, which is sent when all earlier orders are done.
+    """The roles and exits of the real servers, as their process reports them once all earlier calls are done.
 
     roles: as `RealCluster.roles` returns them.
     exits: a sentence for each server that has ended by itself.
@@ -54,7 +54,10 @@ class KeeperStatus(NamedTuple):
 
 
 def serve(orders_file: int, sockets_file: int) -> None:
-    """Be that process. The arguments are file descriptors, and the first message is a `KafkaTarget`."""
+    """Start the real servers, and carry out the parent's calls until it hangs up.
+
+    The arguments are file descriptors. The first message is a `KafkaTarget`.
+    """
     orders = Connection(orders_file)
     target: KafkaTarget = orders.recv()
     with suppress(EOFError, ConnectionError, KeyboardInterrupt), interruptible(), target.sandbox() as sandbox:

@@ -55,7 +55,7 @@ class OnRealKafka(Time):
 
 
 class _RealKafkaCluster(DeployedCluster):
-    """Its servers outlast `stop`, because `result` reads their logs."""
+    """A `LiveCluster` on real brokers. They keep running after `stop`, because `result` reads their logs."""
 
     def __init__(self, run_plan: RunPlan, class_path: str) -> None:
         self._class_path = class_path

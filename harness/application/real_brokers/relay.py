@@ -1,4 +1,4 @@
-"""Passes the requests that reach a stand-in on to its real broker, and the responses back.
+"""Forwards an application's requests from the simulated network to real brokers, and the responses back.
 
 A stand-in is the node of the simulated network to which clients connect in place of one real broker. A frame is a
 request or a response on that network. The relay also reports points, the moments such as "committing" for which a
@@ -36,7 +36,7 @@ _IDLE_S = 0.5
 
 
 class _Line(NamedTuple):
-    """One client's connection.
+    """One client's connection to a real broker, through the relay.
 
     requests: those that its thread has yet to send.
     reply: leads to the client.
@@ -48,7 +48,7 @@ class _Line(NamedTuple):
 
 
 class Relay:
-    """The listener of all stand-ins.
+    """Forwards the requests that reach the simulated nodes to their real brokers.
 
     locked: holds the simulation, for another thread.
     is_open: the simulation still takes responses.
@@ -64,7 +64,7 @@ class Relay:
         self._owners: dict[tuple[str, tuple[str, int]], int] = {}
 
     def on_frame(self, frame: RequestFrame | MalformedFrame, reply: Reply) -> None:
-        """Take a frame from the simulated network."""
+        """Queue a request from the simulated network for its real broker."""
         if frame.session not in self._lines:
             line = _Line(queue.SimpleQueue(), reply, Responses(self._context, self.names, reply.peer))
             self._lines[frame.session] = line
@@ -147,14 +147,14 @@ class Relay:
                     "offset-commit-accepted", group, {"offsets": offsets}
                 )
 
-    def _note_owner(self, place: tuple[str, tuple[str, int]], reply: Reply) -> None:
+    def _note_owner(self, group_partition: tuple[str, tuple[str, int]], reply: Reply) -> None:
         """Note the new owner of a (group, partition). If the old one is paused, report that its session has expired.
 
         Real brokers do not announce that, but a paused member loses a partition in no other way. `probes` triggers the
         faults that wait for it.
         """
-        former, probes = self._owners.get(place, reply.peer), self._cluster.simulation.scheduler.probes
-        self._owners[place] = reply.peer
+        former, probes = self._owners.get(group_partition, reply.peer), self._cluster.simulation.scheduler.probes
+        self._owners[group_partition] = reply.peer
         if former != reply.peer and self._cluster.node(former).paused and probes is not None:
             probes.reached(MEMBER_EXPIRED, reply.connection.server.node_id, former, None)
 

@@ -28,7 +28,7 @@ Points = dict[str, list[str]]
 
 
 class Responses:
-    """Completes the responses on one connection.
+    """Rewrites a real broker's responses on one connection, and adds what the history needs.
 
     host: the node id of the application's instance.
     """
@@ -37,7 +37,7 @@ class Responses:
         self._context, self._names, self._host = context, names, host
 
     def complete(self, frame: RequestFrame, values: Values) -> Points:
-        """Change the values, and return the points."""
+        """Rewrite a decoded response in place, and return the failpoints that it passes, such as "acknowledged"."""
         request = frame.message
         self._replace_addresses(values)
         match frame.api.title:
@@ -46,7 +46,7 @@ class Responses:
             case "Fetch":
                 return self._of_fetch(frame, values)
             case "OffsetCommit" | "TxnOffsetCommit":
-                errors = [one["error_code"] for _, one in self._partitions(values["topics"])]
+                errors = [partition["error_code"] for _, partition in self._partitions(values["topics"])]
                 return {"committed": [request.group_id] if None in errors else []}
             case "SyncGroup" | "ConsumerGroupHeartbeat" if values["error_code"] is None:
                 values["_assigned"] = self._assigned(values["assignment"])
@@ -79,7 +79,10 @@ class Responses:
                 yield api | {"max_version": min(api["max_version"], frames[api["api_key"]].api.versions[-1])}
 
     def _name_topics(self, topics: list[Values]) -> None:
-        """Newer versions have only a topic's id. Responses differ in the field for its name."""
+        """Fill in the names of the topics in a response.
+
+        Newer versions have only a topic's id. Responses differ in the field for its name.
+        """
         for topic in topics:
             topic["name"] = topic["topic"] = topic.get("topic") or self._context.name_in(Message(**topic))
 
@@ -112,18 +115,18 @@ class Responses:
 
     def _of_fetch(self, frame: RequestFrame, values: Values) -> Points:
         offsets = {
-            f"{topic_of_place(place, self._context)}-{place.number}": one.fetch_offset
-            for place, one in frame.message.wanted.items()
+            f"{topic_of_place(topic_partition, self._context)}-{topic_partition.number}": wanted.fetch_offset
+            for topic_partition, wanted in frame.message.wanted.items()
         }
         fetched = []
         for topic, partition in self._partitions(values["responses"]):
             key = f"{topic}-{partition['partition_index']}"
             if partition["error_code"] is not None:
                 continue
-            found = self._names.batches_in(key, partition["records"] or b"")
-            offset = offsets.get(key, found[0].base_offset if found else partition["high_watermark"])
-            partition.update(_batches=found, _offset=offset, _is_first=key not in frame.session.fetched)
+            named_batches = self._names.batches_in(key, partition["records"] or b"")
+            offset = offsets.get(key, named_batches[0].base_offset if named_batches else partition["high_watermark"])
+            partition.update(_batches=named_batches, _offset=offset, _is_first=key not in frame.session.fetched)
             frame.session.fetched.add(key)
-            if found:
+            if named_batches:
                 fetched.append(topic)
         return {"fetched": fetched}

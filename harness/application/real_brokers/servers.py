@@ -20,7 +20,7 @@ from fencepost.histories.errors import InputError
 
 
 class RealServers:
-    """Starts the servers, and returns when they serve. Raises InputError if they do not.
+    """Starts real Kafka servers in another process, and waits until they serve. Raises InputError if they do not.
 
     started: their addresses, and the faults that they lack.
     """
@@ -54,14 +54,17 @@ class RealServers:
             self._orders.send(Order(method, arguments))
 
     def status(self) -> KeeperStatus:
-        """Wait until all orders are done. Only one thread may call it. Raises EOFError or OSError if one has failed."""
+        """Return the real servers' roles and exits, once all earlier calls are done.
+
+        Only one thread may call it. Raises EOFError or OSError if a call has failed.
+        """
         with self._sending:
             self._orders.send(None)
         status: KeeperStatus = self._orders.recv()
         return status
 
     def connect(self, broker: int, timeout_s: float) -> Connection:
-        """Return a connection that no network fault hits. Raises OSError."""
+        """Return a direct connection to a real broker, which no network fault hits. Raises OSError."""
         with self._receiving_socket:
             self._sockets.send(b"s")
             files = socket.recv_fds(self._sockets, 1, 1)[1]

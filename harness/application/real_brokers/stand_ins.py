@@ -47,7 +47,7 @@ def why_needs_model(faults: Iterable[Fault]) -> str | None:
 
 
 class StandIn(Node):
-    """The end of the clients' connections to one real server.
+    """A simulated node to which clients connect in place of one real server.
 
     listeners: its handlers while it runs.
     is_leaving: the real server has got SIGTERM. It serves until it has handed over, so this node stays up.
@@ -84,7 +84,7 @@ class StandInCluster(SimulatedCluster):
             self.servers[node_id] = StandIn(node_id, f"server {node_id}", self.simulation, self.network)
 
     def stopped_servers(self) -> list[int]:
-        """Return those that a fault keeps down."""
+        """Return the ids of the servers that a fault keeps down."""
         return [node_id for node_id, node in self.servers.items() if not node.running or node.is_leaving]
 
     def cannot(self, kind: str, node_id: int | None) -> str | None:

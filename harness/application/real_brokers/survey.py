@@ -32,7 +32,7 @@ _FRESH_S = 0.9
 
 
 class _Copy(NamedTuple):
-    """A log up to its high watermark.
+    """Fencepost's copy of a real partition's log, up to its high watermark.
 
     read_s: when the last fetch began.
     """
@@ -43,7 +43,7 @@ class _Copy(NamedTuple):
 
 
 class Survey(ClusterView):
-    """Call `update` from one thread, which does not hold the simulation.
+    """The leaders and logs of a real cluster, as last polled. Call `update` from one thread, without the lock.
 
     why_unhealthy: what kept the cluster from being as it should in the last update, or None.
     """
@@ -64,9 +64,10 @@ class Survey(ClusterView):
         return [broker for broker in self._answering if self.cluster.is_running(broker)]
 
     def is_compacted(self, topic: str) -> bool:
-        """Only the topics that Fencepost has created are known."""
+        """Whether a topic is compacted. That is known only for the topics that Fencepost has created."""
         return any(
-            one.name == topic and "compact" in one.configs.get("cleanup.policy", "") for one in self._spec.topics
+            created.name == topic and "compact" in created.configs.get("cleanup.policy", "")
+            for created in self._spec.topics
         )
 
     def replicas(self) -> dict[str, Replicas]:
@@ -85,8 +86,8 @@ class Survey(ClusterView):
     # --- reading ------------------------------------------------------------------------------------------------------
 
     def ask(self, broker: int, api: str, **fields: Any) -> Values:
-        """Send a request, and return its response. Raises OSError."""
-        key = next(one.key for one in APIS.values() if one.name == api)
+        """Send a Kafka request to a real broker, and return its response. Raises OSError."""
+        key = next(known.key for known in APIS.values() if known.name == api)
         connection = self._connections.pop(broker, None) or self.cluster.real.connect(broker, _ANSWER_S)
         try:
             connection.send_raw(request_frame(api, Header(key, _VERSIONS[api], 0, OWN_CLIENT_ID), fields))
@@ -130,7 +131,10 @@ class Survey(ClusterView):
         self.why_unhealthy = next(iter(problems), None)
 
     def _take(self, broker: int, topic: str, told: Values) -> None:
-        """Within one epoch, only the leader's own report is new."""
+        """Update a partition's leader and ISR from one broker's metadata.
+
+        Within one epoch, only the leader's own report is new.
+        """
         partition, epoch = f"{topic}-{told['partition_index']}", told["leader_epoch"]
         leader, known = told["leader_id"], self.cluster.replicas.get(partition)
         if known is not None and (epoch < known.leader_epoch or (epoch == known.leader_epoch and broker != leader)):
@@ -145,8 +149,8 @@ class Survey(ClusterView):
             self.cluster.node(leader).observe(LeaderSeen.F, partition, value, leader_epoch=epoch)
 
     def _min_isr(self, topic: str) -> int:
-        own = next((one.configs for one in self._spec.topics if one.name == topic), {})
-        return int(own.get("min.insync.replicas", self.cluster.config.min_insync_replicas))
+        configs = next((created.configs for created in self._spec.topics if created.name == topic), {})
+        return int(configs.get("min.insync.replicas", self.cluster.config.min_insync_replicas))
 
     def _read(self, partition: str, leader: int, leader_epoch: int) -> bool:
         """Bring the copy of a user's partition up to date. Return whether that has succeeded."""
@@ -182,8 +186,8 @@ class Survey(ClusterView):
 
     def _fetch(self, partition: str, leader: int, leader_epoch: int, offset: int) -> Values:
         topic, index = split_partition(partition)
-        place = {"partition": int(index), "current_leader_epoch": leader_epoch, "fetch_offset": offset}
-        asked = {"topic": topic, "partitions": [place | {"partition_max_bytes": _FETCH_BYTES}]}
+        wanted = {"partition": int(index), "current_leader_epoch": leader_epoch, "fetch_offset": offset}
+        asked = {"topic": topic, "partitions": [wanted | {"partition_max_bytes": _FETCH_BYTES}]}
         return _only_partition(self.ask(leader, "fetch", replica_id=-1, topics=[asked])["responses"])
 
     def _extended(self, partition: str, log: LeadersLog, answer: Values) -> LeadersLog:
@@ -197,7 +201,7 @@ class Survey(ClusterView):
         return replace(log, end_offset=new[-1].end_offset, batches=[*log.batches, *new]) if new else log
 
     def _paused_producers(self) -> set[int]:
-        """A paused instance aborts nothing, so a marker for it shows a timeout."""
+        """Return the producer ids of the paused instances. Those abort nothing, so a marker for one shows a timeout."""
         paused = {host.index for host in self.cluster.clients if host.paused}
         if not paused:
             return set()

@@ -48,26 +48,29 @@ class _Traffic:
     fetched: Collection[str]
 
     def uses(self, library: str) -> bool:
-        """A library gives its name in ApiVersions (KIP-511), or in its default client id."""
+        """Whether the instance uses this client library.
+
+        A library gives its name in ApiVersions (KIP-511), or in its default client id.
+        """
         frames = [tally.last for tally in self.tallies.values()]
-        names = [f"{one.header.client_id} {one.message.get('client_software_name')}".lower() for one in frames]
+        names = [f"{frame.header.client_id} {frame.message.get('client_software_name')}".lower() for frame in frames]
         names = [name.replace("confluent-kafka-python", "confluent-kafka") for name in names]  # not kafka-python
         return any(alias in name for name in names for alias in _ALIASES.get(library, [library.lower()]))
 
     def of(self, request: str) -> dict[str, Tally]:
-        """Return the tallies of one kind of request, by group or topic."""
+        """Return the count and the last of the instance's requests to one Kafka API, by group or topic."""
         return {sender.subject: tally for sender, tally in self.tallies.items() if sender.request == request}
 
     def last_us(self, *requests: str) -> int:
         return max((tally.last_us for request in requests for tally in self.of(request).values()), default=0)
 
     def is_last(self, tally: Tally | None, *following: str) -> bool:
-        """Whether none of the requests that are due after this one has come."""
+        """Whether the client has fallen silent after this request, and sent none of those that should follow it."""
         return tally is not None and self.last_us(*following) < tally.last_us < self.ended_us - _SILENCE_US
 
     @property
     def work(self) -> list[str]:
-        """Its groups and its output topics."""
+        """The instance's consumer groups and output topics."""
         return [*self.of("OffsetFetch"), *self.of("Produce")]
 
 
@@ -85,10 +88,10 @@ def _asks_old_leader(bug: Suspect, traffic: _Traffic) -> Suspect:
 
 
 def _has_sequence_gap(bug: Suspect, traffic: _Traffic) -> Suspect:
-    last = {one.key: one for one in traffic.writes}
-    refused = [one for one in last.values() if one.error == errors.OUT_OF_ORDER_SEQUENCE_NUMBER]
+    last = {write.key: write for write in traffic.writes}
+    refused = [write for write in last.values() if write.error == errors.OUT_OF_ORDER_SEQUENCE_NUMBER]
     # A new producer has ended the symptom.
-    has_gap = any(one.time_us >= traffic.last_us("InitProducerId") for one in refused)
+    has_gap = any(write.time_us >= traffic.last_us("InitProducerId") for write in refused)
     return bug._replace(subjects=traffic.work) if has_gap else bug
 
 
@@ -104,15 +107,20 @@ def _keeps_failed_heartbeat(bug: Suspect, traffic: _Traffic) -> Suspect:
 
 
 def _drops_offset_fetch(bug: Suspect, traffic: _Traffic) -> Suspect:
-    """The application can send an OffsetFetch too, so a failed one is no sign unless the fetches have stopped."""
+    """Look for a consumer that has never repeated a failed OffsetFetch.
+
+    The application can send an OffsetFetch too, so a failed one is no sign unless the fetches have stopped.
+    """
     groups, partitions = list[str](), list[str]()
     for name, tally in traffic.of("OffsetFetch").items():
-        has_failed = tally.response is not None and any(one["error_code"] for one in tally.response["groups"])
+        has_failed = tally.response is not None and any(group["error_code"] for group in tally.response["groups"])
         if not (has_failed and traffic.is_last(tally)):
             continue
         read = {topic for topic, fetch in traffic.of("Fetch").items() if fetch.last_us > tally.last_us + _SILENCE_US}
         unread = [
-            one for one in traffic.assigned.get(name, ()) if topic_of(one) not in read or one not in traffic.fetched
+            partition
+            for partition in traffic.assigned.get(name, ())
+            if topic_of(partition) not in read or partition not in traffic.fetched
         ]
         if unread or not read:
             groups.append(name)
@@ -121,36 +129,40 @@ def _drops_offset_fetch(bug: Suspect, traffic: _Traffic) -> Suspect:
 
 
 def _never_sends_offsets(bug: Suspect, traffic: _Traffic) -> Suspect:
-    added = [one for one in traffic.of("AddOffsetsToTxn").values() if one.response and not one.response["error_code"]]
-    hangs = any(traffic.is_last(one, "TxnOffsetCommit", "EndTxn", "InitProducerId") for one in added)
+    added = [
+        tally for tally in traffic.of("AddOffsetsToTxn").values() if tally.response and not tally.response["error_code"]
+    ]
+    hangs = any(traffic.is_last(tally, "TxnOffsetCommit", "EndTxn", "InitProducerId") for tally in added)
     # A retry after a broken connection needs the coordinator in the same way.
-    lost = [one for one in traffic.of("TxnOffsetCommit").values() if one.response is None]
-    hangs |= any(traffic.is_last(one, "AddOffsetsToTxn", "EndTxn", "InitProducerId") for one in lost)
+    lost = [tally for tally in traffic.of("TxnOffsetCommit").values() if tally.response is None]
+    hangs |= any(traffic.is_last(tally, "AddOffsetsToTxn", "EndTxn", "InitProducerId") for tally in lost)
     return bug._replace(subjects=traffic.work) if hangs else bug
 
 
 def _forgets_request(bug: Suspect, traffic: _Traffic) -> Suspect:
     # The request may also be TxnOffsetCommit, which goes to the group's coordinator.
     is_searching = traffic.last_us("FindCoordinator") > traffic.last_us("AddOffsetsToTxn")
-    if is_searching and (seen := _never_sends_offsets(bug, traffic)).subjects:
-        return seen
+    if is_searching and (suspect := _never_sends_offsets(bug, traffic)).subjects:
+        return suspect
     lookup = traffic.of("FindCoordinator").get("transaction")
     is_found = lookup is not None and lookup.response is not None and not lookup.response["error_code"]
     return bug._replace(subjects=traffic.work) if is_found and traffic.is_last(lookup, *_TRANSACTIONAL) else bug
 
 
 def _began_new_epoch(bug: Suspect, traffic: _Traffic) -> Suspect:
-    bumped = [one for one in traffic.writes if one.producer and one.producer[1] and one.transactional_id is None]
-    return bug._replace(subjects=sorted({topic_of(one.key) for one in bumped}))
+    bumped = [
+        write for write in traffic.writes if write.producer and write.producer[1] and write.transactional_id is None
+    ]
+    return bug._replace(subjects=sorted({topic_of(write.key) for write in bumped}))
 
 
 def _had_failed_first_batch(bug: Suspect, traffic: _Traffic) -> Suspect:
-    failed = [one for one in traffic.writes if one.error and one.producer and one.producer[2] == 0]
-    return bug._replace(subjects=sorted({topic_of(one.key) for one in failed}))
+    failed = [write for write in traffic.writes if write.error and write.producer and write.producer[2] == 0]
+    return bug._replace(subjects=sorted({topic_of(write.key) for write in failed}))
 
 
 def _had_failed_write(bug: Suspect, traffic: _Traffic) -> Suspect:
-    return bug._replace(subjects=sorted({topic_of(one.key) for one in traffic.writes if one.error}))
+    return bug._replace(subjects=sorted({topic_of(write.key) for write in traffic.writes if write.error}))
 
 
 _WATCHDOG = "Let a watchdog end the process"
@@ -234,7 +246,7 @@ BUG_IDS = [bug.name for bug in _SIGNS]
 
 
 def read_bug_ids(texts: Iterable[str]) -> tuple[str, ...]:
-    """Return the ids that `--accept` names. Raises InputError."""
+    """Return the ids of the known client bugs that `--accept` names. Raises InputError."""
     names = [name.strip() for text in texts for name in text.split(",")]
     for name in names:
         if name not in BUG_IDS:
@@ -245,31 +257,35 @@ def read_bug_ids(texts: Iterable[str]) -> tuple[str, ...]:
 def suspects_in(
     tallies: Tallies, events: Sequence[Event], ended_us: int, uncaught: Mapping[int, Collection[str]]
 ) -> list[Suspect]:
-    """Return the bugs whose signs an application had when it was stopped, each with all that it has affected.
+    """Return the known client bugs whose symptoms an application showed, each with the affected groups and topics.
 
     uncaught: by instance, the classes of the exceptions that have ended one of its threads or tasks. Each rules out the
     bugs that do not raise it, unless the history itself must prove the bug.
     """
-    answers = [one for one in events if isinstance(one, AppRequest) and one.type == OK and one.time_us <= ended_us]
-    writes = [
-        one for one in events if isinstance(one, AppProduce) and one.type != INVOKE and one.client_id != OWN_CLIENT_ID
+    answers = [
+        event for event in events if isinstance(event, AppRequest) and event.type == OK and event.time_us <= ended_us
     ]
-    found: dict[Suspect, Suspect] = {}
+    writes = [
+        event
+        for event in events
+        if isinstance(event, AppProduce) and event.type != INVOKE and event.client_id != OWN_CLIENT_ID
+    ]
+    suspects: dict[Suspect, Suspect] = {}
     for instance in sorted({sender.instance for sender in tallies}):
-        own = {sender: tally for sender, tally in tallies.items() if sender.instance == instance}
-        its = [one for one in answers if one.instance == instance]
+        instance_tallies = {sender: tally for sender, tally in tallies.items() if sender.instance == instance}
+        its = [answer for answer in answers if answer.instance == instance]
         traffic = _Traffic(
-            own,
-            [one for one in writes if one.instance == instance],
+            instance_tallies,
+            [write for write in writes if write.instance == instance],
             ended_us,
-            assigned={one.key: one.partitions for one in its if isinstance(one, AppAssignment)},
-            fetched={one.key for one in its if isinstance(one, AppFetch | AppWait)},
+            assigned={answer.key: answer.partitions for answer in its if isinstance(answer, AppAssignment)},
+            fetched={answer.key for answer in its if isinstance(answer, AppFetch | AppWait)},
         )
         for bug, look in _SIGNS.items():
             is_ruled_out = not bug.needs_proof and set(uncaught.get(instance, ())) - _RAISED.get(bug.name, set())
-            if not is_ruled_out and traffic.uses(bug.library) and (seen := look(bug, traffic)).subjects:
-                known = found.get(bug, bug)
-                found[bug] = bug._replace(
-                    subjects=[*known.subjects, *seen.subjects], partitions=[*known.partitions, *seen.partitions]
+            if not is_ruled_out and traffic.uses(bug.library) and (suspect := look(bug, traffic)).subjects:
+                known = suspects.get(bug, bug)
+                suspects[bug] = bug._replace(
+                    subjects=[*known.subjects, *suspect.subjects], partitions=[*known.partitions, *suspect.partitions]
                 )
-    return list(found.values())
+    return list(suspects.values())

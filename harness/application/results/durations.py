@@ -17,27 +17,30 @@ from fencepost.histories.text.plurals import count
 
 
 def add_durations(screen: Screen, runs: Iterable[Mapping[str, Any]]) -> None:
-    """Add both durations of these runs together, and the main reason if the clock could not jump.
+    """Print how long these runs took with and without skipped waits, and why the clock could not always jump.
 
     runs: the field `application` of each.
     """
     skipped = [Durations(**run["skip_waits"]) for run in runs if run.get("skip_waits")]
     if not skipped:
         return
-    clock_us, real_us = sum(one.clock_us for one in skipped), sum(one.real_us for one in skipped)
+    clock_us, real_us = (
+        sum(durations.clock_us for durations in skipped),
+        sum(durations.real_us for durations in skipped),
+    )
     lines = [f"{rough_duration(clock_us)} on the programs' clock, {rough_duration(real_us)} in real time"]
-    if reason := max(skipped, key=lambda one: one.real_rate_us).reason:
-        lines.append(f"{rough_duration(sum(one.real_rate_us for one in skipped))} not skipped: {reason}")
+    if reason := max(skipped, key=lambda durations: durations.real_rate_us).reason:
+        lines.append(f"{rough_duration(sum(durations.real_rate_us for durations in skipped))} not skipped: {reason}")
     screen.listed("time", lines, Rank.CAVEAT if reason else Rank.NEXT_STEP)
-    if passed := [one for one in skipped if one.confirmation == Confirmation.PASSED]:
-        broken = joined(dict.fromkeys(rule for one in passed for rule in one.rules))
+    if passed := [durations for durations in skipped if durations.confirmation == Confirmation.PASSED]:
+        broken = joined(dict.fromkeys(rule for durations in passed for rule in durations.rules))
         screen.listed(
             "real time", [f"{count(len(passed), 'run')} broke {broken} with skipped waits, and passed in real time"]
         )
 
 
 def confirmation_lines(run: Mapping[str, Any]) -> list[str]:
-    """Return the line that says how a failure was confirmed, if it had to be.
+    """Return the line that says that a failure with `--skip-waits` was confirmed in real time, if it was.
 
     run: its field `application`.
     """

@@ -30,7 +30,7 @@ def why_cluster_was_late(execution: WireExecution, run_record: RunRecord, lag: L
 
 
 def was_only_late(gaps: Sequence[Gap]) -> bool:
-    """Return whether a late simulation is the only gap. A stall that it may explain has a gap of its own."""
+    """Return whether a run is UNKNOWN only because the simulation fell behind the real clock."""
     return bool(gaps) and all(gap.kind == GapKind.LATE_CLUSTER for gap in gaps)
 
 

@@ -33,7 +33,7 @@ from fencepost.nemesis.core.faults import Fault
 
 
 def missed_faults(execution: WireExecution, run_record: RunRecord) -> tuple[list[str], list[Gap]]:
-    """Return the scenarios that did not happen, and the gaps: for these, and for other faults that had no effect."""
+    """Return the scenarios that did not happen, and a reason for UNKNOWN for each fault without an effect."""
     events, unmet = execution.recorder.events, _unmet_faults(execution)
     missed = []
     for name, indexes in run_record.faults.scenarios:
@@ -79,7 +79,10 @@ def _why_unmet(indexes: set[int], execution: WireExecution, run_record: RunRecor
 
 
 def _must_end_early(fault: Fault) -> bool:
-    """A process that does not exit within its grace period is killed, which is part of the fault."""
+    """Whether a fault counts as missed unless its `until` event comes.
+
+    A wait for an exit is exempt: a process that outlasts its grace period is killed, which is part of the fault.
+    """
     return fault.until is not None and fault.until.point != EXITED
 
 
@@ -87,15 +90,15 @@ def _of_instances(events: Sequence[Event], instances: Sequence[int] | None) -> S
     """Return the history without the requests and the groups of other instances."""
     if instances is None:
         return events
-    own = [one for one in events if not isinstance(one, AppRequest) or one.instance in instances]
-    used = {one.key for one in own if isinstance(one, AppRequest)}
-    return [one for one in own if not isinstance(one, GroupGeneration) or one.key in used]
+    relevant = [event for event in events if not isinstance(event, AppRequest) or event.instance in instances]
+    used = {event.key for event in relevant if isinstance(event, AppRequest)}
+    return [event for event in relevant if not isinstance(event, GroupGeneration) or event.key in used]
 
 
 def unaimed_notes(execution: WireExecution, run_record: RunRecord) -> list[str]:
     """Return a note for each scenario that took the first request of any group, if several have committed."""
     events = execution.recorder.events[run_record.application_span]
-    groups = list(dict.fromkeys(one.key for one in events if isinstance(one, AppCommit)))
+    groups = list(dict.fromkeys(event.key for event in events if isinstance(event, AppCommit)))
     return [
         f"{name} hit only one of {len(groups)} groups; to choose, write {name}:{groups[-1]}"
         for name, indexes in run_record.faults.scenarios
@@ -105,7 +108,7 @@ def unaimed_notes(execution: WireExecution, run_record: RunRecord) -> list[str]:
 
 def partitions_so_far(execution: WireExecution) -> set[str]:
     """Return the partitions that have had a leader, also those of deleted topics."""
-    return {one.key for one in execution.recorder.events if isinstance(one, LeaderStart | LeaderSeen)}
+    return {event.key for event in execution.recorder.events if isinstance(event, LeaderStart | LeaderSeen)}
 
 
 def unknown_partition(execution: WireExecution, fault: Fault) -> str | None:
@@ -114,8 +117,8 @@ def unknown_partition(execution: WireExecution, fault: Fault) -> str | None:
     known = sorted(partitions_so_far(execution))
     if name is None or name in known or name.startswith("__"):
         return None
-    own = [one for one in known if not one.startswith("__")]
-    near = nearest(name, own)
+    user_partitions = [partition for partition in known if not partition.startswith("__")]
+    near = nearest(name, user_partitions)
     return f"there is no partition {name}; " + (f"did you mean {near[0]}?" if near else "create its topic first")
 
 
@@ -143,22 +146,26 @@ def why_not_connected(execution: WireExecution, run_record: RunRecord, was_start
     quoted = list(execution.gateway.refused)[:1]
     refused = "".join(f" (a connection was closed: {why})" for why in quoted)
     if not was_started:
-        words = f"the application never connected{refused}; it must use the cluster's bootstrap servers"
+        text = f"the application never connected{refused}; it must use the cluster's bootstrap servers"
     elif run_record.processes.wrong_addresses:
-        words = f"the application never connected{refused}: {next(iter(run_record.processes.wrong_addresses.values()))}"
+        text = f"the application never connected{refused}: {next(iter(run_record.processes.wrong_addresses.values()))}"
     elif run_record.failures and not run_record.processes.was_stopped:
-        words = f"the application had never connected by then{refused}"
+        text = f"the application had never connected by then{refused}"
     else:
         ended = "" if run_record.processes.was_stopped else " ended, and had"
-        words = f"the application{ended} never connected{refused}; the cluster's address is in KAFKA_BOOTSTRAP_SERVERS"
-    return NotConnected(words, quoted)
+        text = f"the application{ended} never connected{refused}; the cluster's address is in KAFKA_BOOTSTRAP_SERVERS"
+    return NotConnected(text, quoted)
 
 
 def _first_connection_us(execution: WireExecution, setup_us: int) -> int:
     """Return when the application first connected after the setup, or 0."""
-    for one in execution.inputs:
-        if one.kind == Kind.OPEN and one.time_us > setup_us and one.connection not in execution.gateway.own_connections:
-            return one.time_us
+    for wire_input in execution.inputs:
+        if (
+            wire_input.kind == Kind.OPEN
+            and wire_input.time_us > setup_us
+            and wire_input.connection not in execution.gateway.own_connections
+        ):
+            return wire_input.time_us
     return 0
 
 
@@ -167,7 +174,7 @@ def _has_missed_all_faults(execution: WireExecution, first_event: int) -> bool:
     events = execution.recorder.events
     setup_us = events[first_event - 1].time_us if first_event else 0
     opened_us = _first_connection_us(execution, setup_us)
-    heals_us = [one.time_us for one in execution.inputs if one.kind == Kind.END_FAULTS]
+    heals_us = [wire_input.time_us for wire_input in execution.inputs if wire_input.kind == Kind.END_FAULTS]
     faults, ends_us = execution.spec.schedule, dict[int, int]()
     for event in events[first_event:]:
         if isinstance(event, EndedEarly):

@@ -40,7 +40,7 @@ _NOT_STARTED = "Fencepost did not start the client; run it with `fencepost exec`
 
 
 class _Missed(NamedTuple):
-    """One fault that has missed one instance.
+    """A kill, stop or pause that is not known to have reached the Kafka client of an instance.
 
     is_tolerated: it gives a note instead of a gap.
     """
@@ -53,19 +53,25 @@ class _Missed(NamedTuple):
 
 
 def missed_processes(execution: WireExecution, run_record: RunRecord) -> list[str]:
-    """Return the reasons against VALID, one for each way in which faults have missed."""
-    return _sentences([one for one in _missed(execution, run_record) if not one.is_tolerated], run_record)
+    """Return the reasons against VALID for the kills, stops and pauses that did not reach the application."""
+    return _sentences(
+        [missed_fault for missed_fault in _missed(execution, run_record) if not missed_fault.is_tolerated], run_record
+    )
 
 
 def idle_scenarios(execution: WireExecution, run_record: RunRecord) -> set[str]:
     """Return the scenarios that did not happen, because their instance had no running process."""
-    missed = [one for one in _missed(execution, run_record) if one.miss is Miss.NO_PROCESS and not one.is_tolerated]
-    return {one.scenario for one in missed if one.scenario is not None}
+    missed = [
+        missed_fault
+        for missed_fault in _missed(execution, run_record)
+        if missed_fault.miss is Miss.NO_PROCESS and not missed_fault.is_tolerated
+    ]
+    return {missed_fault.scenario for missed_fault in missed if missed_fault.scenario is not None}
 
 
 def process_notes(execution: WireExecution, run_record: RunRecord) -> list[str]:
     """Return notes about the faults that hit no process, and do not prevent VALID."""
-    tolerated = [one for one in _missed(execution, run_record) if one.is_tolerated]
+    tolerated = [missed_fault for missed_fault in _missed(execution, run_record) if missed_fault.is_tolerated]
     if tolerated and run_record.processes.signalled is None:
         return ["the faults for the application hit only its connections, because Fencepost did not start it"]
     return ["a generated fault for an instance found no running client"] if tolerated else []
@@ -75,7 +81,7 @@ def _missed(execution: WireExecution, run_record: RunRecord) -> list[_Missed]:
     events, faults = execution.recorder.events, execution.spec.schedule
     instances = {host.node_id: number for number, host in enumerate(execution.hosts)}
     scenarios = {index: name for name, indexes in run_record.faults.scenarios for index in indexes}
-    found = []
+    missed_faults = []
     for event in filter(is_process_fault, events):
         scenario = None if event.fault is None else scenarios.get(event.fault)
         for instance in [instances[node] for node in event.nodes if node in instances]:
@@ -84,23 +90,28 @@ def _missed(execution: WireExecution, run_record: RunRecord) -> list[_Missed]:
             if miss is None and is_crash and _keeps_its_id(events, event, instance):
                 miss = Miss.SAME_ID
             if miss is not None and not _is_meant(event, miss, scenario, run_record):
-                found.append(_Missed(event, instance, miss, scenario, is_tolerated=False))
-    has_other_faults = bool(injected_faults(events) - {one.event.fault for one in found})
+                missed_faults.append(_Missed(event, instance, miss, scenario, is_tolerated=False))
+    has_other_faults = bool(injected_faults(events) - {missed_fault.event.fault for missed_fault in missed_faults})
 
-    def is_tolerated(one: _Missed) -> bool:
+    def is_tolerated(missed_fault: _Missed) -> bool:
         if run_record.processes.signalled is None:
             # For the cluster, held connections look like a paused client. Closed ones do not look like a crash.
-            return has_trait(one.event.f, Trait.PAUSES_PROCESS)
-        is_generated = one.event.fault is None or faults[one.event.fault].is_generated
-        return is_generated and one.miss.is_idle and has_other_faults
+            return has_trait(missed_fault.event.f, Trait.PAUSES_PROCESS)
+        is_generated = missed_fault.event.fault is None or faults[missed_fault.event.fault].is_generated
+        return is_generated and missed_fault.miss.is_idle and has_other_faults
 
-    return [one._replace(is_tolerated=is_tolerated(one)) for one in found]
+    return [missed_fault._replace(is_tolerated=is_tolerated(missed_fault)) for missed_fault in missed_faults]
 
 
 def _miss_of(event: Injected, instance: int, run_record: RunRecord) -> Miss | None:
-    """An instance may run several commands. The fault must hit a client in one of them, and no client may go on."""
+    """Return why a kill, stop or pause has missed an instance, or None if it has hit.
+
+    An instance may run several commands. The fault must hit a client in one of them, and no client may go on.
+    """
     misses = [
-        one.miss for one in run_record.processes.signalled or () if (one.event, one.instance) == (event.index, instance)
+        signalled.miss
+        for signalled in run_record.processes.signalled or ()
+        if (signalled.event, signalled.instance) == (event.index, instance)
     ]
     for miss in misses:
         if miss is not None and not miss.is_idle:
@@ -114,14 +125,17 @@ def _keeps_its_id(events: Sequence[Event], kill: Injected, instance: int) -> boo
     """Whether the member or the producer whose request triggered a kill has sent another one under the same id."""
     requests = [event for event in events if event.type == INVOKE and isinstance(event, AppProduce | AppCommit)]
     # The feed and the other instances go on, and one of them may have sent the last request before the kill.
-    requests = [one for one in requests if one.client_id != OWN_CLIENT_ID and one.instance == instance]
+    requests = [request for request in requests if request.client_id != OWN_CLIENT_ID and request.instance == instance]
     before = [event for event in requests if event.index < kill.index]
     client = _client_of(before[-1]) if before else None
     return client is not None and any(_client_of(event) == client for event in requests[len(before) :])
 
 
 def _client_of(request: AppProduce | AppCommit) -> str | int | None:
-    """Return an id that a new process cannot have. A transactional id keeps its producer id."""
+    """Return the member id or producer id of a request, if a restarted process could not have the same.
+
+    A transactional producer keeps its producer id across restarts, so it gives None.
+    """
     if isinstance(request, AppCommit) and request.member:
         return request.member
     if request.producer and request.transactional_id is None:
@@ -131,7 +145,10 @@ def _client_of(request: AppProduce | AppCommit) -> str | int | None:
 
 
 def _is_meant(event: Injected, miss: Miss, scenario: str | None, run_record: RunRecord) -> bool:
-    """Whether a scenario only delays the start of an instance, or is refused with a message of its own."""
+    """Whether a fault that found no process needs no report.
+
+    Its scenario only delays the start of an instance, or is refused with a message of its own.
+    """
     if scenario is None or miss is not Miss.NO_PROCESS:
         return False
     if SCENARIOS[scenario].kills:
@@ -142,7 +159,7 @@ def _is_meant(event: Injected, miss: Miss, scenario: str | None, run_record: Run
 def _sentences(missed: Sequence[_Missed], run_record: RunRecord) -> list[str]:
     sentences = []
     for miss in Miss:
-        if same := [one for one in missed if one.miss is miss]:
+        if same := [missed_fault for missed_fault in missed if missed_fault.miss is miss]:
             event, instance, _, scenario, _ = same[0]
             fault = f"the scenario {scenario}" if scenario else f"fault {event.fault}, {event.f},"
             more = f" (and {len(same) - 1} more)" if same[1:] else ""

@@ -13,7 +13,7 @@ from fencepost.histories.vocabulary import AppAssignment
 
 
 class Move(NamedTuple):
-    """A partition has got a new owner.
+    """The assignment of a partition to another instance of a service.
 
     earlier: the instances that have owned it before, in their order.
     """
@@ -24,12 +24,12 @@ class Move(NamedTuple):
 
     @property
     def is_return(self) -> bool:
-        """Whether its new owner has had it before."""
+        """Whether the partition returns to an instance that has owned it before."""
         return self.assignment.instance in self.earlier
 
 
 class Moves:
-    """Reads a history, event by event.
+    """Finds in a history the partitions that rebalances move between the instances of a service.
 
     found: the moves to these instances so far, with the first assignment of each partition.
     """
@@ -41,7 +41,7 @@ class Moves:
         self.found: list[Move] = []
 
     def feed(self, event: Event) -> None:
-        """Take the next event."""
+        """Note the changes of owner, if this event is an assignment."""
         if isinstance(event, AppAssignment) and event.type == OK and event.instance in self._instances:
             for partition in event.partitions:
                 owners = self._owners.setdefault((event.key, partition), [])

@@ -17,8 +17,8 @@ def add_outcomes(screen: Screen, runs: Iterable[Mapping[str, Any]]) -> None:
     runs: the field `application` of each. That of an earlier version has no `outcomes`.
     """
     by_pipeline: dict[tuple[str, str], list[OutcomeCount]] = {}
-    for one in (OutcomeCount(**fields) for run in runs for fields in run.get("outcomes", ())):
-        by_pipeline.setdefault((one.service, one.pipeline), []).append(one)
+    for outcome_count in (OutcomeCount(**fields) for run in runs for fields in run.get("outcomes", ())):
+        by_pipeline.setdefault((outcome_count.service, outcome_count.pipeline), []).append(outcome_count)
     for (service, pipeline), counts in by_pipeline.items():
         source = pipeline.partition(":")[0]
         title = f"{source} ({service})" if source and service else source or service
@@ -27,9 +27,9 @@ def add_outcomes(screen: Screen, runs: Iterable[Mapping[str, Any]]) -> None:
 
 def _words(counts: Sequence[OutcomeCount]) -> str:
     records, without_failure = Counter[tuple[Outcome, str]](), Counter[tuple[Outcome, str]]()
-    for one in sorted(counts, key=lambda one: list(Outcome).index(one.outcome)):
-        records[one.outcome, one.output] += one.records
-        without_failure[one.outcome, one.output] += one.without_failure
+    for outcome_count in sorted(counts, key=lambda outcome_count: list(Outcome).index(outcome_count.outcome)):
+        records[outcome_count.outcome, outcome_count.output] += outcome_count.records
+        without_failure[outcome_count.outcome, outcome_count.output] += outcome_count.without_failure
     phrases = []
     for (outcome, output), number in records.items():
         phrase = f"{number:,} {_OUTCOME_WORDS.get(outcome, outcome)}"

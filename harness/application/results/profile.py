@@ -1,7 +1,7 @@
-"""What an application does in a run without faults. Seeds aim their faults by it.
+"""What an application does in a run without faults. Random faults are then triggered by the same requests.
 
-A fault that waits for a point which never comes tests nothing. So the profile counts how often each point was reached,
-and notes which partitions, requests, groups and timeouts the application uses.
+A fault that waits for a failpoint (point) which never comes tests nothing. So the profile counts how often each point
+was reached, and notes which partitions, requests, groups and timeouts the application uses.
 
 The history has an `AppRequest` for each request (type INVOKE) and each success (OK). Its `key` is the partition or the
 group. Those with `OWN_CLIENT_ID` are the harness's own.
@@ -49,7 +49,7 @@ class WorkingGroup(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Profile:
-    """What an application does in a run without faults. Generated faults are aimed by it.
+    """The requests, partitions, groups and timeouts of an application in a run without faults.
 
     points: each `application:` point that it reaches, also with its topic -> how often.
     partitions: those that it uses, with those of the coordinators.
@@ -80,15 +80,15 @@ class Profile:
     reading: tuple[str, ...] = ()
 
     def times_of(self, point: str, instances: Sequence[int] = ()) -> int:
-        """Return how often these instances, or all, have reached a point."""
+        """Return how often these instances, or all, have reached a failpoint such as `application:committed`."""
         if not instances and point in self.points:
             return self.points[point]
-        own = {instance: times for (step, instance), times in self.steps.items() if step == point}
-        return sum(own.get(instance, 0) for instance in instances or own)
+        by_instance = {instance: times for (step, instance), times in self.steps.items() if step == point}
+        return sum(by_instance.get(instance, 0) for instance in instances or by_instance)
 
 
 def profile_of(result: ApplicationResult) -> Profile:
-    """Read the profile from a run's history."""
+    """Read from a run's history which requests, partitions, groups and timeouts the application uses."""
     app_header, events = ApplicationHeader.of(result.run.header), result.events
     requests = [
         event
@@ -96,13 +96,13 @@ def profile_of(result: ApplicationResult) -> Profile:
         if isinstance(event, AppRequest) and event.client_id != OWN_CLIENT_ID
     ]
     # A request with several partitions has an event for each, and reaches a point once.
-    reached = {(point, one.connection, one.time_us) for one in requests for point in _points(one)}
+    reached = {(point, request.connection, request.time_us) for request in requests for point in _points(request)}
     points = Counter(sorted(APPLICATION + point for point, _, _ in reached))
     leaders = {event.key: event for event in events if isinstance(event, LeaderStart | LeaderSeen)}
-    used = {one.key for one in requests if isinstance(one, AppProduce | AppFetch)}
+    used = {request.key for request in requests if isinstance(request, AppProduce | AppFetch)}
     internal = {OFFSETS_TOPIC: AppCommit | AppAssignment, TRANSACTIONS_TOPIC: AppEndTransaction}
     for topic, kinds in internal.items():
-        if any(isinstance(one, kinds) for one in requests):
+        if any(isinstance(request, kinds) for request in requests):
             used |= {key for key in leaders if key.startswith(topic)}
     at_work = [
         request for request in requests if not app_header.was_stopped or request.time_us <= (app_header.ended_us or 0)
@@ -115,11 +115,13 @@ def profile_of(result: ApplicationResult) -> Profile:
         brokers=tuple(result.run.header.brokers),
         has_spare_broker=all(len(leaders[key].replicas) > (leaders[key].min_isr or 1) for key in used & leaders.keys()),
         mode=result.run.spec.mode,
-        committing=tuple(sorted({one.key for one in at_work if isinstance(one, AppCommit)})),
+        committing=tuple(sorted({request.key for request in at_work if isinstance(request, AppCommit)})),
         reading=tuple(sorted({request.key for request in requests if isinstance(request, AppFetch)})),
         groups=tuple(_working_groups(requests)),
         steps=_steps(requests) + _calls(events),
-        dependencies=tuple(sorted({one.key for one in events if isinstance(one, DependencyCall)} - {TOKEN_ENDPOINT})),
+        dependencies=tuple(
+            sorted({event.key for event in events if isinstance(event, DependencyCall)} - {TOKEN_ENDPOINT})
+        ),
         rejectable=tuple(
             sorted(
                 {call.key for call in events if isinstance(call, DependencyCall) and call.protocol} - {TOKEN_ENDPOINT}
@@ -130,39 +132,45 @@ def profile_of(result: ApplicationResult) -> Profile:
 
 
 def _steps(requests: Sequence[AppRequest]) -> Counter[tuple[str, int]]:
-    """Count how often each instance has reached each point. A commit also counts under its group's name."""
+    """Count how often each instance has reached each failpoint. A commit also counts under its group's name."""
     reached = set()
-    for one in requests:
-        points = list(_points(one))
-        if isinstance(one, AppProduce) and one.type == INVOKE:
-            points += ["sending:Produce", f"sending:Produce:{topic_of(one.key)}"]
-        if isinstance(one, AppCommit):
-            points += [f"{point}:{one.key}" for point in points]
-        reached |= {(APPLICATION + point, one.instance, one.connection, one.time_us) for point in points}
+    for request in requests:
+        points = list(_points(request))
+        if isinstance(request, AppProduce) and request.type == INVOKE:
+            points += ["sending:Produce", f"sending:Produce:{topic_of(request.key)}"]
+        if isinstance(request, AppCommit):
+            points += [f"{point}:{request.key}" for point in points]
+        reached |= {(APPLICATION + point, request.instance, request.connection, request.time_us) for point in points}
     return Counter((point, instance) for point, instance, _, _ in sorted(reached))
 
 
 def _calls(events: Sequence[Event]) -> Counter[tuple[str, int]]:
     """Count each instance's calls to servers beside Kafka, and their answers: in all, and under the server's name."""
-    steps = [one for one in events if isinstance(one, DependencyCall | DependencyAnswer) and one.key != TOKEN_ENDPOINT]
-    return Counter((POINTS[one.f] + subject, one.instance) for one in steps for subject in ("", f":{one.key}"))
+    steps = [
+        event
+        for event in events
+        if isinstance(event, DependencyCall | DependencyAnswer) and event.key != TOKEN_ENDPOINT
+    ]
+    return Counter((POINTS[step.f] + subject, step.instance) for step in steps for subject in ("", f":{step.key}"))
 
 
 def _working_groups(requests: Sequence[AppRequest]) -> Iterator[WorkingGroup]:
     """Yield the groups whose members have fetched from a partition that they were assigned or have committed."""
-    fetched = {(one.instance, one.key) for one in requests if isinstance(one, AppFetch)}
+    fetched = {(request.instance, request.key) for request in requests if isinstance(request, AppFetch)}
     by_group: dict[str, list[AppAssignment | AppCommit]] = {}
-    for one in requests:
-        if isinstance(one, AppAssignment | AppCommit) and one.type == OK:
-            by_group.setdefault(one.key, []).append(one)
-    for name, own in sorted(by_group.items()):
+    for request in requests:
+        if isinstance(request, AppAssignment | AppCommit) and request.type == OK:
+            by_group.setdefault(request.key, []).append(request)
+    for name, group_requests in sorted(by_group.items()):
         held = {
-            (one.instance, key)
-            for one in own
-            for key in (one.offsets if isinstance(one, AppCommit) else one.partitions)
+            (request.instance, key)
+            for request in group_requests
+            for key in (request.offsets if isinstance(request, AppCommit) else request.partitions)
         }
         if topics := {topic_of(key) for _, key in held & fetched}:
-            yield WorkingGroup(name, tuple(sorted({one.instance for one in own})), tuple(sorted(topics)))
+            yield WorkingGroup(
+                name, tuple(sorted({request.instance for request in group_requests})), tuple(sorted(topics))
+            )
 
 
 def timeouts_us_of(events: Iterable[Event]) -> tuple[int, ...]:
@@ -174,11 +182,11 @@ def timeouts_us_of(events: Iterable[Event]) -> tuple[int, ...]:
                 found_ms.add(event.session_timeout_ms)
             elif isinstance(event, AppProduce) or (isinstance(event, AppInitProducer) and event.key):
                 found_ms.add(event.timeout_ms)
-    return tuple(sorted(1000 * one for one in found_ms if one is not None and one > 0))
+    return tuple(sorted(1000 * timeout_ms for timeout_ms in found_ms if timeout_ms is not None and timeout_ms > 0))
 
 
 def _points(request: AppRequest) -> Iterator[str]:
-    """Yield the points of `nemesis.core.events` that an event stands for."""
+    """Yield the failpoints that a request has passed, such as `producing` and `acknowledged`."""
     topic = topic_of(request.key)
     if isinstance(request, AppProduce) and request.type == OK:
         yield from ("producing", f"producing:{topic}", "working")

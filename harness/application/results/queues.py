@@ -1,4 +1,4 @@
-"""Names the producers whose queues have only grown. No run is long enough to fill one."""
+"""Warns of producers that are never polled, so that their queues only grow. No run is long enough to fill one."""
 
 from fencepost.checkers.core.notes import Note, NoteKind
 from fencepost.harness.application.deployment.run_records import RunRecord
@@ -22,9 +22,9 @@ def growing_queue_notes(run_record: RunRecord) -> list[str]:
         Note.of(
             NoteKind.GROWING_QUEUE,
             topic,
-            f"the producer for {topic}{f' ({place})' if place else ''} was never polled, so its queue only grows, "
+            f"the producer for {topic}{f' ({line})' if line else ''} was never polled, so its queue only grows, "
             "until produce() raises BufferError; call poll(0) after produce()",
         )
-        for (topic, place), act in last_acts.items()
+        for (topic, line), act in last_acts.items()
         if act == QUEUE_GROWS
     ]

@@ -44,9 +44,9 @@ def outputs_of(execution: WireExecution, run_record: RunRecord) -> Outputs:
     return outputs
 
 
-def disagreement(run_record: RunRecord, one: Outputs, other: Outputs) -> str | None:
+def disagreement(run_record: RunRecord, outputs: Outputs, other: Outputs) -> str | None:
     """Return why the outputs of two runs without faults cannot serve as a baseline, or None if they agree."""
-    for topic, records in one.items():
+    for topic, records in outputs.items():
         others = other.get(topic, [])
         is_final = run_record.expected.expect == "final"  # only the last value of each key counts
         are_same = dict(records) == dict(others) if is_final else Counter(records) == Counter(others)
@@ -72,30 +72,30 @@ def keys_of(execution: WireExecution, run_record: RunRecord, records: Sequence[s
     keys and ids.
     """
     contents = execution.wire_spec.contents or ContentSpec()
-    found: dict[str, str] = {}
+    shown_keys: dict[str, str] = {}
     for name in records:
-        batch, _, place = name.partition("#")
+        batch, _, position = name.partition("#")
         with suppress(IndexError, *UNREADABLE):
-            if place:
-                record = execution.records_of(batch)[int(place)]
+            if position:
+                record = execution.records_of(batch)[int(position)]
                 own_id, topic = None, _topic_of_batch(execution, batch)
                 if contents.id_topics and contents.place_in(topic) != WHOLE_KEY:
                     [own_id] = contents.ids_of([record], topic, execution.schemas).found
-                found[name] = _text(record.key) + ("" if own_id is None else f" (id {_text(own_id)})")
+                shown_keys[name] = _text(record.key) + ("" if own_id is None else f" (id {_text(own_id)})")
     hashes = {name for name in records if "#" not in name}
     if hashes:
         for key in _candidates(execution, run_record):
             if (name := str(contents.hashes([key])[0])) in hashes:
-                found[name] = _text(key)
+                shown_keys[name] = _text(key)
                 hashes.remove(name)
             if not hashes:
                 break
-    return list(dict.fromkeys(found[name] for name in records if name in found))
+    return list(dict.fromkeys(shown_keys[name] for name in records if name in shown_keys))
 
 
 def _topic_of_batch(execution: WireExecution, batch: str) -> str:
-    sends = (one for one in execution.recorder.events if isinstance(one, AppProduce) and one.batch == batch)
-    return next((topic_of(one.key) for one in sends), "")
+    sends = (event for event in execution.recorder.events if isinstance(event, AppProduce) and event.batch == batch)
+    return next((topic_of(send.key) for send in sends), "")
 
 
 def _candidates(execution: WireExecution, run_record: RunRecord) -> Iterator[bytes | None]:
@@ -105,7 +105,7 @@ def _candidates(execution: WireExecution, run_record: RunRecord) -> Iterator[byt
         run_record.fed.accepted_ids,
         (str(sent.number) for sent in run_record.fed.requests),
     )
-    yield from (one.encode(errors="replace") for one in ids)
+    yield from (record_id.encode(errors="replace") for record_id in ids)
     yield from (key for records in (run_record.plan.baseline or {}).values() for key, _ in records)
     for batch in execution.context.batches:
         with suppress(*UNREADABLE):

@@ -1,4 +1,4 @@
-"""Adds to the story of a record what only the program shows: its own lines, and the error that it logged."""
+"""Adds the application's source lines and logged errors to the steps that explain what happened to a record."""
 
 from bisect import bisect_right
 from collections.abc import Sequence
@@ -24,7 +24,7 @@ _THREAD_END_US = 50_000
 
 
 def story_lines(story: Sequence[StoryStep], events: Sequence[Event], run_record: RunRecord) -> list[StoryLine]:
-    """Return a record's story, with the application's source lines and the steps that no request shows."""
+    """Return what happened to a record, with the application's source lines and the steps that no request shows."""
     lines: list[StoryLine] = []
     for step in story:
         first_us, last_us = events[step.first].time_us, events[step.last].time_us
@@ -42,7 +42,7 @@ def story_lines(story: Sequence[StoryStep], events: Sequence[Event], run_record:
         )
     for site in _unseen_steps(story, events, run_record):
         who = instance_name(site.instance, run_record.deployment.instances[site.instance].name)
-        words = f"{who} seeked to {site.topic}" if site.act == SEEK else f"the thread that polled in {who} ended"
+        text = f"{who} seeked to {site.topic}" if site.act == SEEK else f"the thread that polled in {who} ended"
         # Both follow a response, which the cluster's clock may show a little later than the program's.
         latest_us = site.time_us + (_PRECISION_US if site.act == SEEK else _THREAD_END_US)
         lines.insert(
@@ -54,14 +54,14 @@ def story_lines(story: Sequence[StoryStep], events: Sequence[Event], run_record:
                 instance=site.instance,
                 failed=site.act == THREAD_END,
                 places=[site.place] if site.place else [],
-                words=words + (f" ({site.place})" if site.place else ""),
+                words=text + (f" ({site.place})" if site.place else ""),
             ),
         )
     return lines
 
 
 def _unseen_steps(story: Sequence[StoryStep], events: Sequence[Event], run_record: RunRecord) -> list[CallSite]:
-    """Return the first seeks and the last end of a polling thread during a story. No request shows them."""
+    """Return the seeks and the end of a polling thread while a record was processed. No request shows them."""
     if not story:
         return []
     instances = {step.instance for step in story}.union(run_record.services.backlog.instances)
@@ -78,30 +78,32 @@ def _unseen_steps(story: Sequence[StoryStep], events: Sequence[Event], run_recor
 
 
 def _places(step: StoryStep, first_us: int, last_us: int, sites: Sequence[CallSite]) -> list[str]:
-    own = [
-        one for one in sites if (one.instance, one.act) == (step.instance, step.act) and step.topic in ("", one.topic)
+    matching = [
+        site
+        for site in sites
+        if (site.instance, site.act) == (step.instance, step.act) and step.topic in ("", site.topic)
     ]
-    before = [one for one in own if one.time_us <= first_us]
-    during = [one for one in own if first_us < one.time_us <= last_us + _PRECISION_US]
+    before = [site for site in matching if site.time_us <= first_us]
+    during = [site for site in matching if first_us < site.time_us <= last_us + _PRECISION_US]
     # A client fetches in the background, perhaps before the first poll.
-    chosen = [*before[-1:], *during] or (own[:1] if step.act is Act.FETCH else [])
-    return list(dict.fromkeys(one.place for one in chosen if one.place))[:_MOST_PLACES]
+    chosen = [*before[-1:], *during] or (matching[:1] if step.act is Act.FETCH else [])
+    return list(dict.fromkeys(site.place for site in chosen if site.place))[:_MOST_PLACES]
 
 
 def nearest_error(story: Sequence[StoryStep], events: Sequence[Event], run_record: RunRecord) -> list[str]:
-    """Return the lines of the error that its service logged nearest to the first step that failed, or to the fault."""
+    """Return the error that the application logged nearest to a record's first failed step, or to the fault."""
     if not story:
         return []
-    step = min(story, key=lambda one: (not one.has_failed, one.act is not Act.FAULT))
+    step = min(story, key=lambda step: (not step.has_failed, step.act is not Act.FAULT))
     time_us, instances = events[step.first].time_us, run_record.deployment.instances
     services = (
-        dict.fromkeys(instances[one.instance].name for one in story if one.instance is not None)
+        dict.fromkeys(instances[step.instance].name for step in story if step.instance is not None)
         or run_record.processes.logged
     )
     errors = [
-        one
+        error
         for name in services
-        for one in run_record.processes.logged.get(name, ())
-        if one.time_us >= time_us - _EARLIER_US
+        for error in run_record.processes.logged.get(name, ())
+        if error.time_us >= time_us - _EARLIER_US
     ]
-    return min(errors, key=lambda one: abs(one.time_us - time_us)).lines if errors else []
+    return min(errors, key=lambda error: abs(error.time_us - time_us)).lines if errors else []

@@ -44,7 +44,7 @@ _WAIT_LINES = 4
 
 
 def shown_violations(data: Mapping[str, Any]) -> list[ReportedViolation]:
-    """Return the violations without the steps of the cluster, where the message has the application's cause."""
+    """Return the violations for printing. One that the application has caused omits the brokers' events."""
     return [_as_shown(violation) for violation in violations_in(data)]
 
 
@@ -59,23 +59,23 @@ def _as_shown(violation: ReportedViolation) -> ReportedViolation:
 
 
 def details(data: Mapping[str, Any]) -> list[Detail]:
-    """Return the first story, the keys of the violations' records, a stall's stacks and the last output."""
+    """Return the lines below a verdict: what happened to a record, the affected keys, stacks and the last output."""
     violations, about = violations_in(data), data["application"]
-    found = [Detail(DetailKind.CONFIRMED, line) for line in confirmation_lines(about)]
+    shown = [Detail(DetailKind.CONFIRMED, line) for line in confirmation_lines(about)]
     stories = [(violation.story, violation.logged or ()) for violation in violations if violation.story]
     story, logged = stories[0] if stories else ((), ())
-    found += [Detail(DetailKind.STORY, f"{number}. {line.words}") for number, line in enumerate(story, 1)]
-    found += [Detail(DetailKind.LOGGED, line) for line in logged]
+    shown += [Detail(DetailKind.STORY, f"{number}. {line.words}") for number, line in enumerate(story, 1)]
+    shown += [Detail(DetailKind.LOGGED, line) for line in logged]
     with_keys = [violation for violation in violations if violation.keys]
     for violation in with_keys[: output.MAX_SHOWN]:
         prefix = f"{violation.rule}: " if len(violations) > 1 else ""
-        found.append(Detail(DetailKind.KEYS, prefix + ", ".join(violation.keys or ())))
+        shown.append(Detail(DetailKind.KEYS, prefix + ", ".join(violation.keys or ())))
     for violation in violations:
-        found += [Detail(DetailKind.VERIFY, line) for line in violation.output or ()]
-    found += [Detail(DetailKind.STACK, line) for line in about.get("waits", [])[:_WAIT_LINES]]
+        shown += [Detail(DetailKind.VERIFY, line) for line in violation.output or ()]
+    shown += [Detail(DetailKind.STACK, line) for line in about.get("waits", [])[:_WAIT_LINES]]
     if violations or about["failures"]:
-        found += [Detail(DetailKind.OUTPUT, line) for line in _last_output(about["output"]) if line not in logged]
-    return found
+        shown += [Detail(DetailKind.OUTPUT, line) for line in _last_output(about["output"]) if line not in logged]
+    return shown
 
 
 def _last_output(lines: Sequence[str]) -> list[str]:
@@ -85,7 +85,7 @@ def _last_output(lines: Sequence[str]) -> list[str]:
 
 
 def totals_words(runs: Iterable[Mapping[str, Any]]) -> str:
-    """Return the records, offset commits and transactions of all runs. Each run has the fields of `TOTALS`."""
+    """Return a phrase that counts the records, commits and transactions of all runs, from their `TOTALS`."""
     totals = Counter[str]()
     for run in runs:
         totals.update({name: run.get(field, 0) for field, name in TOTALS.items()})
@@ -112,7 +112,7 @@ def _main_gaps(data: Mapping[str, Any]) -> list[str]:
 
 
 def add_result(screen: Screen, data: Mapping[str, Any], in_gaps: Collection[str] = ()) -> None:
-    """Add the verdict with its cause, and what was checked.
+    """Add the verdict, its cause and what was checked to the screen.
 
     in_gaps: the notes that a gap says too.
     """
@@ -121,12 +121,12 @@ def add_result(screen: Screen, data: Mapping[str, Any], in_gaps: Collection[str]
     shown = {
         "violations": violations_in(data) if screen.verbose else shown_violations(data),
         "evidence": {**data["evidence"], "gaps": gaps},
-        "checkers": [one for one in data["checkers"] if one["checker"] not in OWN_CHECKERS],
+        "checkers": [checker for checker in data["checkers"] if checker["checker"] not in OWN_CHECKERS],
     }
     output.add_verdict(screen, {**data, **shown})
     add_details(screen, details(data))
-    said = () if about["unsupported"] else in_gaps  # that reason is shown in place of the gaps
-    output.add_caveats(screen, verdict, "note", [note for note in about["notes"] if note not in said])
+    already_shown = () if about["unsupported"] else in_gaps  # that reason is shown in place of the gaps
+    output.add_caveats(screen, verdict, "note", [note for note in about["notes"] if note not in already_shown])
     with screen.verbose_if(verdict == "invalid" or bool(about.get("not_connected"))):
         add_not_checked(screen, [about])
     if not about.get("not_connected"):
@@ -148,7 +148,7 @@ def _add_checked(screen: Screen, about: Mapping[str, Any], has_failed: bool) -> 
 
 
 def add_release(screen: Screen, runs: Sequence[Mapping[str, Any]]) -> None:
-    """Add the release of Kafka that the runs had, and their samples. Results of earlier versions may lack both."""
+    """Add the runs' Kafka release and their sample input to the screen. Older results may lack both."""
     first = runs[0] if runs else {}
     if samples := first.get("samples"):
         screen.listed("feed", ["; ".join(f"{name}: {reading}" for name, reading in samples.items())], Rank.ALWAYS)
@@ -160,14 +160,14 @@ def add_release(screen: Screen, runs: Sequence[Mapping[str, Any]]) -> None:
 
 
 def add_not_checked(screen: Screen, runs: Sequence[Mapping[str, Any]]) -> None:
-    """Add what none of the runs has checked. Each has the field `not_checked`."""
+    """Add a line to the screen that names what none of the runs has checked."""
     of_first = runs[0]["not_checked"] if runs else []
     never = [phrase for phrase in of_first if all(phrase in run["not_checked"] for run in runs)]
     screen.caveats("not checked", ["; ".join(never)] if never else [])
 
 
 def add_stored(screen: Screen, data: Mapping[str, Any]) -> None:
-    """Add the commands for a stored run, and say if it has the application's records."""
+    """Add the commands that open a stored run to the screen, and say if it holds the application's records."""
     if data["run_directory"] is not None:
         holds = [f"with the application's records; {flags.NO_RECORDS} leaves them out"]
         screen.listed("stored", holds if data["application"]["has_records"] else [], Rank.STORED)

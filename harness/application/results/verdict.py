@@ -79,7 +79,7 @@ class ApplicationResult:
 
     @property
     def events(self) -> Sequence[Event]:
-        """The history."""
+        """The events of the run's history."""
         return self._run.events
 
     @property
@@ -94,7 +94,7 @@ class ApplicationResult:
 
     @property
     def recording(self) -> Recording:
-        """All that the clients sent."""
+        """All bytes that the clients have sent, for a replay."""
         return self._execution.recording
 
     @property
@@ -120,7 +120,7 @@ class ApplicationResult:
 
     @property
     def routes(self) -> Mapping[str, Sequence[str]]:
-        """Where each fed input went, by pipeline."""
+        """The output topic or other outcome of each test input, by pipeline."""
         return {name: routes for result in self._run.results for name, routes in result.routes.items()}
 
     def with_control(self, control: "ApplicationResult") -> "ApplicationResult":
@@ -128,7 +128,7 @@ class ApplicationResult:
         return check_application(self._execution, replace(self._record, control=control.routes), self._lag)
 
     def with_effects(self, effects: ExpectedEffects) -> "ApplicationResult":
-        """Return the result of the same run, compared with the effects that it has helped to find."""
+        """Check this run without faults again, now that it is known where the input must arrive."""
         plan = replace(self._record.plan, effects=effects)
         return check_application(self._execution, replace(self._record, plan=plan), self._lag)
 
@@ -138,7 +138,7 @@ class ApplicationResult:
         return replace(self, report=data, _record=replace(self._record, clock=clock))
 
     def shown_violations(self) -> list[ReportedViolation]:
-        """Return the violations without the steps of the cluster, where the message has the application's cause."""
+        """Return the violations for printing. One that the application has caused omits the brokers' events."""
         keeps_records = self._record.deployment.keeps_records  # they go into a journal
         return summary.shown_violations(self.report if keeps_records else data_without_records(self.report))
 
@@ -174,11 +174,11 @@ class ApplicationResult:
         return list(map(str, summary.details(self.report)))
 
     def add_rows(self, screen: Screen) -> None:
-        """Add the verdict and what was checked."""
+        """Add the verdict and what was checked to the screen."""
         summary.add_result(screen, self.report, self.quoted_notes())
 
     def quoted_notes(self) -> list[str]:
-        """Return the notes that a gap says too."""
+        """Return the notes on refused connections that a reason for UNKNOWN already quotes."""
         reasons = zip(self._execution.gateway.first_refused(), self.report["application"]["refusals"], strict=False)
         return [line for why, line in reasons if why in self._record.quoted_refusals]
 
@@ -199,7 +199,7 @@ def _has_identity(identity: str, directory: Path) -> bool:
 
 
 def data_without_records(data: dict[str, Any]) -> dict[str, Any]:
-    """Return a result without the application's own text."""
+    """Return a result without the record keys and the output of the application, which may be secret."""
     violations = [violation.without_records() for violation in violations_in(data)]
     return data | {"application": {**data["application"], "output": [], "waits": []}, "violations": violations}
 
@@ -219,7 +219,7 @@ def _fetched(events: Sequence[Event]) -> int:
 def check_application(
     execution: WireExecution, run_record: RunRecord, lag: Lag, watch: ProgressListener = NO_PROGRESS
 ) -> ApplicationResult:
-    """Check a finished run.
+    """Run the checkers over the finished run of an application, and return its result.
 
     watch: receives progress reports.
     """
@@ -233,12 +233,12 @@ def check_application(
             make, final_header(execution, run_record, [*run_record.gaps, *limits, *fault_gaps]), events, watch=watch
         )
         data = report(run)
-    own = next(result for result in run.results if result.checker in OWN_CHECKERS)
-    for violation, (checker, found) in zip(violations_in(data), earliest_first(run.results), strict=True):
-        is_own = checker == own.checker
-        violation.client_bug = found.client_bug if is_own else None
-        violation.keys = keys_of(execution, run_record, found.records if is_own else ())
-        story = found.story if is_own else ()
+    checker_result = next(result for result in run.results if result.checker in OWN_CHECKERS)
+    for violation, (checker, original) in zip(violations_in(data), earliest_first(run.results), strict=True):
+        is_own = checker == checker_result.checker
+        violation.client_bug = original.client_bug if is_own else None
+        violation.keys = keys_of(execution, run_record, original.records if is_own else ())
+        story = original.story if is_own else ()
         violation.story = story_lines(story, events, run_record)
         violation.logged = nearest_error(story, events, run_record)
         if violation.rule == VERIFIED.name and run_record.checks.verification is not None:
@@ -250,12 +250,12 @@ def check_application(
         "scenarios": [name for name, _ in run_record.faults.scenarios],
         "missed_scenarios": missed,
         "faults": list(run.coverage.faults),
-        "notes": _notes(execution, run_record, run, own),
+        "notes": _notes(execution, run_record, run, checker_result),
         "samples": {feed.topic: feed.samples.reading for feed in run_record.setup.feeds if feed.samples},
         "refusals": execution.gateway.refusals(),
-        "outcomes": [one._asdict() for one in own.outcomes],
-        "checked": own.covered,
-        "not_checked": own.not_covered,
+        "outcomes": [outcome._asdict() for outcome in checker_result.outcomes],
+        "checked": checker_result.covered,
+        "not_checked": checker_result.not_covered,
         "failures": list(run_record.failures),
         "output": list(run_record.output),
         "waits": run_record.processes.waits,
@@ -285,8 +285,8 @@ def _clock_data(clock: ClockRecord) -> dict[str, Any]:
     }
 
 
-def _notes(execution: WireExecution, run_record: RunRecord, run: RunResult, own: Result) -> list[str]:
-    """Return what qualifies the verdict. `own` is the result of the application's checker."""
+def _notes(execution: WireExecution, run_record: RunRecord, run: RunResult, checker_result: Result) -> list[str]:
+    """Return what qualifies the verdict. `checker_result` is the result of the application's checker."""
     notes = list(execution.gateway.refusals())
     if run.verdict != "valid":
         notes += execution.gateway.denials.lines
@@ -296,7 +296,7 @@ def _notes(execution: WireExecution, run_record: RunRecord, run: RunResult, own:
     notes += unaimed_notes(execution, run_record)
     notes += growing_queue_notes(run_record)
     notes += process_notes(execution, run_record)
-    return notes + [note for note in own.notes if note not in own.gaps]
+    return notes + [note for note in checker_result.notes if note not in checker_result.gaps]
 
 
 def _traffic(events: Sequence[Event]) -> dict[str, int]:

@@ -27,7 +27,7 @@ from fencepost.nemesis.core.events import APPLICATION, CALLING
 
 
 class Aimed(NamedTuple):
-    """A schedule with its aim.
+    """A schedule of faults for one service or consumer group.
 
     not_applicable: why it cannot happen to that work, or None.
     """
@@ -37,7 +37,9 @@ class Aimed(NamedTuple):
 
 
 def aimed(schedule: Schedule, deployment: Deployment, profile: Profile | None) -> list[Aimed]:
-    """Return the schedule once for each aim. Raises InputError if the user's label names none.
+    """Return a schedule once for each service and consumer group that it can hit.
+
+    Raises InputError if the user has named one that does not exist.
 
     profile: that of a run without faults, if there was one.
     """
@@ -47,20 +49,25 @@ def aimed(schedule: Schedule, deployment: Deployment, profile: Profile | None) -
         return [Aimed(schedule._replace(aim=deployment.aim_at(deployment.services[0])))]
     aims = [aim for service in deployment.services for aim in _aims_of(service, deployment, profile)]
     if SCENARIOS[schedule.name].hits_dependency:
-        aims = [one for aim in aims for one in _for_each_dependency(aim, deployment, profile)]
+        aims = [dependency_aim for aim in aims for dependency_aim in _for_each_dependency(aim, deployment, profile)]
     if label := schedule.aim.label:
         aims = _named(schedule, aims, deployment, profile)
-    found = [
+    variants = [
         Aimed(schedule._replace(aim=aim), _why_not_applicable(schedule.name, aim, deployment, profile)) for aim in aims
     ]
     # A scenario that the user has named must happen. Its run shows why it does not.
-    if all(one.not_applicable for one in found) and (label or len(found) == 1 or not schedule.is_optional):
-        return [Aimed(found[0].schedule)]
-    return [Aimed(one.schedule) if _must_be_hit(one.schedule, deployment, profile) else one for one in found]
+    if all(variant.not_applicable for variant in variants) and (
+        label or len(variants) == 1 or not schedule.is_optional
+    ):
+        return [Aimed(variants[0].schedule)]
+    return [
+        Aimed(variant.schedule) if _must_be_hit(variant.schedule, deployment, profile) else variant
+        for variant in variants
+    ]
 
 
 def _must_be_hit(schedule: Schedule, deployment: Deployment, profile: Profile) -> bool:
-    """Whether it is a crash that suits any pipeline, so that a service with a pipeline may not be left out silently.
+    """Whether a crash scenario must hit this pipeline's service, and may not be skipped as not applicable.
 
     Among `all` scenarios, that holds only for a service that no other one can hit.
     """
@@ -72,20 +79,20 @@ def _must_be_hit(schedule: Schedule, deployment: Deployment, profile: Profile) -
 
 
 def _for_each_dependency(aim: ScenarioAim, deployment: Deployment, profile: Profile) -> Iterator[ScenarioAim]:
-    """Yield the aim once for each server that the application calls beside Kafka, such as its database."""
+    """Yield a scenario's target once for each server that the application calls beside Kafka, such as its database."""
     only_calls = not profile.times_of(APPLICATION + aim.narrowed("working"), deployment.instances_of(aim))
-    for one in deployment.dependencies:
-        label = f"{aim.label}/{one.name}".lstrip("/") if deployment.dependencies[1:] else aim.label
-        yield aim._replace(label=label, dependency=one.name, only_calls=only_calls)
+    for dependency in deployment.dependencies:
+        label = f"{aim.label}/{dependency.name}".lstrip("/") if deployment.dependencies[1:] else aim.label
+        yield aim._replace(label=label, dependency=dependency.name, only_calls=only_calls)
 
 
 def _named(
     schedule: Schedule, aims: Sequence[ScenarioAim], deployment: Deployment, profile: Profile
 ) -> list[ScenarioAim]:
-    """Return the aims that NAME in `--schedule SCENARIO:NAME` means: a service, a dependency or a group."""
+    """Return the targets that NAME in `--schedule SCENARIO:NAME` means: a service, a dependency or a group."""
     by_name: dict[str, list[ScenarioAim]] = {}
     for aim in aims:
-        groups = [aim.group] if aim.group else [one.name for one in _groups_of(aim, deployment, profile)]
+        groups = [aim.group] if aim.group else [group.name for group in _groups_of(aim, deployment, profile)]
         for name in dict.fromkeys(filter(None, (aim.label, aim.service, aim.dependency, *groups))):
             by_name.setdefault(name, []).append(aim)
     if schedule.aim.label not in by_name:
@@ -100,7 +107,7 @@ def _groups_of(aim: ScenarioAim, deployment: Deployment, profile: Profile) -> li
 
 
 def _aims_of(service: Service, deployment: Deployment, profile: Profile) -> Iterator[ScenarioAim]:
-    """Yield an aim for each consumer group of a service, or one for the whole service if it has none."""
+    """Yield a scenario's target for each consumer group of a service, or for the whole service if it has none."""
     whole = deployment.aim_at(service)
     groups, numbers = _groups_of(whole, deployment, profile), deployment.instances_of(whole)
     if not groups:
@@ -108,26 +115,26 @@ def _aims_of(service: Service, deployment: Deployment, profile: Profile) -> Iter
     for group in groups:
         aim = _with_topics(whole, group, deployment, profile)
         if len(groups) > 1:
-            own = [number for number in numbers if number in group.instances]
+            members = [number for number in numbers if number in group.instances]
             label = f"{whole.label}/{group.name}" if whole.label else group.name
-            aim = aim._replace(label=label, group=group.name, instances=own if len(own) < len(numbers) else ())
+            aim = aim._replace(label=label, group=group.name, instances=members if len(members) < len(numbers) else ())
         yield aim
 
 
 def _with_topics(aim: ScenarioAim, group: WorkingGroup, deployment: Deployment, profile: Profile) -> ScenarioAim:
-    """Return the aim with the group's input, and with the busiest output of that input's pipeline."""
+    """Narrow a scenario's target to the group's input topic, and to the busiest output of that topic's pipeline."""
 
     def writes(topic: str) -> int:
         return profile.times_of(f"{APPLICATION}producing:{topic}", group.instances)
 
-    own = deployment.instances[deployment.instances_of(aim)[0]].pipelines
-    for inputs, outputs in (*own, *deployment.expected.pipelines):
+    service_pipelines = deployment.instances[deployment.instances_of(aim)[0]].pipelines
+    for inputs, outputs in (*service_pipelines, *deployment.expected.pipelines):
         read = [topic for topic in inputs if topic in group.topics]
         if read and (not outputs or any(map(writes, outputs))):
             return aim._replace(input=read[0], output=max(outputs, key=writes, default=""))
     # No pipeline fits. Prefer an input that Fencepost writes, and then the one that the group itself writes least.
-    topic = min(group.topics, key=lambda one: (one not in deployment.fed, writes(one)))
-    others = [one for one in profile.groups if one != group and set(one.instances) & set(group.instances)]
+    topic = min(group.topics, key=lambda topic: (topic not in deployment.fed, writes(topic)))
+    others = [other for other in profile.groups if other != group and set(other.instances) & set(group.instances)]
     if others:
         # Beside another group, a write may be that group's, and only a commit is surely its own.
         return aim._replace(input=topic, output="")
@@ -146,7 +153,7 @@ def _why_not_applicable(name: str, aim: ScenarioAim, deployment: Deployment, pro
         scenario.requires is PRODUCING
         and aim.group
         and aim.output == ""
-        and any(one.outputs for one in deployment.expected.pipelines)
+        and any(pipeline.outputs for pipeline in deployment.expected.pipelines)
     ):
         return "no pipeline names its output"
     if 0 < len(aim.instances) < scenario.instances:

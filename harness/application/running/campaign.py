@@ -53,7 +53,7 @@ _NEEDS = {
 
 @dataclass
 class ApplicationSubject(SystemUnderTest):
-    """The seeds of an application. Its subclasses have named cases.
+    """An application under test in a campaign: it turns each seed into a run with faults.
 
     schedules: the seeds take turns at them; without any, they generate faults.
     reference: what the run without faults has shown.
@@ -94,12 +94,12 @@ class ApplicationSubject(SystemUnderTest):
         return "; ".join([*needs, "give more --runs, or fewer kinds in --faults (--verbose lists the skipped faults)"])
 
     def run_of(self, seed: int) -> Run:
-        """Return the run of a seed."""
+        """Return the run of a seed, with one of the given schedules or with generated faults."""
         plan, profile = self.plan, self.reference.profile
         if self.schedules:
             # In each further turn, a scenario hits another occurrence of its step, such as a later commit.
-            turn, place = divmod(seed - 1, len(self.schedules))
-            return self.reference.run_of(plan, self.schedules[place], seed, turn + 1)._replace(is_quiet=True)
+            turn, position = divmod(seed - 1, len(self.schedules))
+            return self.reference.run_of(plan, self.schedules[position], seed, turn + 1)._replace(is_quiet=True)
         assert profile is not None
         # A program that keeps no position begins again after a kill, and nothing says what it may then write.
         has_output = plan.deployment.expected.pipelines or self.reference.has_effects
@@ -121,19 +121,19 @@ class ApplicationSubject(SystemUnderTest):
         run = self.run_of(seed)
         # A scenario of `--schedule all` may miss for a harmless reason, such as a job that ends first.
         may_miss = any(
-            one.is_optional and one.name == run.name and SCENARIOS[one.name].why_not_applicable
-            for one in self.schedules
+            schedule.is_optional and schedule.name == run.name and SCENARIOS[schedule.name].why_not_applicable
+            for schedule in self.schedules
         )
         delay_s = self.delay_s(config, seed - config.first)
         return Case(None, partial(run_in_worker, self.plan, run, delay_s=delay_s, may_miss=may_miss))
 
-    def delay_s(self, config: CampaignConfig, place: int) -> float:
-        """Return how long the run at this place of the campaign waits before it starts."""
-        is_early = self.plan.minds_load and place < config.jobs
-        return place * min(_START_GAP_S, _ALL_STARTS_S / config.jobs) if is_early else 0
+    def delay_s(self, config: CampaignConfig, position: int) -> float:
+        """Return how long this run of a campaign waits, so that the first runs do not all start at once."""
+        is_early = self.plan.minds_load and position < config.jobs
+        return position * min(_START_GAP_S, _ALL_STARTS_S / config.jobs) if is_early else 0
 
     def repetition_of(self, outcome: SeedOutcome) -> Run:
-        """Return the run that gave an outcome, also if an earlier command had another reference."""
+        """Return the run that gave an outcome, with its stored faults. Generating them again might give others."""
         return with_faults_of(outcome, self.run_of(outcome.seed))
 
 
@@ -181,9 +181,11 @@ def applicable(plan: Plan, reference: Reference, schedules: Sequence[Schedule]) 
         )
         if why is None:
             aimed = reference.aimed(plan, schedule)
-            kept += [one.schedule for one in aimed if one.not_applicable is None]
+            kept += [variant.schedule for variant in aimed if variant.not_applicable is None]
             notes += [
-                f"{one.schedule.title} is not applicable: {one.not_applicable}" for one in aimed if one.not_applicable
+                f"{variant.schedule.title} is not applicable: {variant.not_applicable}"
+                for variant in aimed
+                if variant.not_applicable
             ]
         elif schedule.is_optional:
             notes.append(f"{schedule.name} is not applicable: {why}")

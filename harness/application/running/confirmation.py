@@ -29,7 +29,9 @@ _SILENT_US = 120_000_000
 def confirmed(
     plan: Plan, run: Run, skipped: ApplicationResult, trouble: str, causes_file: str, watch: ProgressListener
 ) -> ApplicationResult:
-    """Return the result that counts for a run whose waits were skipped. Raises InputError.
+    """Return the result of a run with skipped waits, or of its repeat in real time if its failure is in doubt.
+
+    Raises InputError.
 
     causes_file: has the causes that any worker of this command has confirmed, a line each.
     """
@@ -83,7 +85,7 @@ def _repeat(
 
 
 def _begins_afresh(plan: Plan, run: Run, watch: ProgressListener) -> bool:
-    """Whether a run finds nothing of the one before it. In doubt, a further run without faults must pass."""
+    """Whether a run starts without state from the previous one. In doubt, a further run without faults must pass."""
     if _resets_state(plan.deployment):
         return True
     plain = Run(run.name, run.seed, baseline=run.baseline, effects=run.effects, is_quiet=True)
@@ -91,14 +93,19 @@ def _begins_afresh(plan: Plan, run: Run, watch: ProgressListener) -> bool:
 
 
 def _resets_state(deployment: Deployment) -> bool:
-    """`--output-ids` shows what is left. Whatever `--verify` reads may outlive even a server that each run starts."""
+    """Whether each run is known to start with empty databases, or would notice old data.
+
+    `--output-ids` shows old data. Whatever `--verify` reads may outlive even a server that each run starts.
+    """
     expected, dependencies = deployment.expected, deployment.dependencies
-    has_new_servers = bool(dependencies) and all(one.command for one in dependencies) and expected.verify is None
+    has_new_servers = (
+        bool(dependencies) and all(dependency.command for dependency in dependencies) and expected.verify is None
+    )
     return has_new_servers or deployment.setup is not None or expected.output_ids is not None
 
 
 def _undecided(plan: Plan, run: Run, why: str, watch: ProgressListener) -> tuple[ApplicationResult, Confirmation]:
-    """Return an empty run with this reason for UNKNOWN, because neither history can be trusted."""
+    """Return an empty run that is UNKNOWN for this reason, when neither a failure nor its repeat can be trusted."""
     plan = replace(plan, deployment=replace(plan.deployment, dependencies=()))
     with plan.new_cluster(run._replace(baseline=None), watch) as cluster:
         cluster.diagnostics.add_gaps(Gap(GapKind.NOT_CHECKED, why))

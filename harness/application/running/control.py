@@ -1,4 +1,8 @@
-"""Makes the further runs that the rule SameOutcome asks for: one without faults, and one with more input."""
+"""Finds out whether a fault has changed for good where an application sends its input (the rule SameOutcome).
+
+That takes up to two kinds of further run: the same input without faults (a *control*), and the same faults with more
+input.
+"""
 
 from collections.abc import Callable, Sequence
 from pathlib import Path
@@ -18,17 +22,17 @@ _MOST_RECORDS = 300
 
 
 def with_control(perform: Callable[[Run], ApplicationResult], run: Run, watch: ProgressListener) -> ApplicationResult:
-    """Perform a run. If its last input fares differently, find out whether the application is to blame."""
+    """Perform a run. If its input after the faults goes elsewhere than before, make further runs to find out why."""
 
     def again(other: Run) -> ApplicationResult:
         with run_directory() as directory:
             return perform(other._replace(directory=Path(directory), is_quiet=True))
 
-    def compared(own: Run, result: ApplicationResult) -> ApplicationResult:
+    def compared(performed: Run, result: ApplicationResult) -> ApplicationResult:
         if not _asks_for(GapKind.NEEDS_CONTROL, result):
             return result
         watch.begin("repeating the input without faults")
-        control = again(_without_faults(own, result.record))
+        control = again(_without_faults(performed, result.record))
         return result.with_control(control) if control.verdict == "valid" else result
 
     first = compared(run, perform(run))

@@ -40,14 +40,14 @@ class Reads:
 
 @contextlib.contextmanager
 def noting_reads() -> Iterator[Reads]:
-    """Yield what the programs that are started in the block read. It is complete after the block."""
+    """Collect the files that Python programs read, if they are started in the block."""
     reads = Reads()
     with listing_files(READ_FILES, reads.paths):
         yield reads
 
 
 class Fingerprint:
-    """What decides the results of a plan.
+    """A hash of a test's options, program files and input, by which `--resume` notices a change.
 
     digest: a hash, for which secrets are left out.
     unknown: why an edit of the program may not change it, or None.
@@ -95,12 +95,12 @@ def _add_commands(files: ProgramFiles, deployment: Deployment) -> None:
             files.add_named(part.text, Path(part.directory or ""))
 
 
-def _words_of(words: Sequence[str] | ShellCommand) -> Sequence[str]:
-    return words.text.split() if isinstance(words, ShellCommand) else words
+def _words_of(argv: Sequence[str] | ShellCommand) -> Sequence[str]:
+    return argv.text.split() if isinstance(argv, ShellCommand) else argv
 
 
 def command_texts(deployment: Deployment) -> Iterator[str]:
-    """Yield all that may name a file: the commands, and the values of their variables."""
+    """Yield the user's command lines and variable values, any of which may name a file."""
     yield from (part.text for part in _parts(deployment) if isinstance(part, ShellCommand))
     for service in deployment.services:
         yield from _words_of(service.command.words)
@@ -110,10 +110,10 @@ def command_texts(deployment: Deployment) -> Iterator[str]:
 
 
 def why_elsewhere(deployment: Deployment) -> str | None:
-    """Return which service has its files and processes out of sight, or None."""
+    """Return a sentence if a service runs where its files and processes cannot be seen, as in a container."""
     for service in deployment.services:
-        words = " ".join(_words_of(service.command.words)).split()
-        if any(service.command.controls) or not _LAUNCHERS.isdisjoint(map(os.path.basename, words)):
+        argv = " ".join(_words_of(service.command.words)).split()
+        if any(service.command.controls) or not _LAUNCHERS.isdisjoint(map(os.path.basename, argv)):
             return f"{service.name or 'it'} runs in a container or on another machine"
     return None
 

@@ -70,7 +70,7 @@ _QUICK_RESTART_US = 200_000
 
 
 class _Episode(NamedTuple):
-    """One kind of episode.
+    """One kind of related faults that a seed can generate, such as an outage, with its weight.
 
     effects: it is possible if the allowed kinds of fault have one of these.
     """
@@ -105,14 +105,14 @@ def generate_faults(
     hits_instances: bool,
     longest_timeout_us: int,
 ) -> list[Fault]:
-    """Return a schedule for an application that has reached some point.
+    """Generate a random schedule of faults, triggered by the requests that the application sends without faults.
 
     hits_instances: its own processes are targets too.
     longest_timeout_us: no fault is much longer.
     """
     is_long = rng.chance(1, _LONG_ONE_IN)
     limit_us = longest_timeout_us if is_long else min(longest_timeout_us, _SHORT_TIMEOUT_US)
-    timeouts_us = [one for one in profile.timeouts_us if one <= limit_us]
+    timeouts_us = [timeout_us for timeout_us in profile.timeouts_us if timeout_us <= limit_us]
     stays_down = rng.chance(1, _STAYS_DOWN_ONE_IN) and profile.has_spare_broker and "kill" in kinds
     episodes = _Episodes(rng, profile, kinds, timeouts_us, hits_instances, stays_down)
     # The arguments of a `Fault` are its kind, duration, start time, trigger and target. `remains` makes it permanent.
@@ -121,11 +121,11 @@ def generate_faults(
     if (swarm := episodes.swarm()) is not None:
         faults += _episodes_of_seed(rng, swarm, is_slow)
     # `draws` marks a fault as generated, and keeps its random choices the same when others are removed.
-    return [replace(fault, draws=place) for place, fault in enumerate(faults)]
+    return [replace(fault, draws=position) for position, fault in enumerate(faults)]
 
 
 def _episodes_of_seed(rng: RandomSource, swarm: Swarm, is_slow: bool) -> list[Fault]:
-    """Return the faults of two to seven episodes. If they must outlast long timeouts, of an outage and one episode."""
+    """Return two to seven groups of related faults; only an outage and one group if timeouts are long."""
     faults: list[Fault] = []
     outages = [(entry, weight) for entry, weight in swarm.entries if entry.name == _OUTAGE]
     if is_slow and outages:
@@ -153,7 +153,7 @@ def _hits_instance(fault: Fault) -> bool:
 
 
 class _Episodes:
-    """The episodes for one application and seed.
+    """Generates groups of related faults (episodes) for one application and seed.
 
     timeouts_us: those of its clients that faults are to outlast.
     """
@@ -188,18 +188,21 @@ class _Episodes:
         self._steps = [(name, weight) for name, weight in _STEPS.items() if APPLICATION + name in profile.points]
 
     def swarm(self) -> Swarm | None:
-        """Return all episodes and kinds, or None if no kind is left."""
+        """Return the weighted generators of faults from which a seed chooses, or None if no kind of fault is left."""
         partitions = self._profile.partitions or ("orders-0",)
         timing = FaultTiming(0, self._longest_us, _SESSION_US // 2, _SESSION_US, _LAG_US, _LAG_US, partitions)
         timing = replace(timing, quorum="zookeepers" if self._profile.mode == "zk" else "controllers")
-        entries = [(Entry(one.name, one.weight, self._anchored(one.generator)), one.weight) for one in self._table()]
+        entries = [
+            (Entry(episode.name, episode.weight, self._anchored(episode.generator)), episode.weight)
+            for episode in self._table()
+        ]
         if not entries:
             return None
         swarm = Swarm(self._rng, timing, entries, [(self._group, 1)], by_effect(self._kinds), partitions[0])
         return replace(swarm, partition=self._rng.choice(partitions))
 
     def _table(self) -> list[_Episode]:
-        """Return the episodes that the kinds allow."""
+        """Return the generators of faults that `--faults` allows."""
         hit, effects = self._at_step, by_effect(self._kinds)
         loses_broker = hit(CRASH, SILENCE)
         # `repeat` takes the least and the most times, `mix` weights, and `sometimes(x, 1, 3)` is a chance of 1 in 3.
@@ -217,13 +220,16 @@ class _Episodes:
         ]
         if self._stays_down:
             # No second broker may fail, so only the clients' connections are hit.
-            rows = [_Episode(one, 4, chain(hit(one), repeat(self._again, 0, 2)), (one,)) for one in (DISCONNECT, LAG)]
+            rows = [
+                _Episode(effect, 4, chain(hit(effect), repeat(self._again, 0, 2)), (effect,))
+                for effect in (DISCONNECT, LAG)
+            ]
         table = [episode for episode in rows if effects.keys() & set(episode.effects)]
         if self._of_instances:
             table.append(_Episode("lost-instance", 7, chain(self._hit_instance, sometimes(self._again, 1, 4))))
         if self._of_protocol:
             table.append(_Episode("wrong-answers", 10, repeat(self._answer, 1, 3)))
-        if self._of_protocol and (causes := [one for one in (DISCONNECT, LAG, CRASH) if one in effects]):
+        if self._of_protocol and (causes := [effect for effect in (DISCONNECT, LAG, CRASH) if effect in effects]):
             table.append(_Episode("answers-to-retries", 5, chain(hit(*causes), repeat(self._answer, 1, 2))))
         if self._of_calls:
             table.append(_Episode("failing-dependency", 10, repeat(self._hit_calls, 1, 3)))
@@ -236,10 +242,13 @@ class _Episodes:
         return replace(group, peers="clients", timeouts_us=self._timeouts_us, steps=points)
 
     def step(self) -> Trigger:
-        """Return the trigger for any occurrence of any step. Half of them name a topic, so that rare ones are hit."""
+        """Return a random trigger among the application's requests, such as its 17th commit.
+
+        Half of the triggers name a topic, so that rarely used topics are hit too.
+        """
         rng, points = self._rng, self._profile.points
         point = APPLICATION + rng.weighted(self._steps)
-        of_topics = [one for one in points if one.startswith(f"{point}:")]
+        of_topics = [name for name in points if name.startswith(f"{point}:")]
         point = rng.choice(of_topics) if of_topics and rng.chance(1, 2) else point
         # The shares have a fixed range, so that a seed means much the same if the counts differ a little.
         count = 1 + points[point] * rng.below(900) // 1000
@@ -248,7 +257,7 @@ class _Episodes:
     # --- steps --------------------------------------------------------------------------------------------------------
 
     def _at_step(self, *effects: str) -> Generator:
-        """Return the step that hits the broker which serves the application, with one of these effects."""
+        """Return a generator of one fault with these effects, for the broker that serves a request."""
 
         def generate(context: Context) -> list[Fault]:
             kinds = {effect: context.kinds[effect] for effect in effects if effect in context.kinds}
@@ -286,7 +295,10 @@ class _Episodes:
         return faults
 
     def _offline(self, context: Context) -> list[Fault]:
-        """The broker that went down first returns first. It serves metadata, but is in no ISR, so it cannot lead."""
+        """Take the brokers down so that partitions have no leader, although a broker answers.
+
+        The broker that went down first returns first. It serves metadata, but is in no ISR, so it cannot lead.
+        """
         rng = self._rng
         [first] = self._at_step(CRASH, SILENCE)(context)
         early, *others = rng.shuffled(self._profile.brokers)
@@ -299,7 +311,7 @@ class _Episodes:
         return faults
 
     def _answer(self, context: Context) -> list[Fault]:
-        """Change what the brokers answer: from a step on, or from the start or the end of the last fault."""
+        """Generate a fault in the brokers' responses. It begins at a request, or with or after the last fault."""
         rng, trigger = self._rng, self.step()
         if context.earlier and rng.chance(2, 3):
             trigger = Trigger(rng.choice((FAULT_BEGAN, FAULT_ENDED)), after=context.earlier[-1].name)
@@ -328,14 +340,14 @@ class _Episodes:
         return [replace(fault, name=context.next_name, times=1 if rng.chance(1, 2) else None, delay_us=delay_us)]
 
     def _hit_instance(self, context: Context) -> list[Fault]:
-        """Kill or stop the instance that takes a step, or hold it for about one of its timeouts."""
+        """Kill or stop the instance that sends a request, or pause it for about one of its timeouts."""
         rng, kind = self._rng, self._rng.weighted(self._of_instances)
         is_brief = kind == "kill" and rng.chance(3, 4)
         duration_us = _QUICK_RESTART_US if is_brief else rng.choice(self._timeouts_us) * rng.between(80, 150) // 100
         return [Fault(kind, duration_us, None, self.step(), _PEER, name=context.next_name)]
 
     def _anchored(self, episode: Generator) -> Callable[[Context], list[Fault]]:
-        """Return the episode with the allowed kinds and durations, and with a step in place of each fixed time."""
+        """Wrap a generator so that its faults have allowed kinds and durations, and are triggered by requests."""
 
         def generate(context: Context) -> list[Fault]:
             faults = without_dangling(fault for fault in episode(context) if fault.kind in self._allowed)
@@ -359,9 +371,9 @@ class _Episodes:
 
 def without(faults: Sequence[Fault], kept: Sequence[int]) -> list[Fault]:
     """Return the faults with these indexes. One that followed a removed fault takes over that fault's trigger."""
-    removed = {fault.name: fault for place, fault in enumerate(faults) if fault.name and place not in kept}
+    removed = {fault.name: fault for position, fault in enumerate(faults) if fault.name and position not in kept}
     rest = []
-    for fault in (faults[place] for place in kept):
+    for fault in (faults[index] for index in kept):
         trigger = fault.at_point
         while trigger and trigger.point in (FAULT_BEGAN, FAULT_ENDED) and (gone := removed.get(trigger.after or "")):
             delay_us = trigger.delay_us + (gone.duration_us if trigger.point == FAULT_ENDED else 0)

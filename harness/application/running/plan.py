@@ -52,7 +52,7 @@ _ENDING_S = 25
 
 
 class Run(NamedTuple):
-    """What differs between the runs of one plan.
+    """The seed, the faults and the other settings that differ between the runs of one application.
 
     name: that of its fault schedule, such as "lost-ack".
     faults: faults and scenarios, which are predefined groups of faults. A scenario is given by its name, or as an
@@ -92,7 +92,7 @@ class Run(NamedTuple):
         """The name of the service that the script or the first targeted scenario tests; empty if there is none."""
         if self.script is not None:
             return self.script.service
-        return next((one.aim.service for one in self.faults if isinstance(one, Occurrence) and one.aim), "")
+        return next((fault.aim.service for fault in self.faults if isinstance(fault, Occurrence) and fault.aim), "")
 
 
 def run_directory() -> contextlib.AbstractContextManager[str]:
@@ -130,15 +130,18 @@ class Time:
     def confirmed(
         self, plan: "Plan", run: Run, result: ApplicationResult, trouble: str, watch: ProgressListener
     ) -> ApplicationResult:
-        """Return the result that counts for a run. A clock that can cause failures repeats them without it."""
+        """Return the final result of a run. A subclass whose clock can cause failures repeats those in real time."""
         return result
 
     def why_not(self, faults: Iterable[Fault]) -> str | None:
-        """Return why its clusters do not support one of these faults, or None. The simulated one supports all."""
+        """Return why this kind of cluster does not support one of these faults, or None.
+
+        The simulation supports all.
+        """
         return None
 
     def identity(self) -> str:
-        """Return a text that differs if its clusters or its clock do."""
+        """Return a text that identifies the kind of cluster and clock, for the fingerprint of `--resume`."""
         return repr(self)
 
     def shared_file(self) -> str | None:
@@ -224,7 +227,7 @@ class Plan:
         )
         cluster = self.time.new_cluster(run_plan, run, watch)
         if deployment.keeps_records:
-            set_deadline(limit_s, lambda: [line for one in cluster.supervisors for line in one.output])
+            set_deadline(limit_s, lambda: [line for supervisor in cluster.supervisors for line in supervisor.output])
         return cluster
 
     def run(self, run: Run, watch: ProgressListener, trouble: str = "") -> ApplicationResult:

@@ -26,7 +26,7 @@ from fencepost.histories.text.durations import duration
 
 def perform(plan: Plan, run: Run, watch: ProgressListener) -> ApplicationResult:
     """Run the application, and check it. That may take further runs to compare with. Raises InputError."""
-    return with_control(lambda one: _perform_once(plan, one, watch), run, watch)
+    return with_control(lambda next_run: _perform_once(plan, next_run, watch), run, watch)
 
 
 def _perform_once(plan: Plan, run: Run, watch: ProgressListener) -> ApplicationResult:

@@ -1,4 +1,4 @@
-"""The runs of `fencepost exec` without `--runs` as the subject of a campaign: one case for each schedule and aim.
+"""Runs each `--schedule` of `fencepost exec` once for each service or group that it can hit.
 
 A scenario that the user has named must happen, or the verdict is UNKNOWN. One of `--schedule all` may instead be *not
 applicable*, as a rebalance is to a program without a consumer group. `combine` gives one verdict for all runs.
@@ -61,14 +61,14 @@ class RunProfile(NamedTuple):
     quoted_notes: Sequence[str] = ()
 
 
-def _seen_in(result: SeedOutcome | None) -> RunProfile:
+def _profile_in(result: SeedOutcome | None) -> RunProfile:
     return RunProfile() if result is None else RunProfile(*result.extra.get("seen", ()))
 
 
 def reported(run: Run, result: ApplicationResult, seconds: float) -> SeedOutcome:
     """Return the outcome of a run with its whole result, so that it can be printed in full."""
     outcome, profile = outcome_of(run, result), profile_of(result)
-    seen = RunProfile(
+    run_profile = RunProfile(
         sorted(profile.apis),
         len(profile.groups),
         profile.has_spare_broker,
@@ -78,14 +78,14 @@ def reported(run: Run, result: ApplicationResult, seconds: float) -> SeedOutcome
         result.quoted_notes(),
     )
     kept = result.report if result.record.deployment.keeps_records else data_without_records(result.report)
-    outcome.extra, outcome.private = {"seen": seen, "result": report_to_data(kept)}, result.report
+    outcome.extra, outcome.private = {"seen": run_profile, "result": report_to_data(kept)}, result.report
     outcome.gaps, outcome.wall_seconds = list(result.run.gaps), seconds
     return outcome
 
 
 @dataclass(slots=True)
 class ScheduleOutcome:
-    """What became of a schedule.
+    """The result of running one schedule of faults, or why it was not run.
 
     result: None if it was not run.
     run: what was run.
@@ -109,17 +109,17 @@ class ScheduleOutcome:
 
     @classmethod
     def of_reference(cls, watched: Watched) -> "ScheduleOutcome":
-        """Return that of a run without faults."""
+        """Return the outcome of the run without faults that comes before the schedules."""
         run = watched.run
         return cls(run.name, reported(run, watched.result, watched.seconds), run, is_reference=True)
 
     @property
-    def seen(self) -> RunProfile:
-        return _seen_in(self.result)
+    def profile(self) -> RunProfile:
+        return _profile_in(self.result)
 
     @property
     def data(self) -> dict[str, Any] | None:
-        """Its result as `--json` has it; None if it was not run, or its worker was lost."""
+        """The run's result as `--json` has it; None if the schedule was not run, or its worker was lost."""
         if self.result is None or "result" not in self.result.extra:
             return None
         if self.result.private is None:  # it was resumed from the journal
@@ -128,7 +128,7 @@ class ScheduleOutcome:
 
     @property
     def is_accepted(self) -> bool:
-        """Whether `--accept` sets it aside."""
+        """Whether the run does not count, because it has hit a client bug that `--accept` names."""
         gaps = self.result.gaps if self.result is not None and self.verdict == "unknown" else ()
         return is_accepted(gaps) and is_by_chance(gaps, OF_SCENARIOS)
 
@@ -141,21 +141,21 @@ class ScheduleOutcome:
 
 
 def combine(outcomes: Sequence[ScheduleOutcome]) -> Conclusion:
-    """Return the verdict on several schedules. One that cannot happen to the application is no run of the series."""
+    """Return one verdict for several schedules. One that cannot happen to the application does not count."""
     series, whole = Series(OF_SCENARIOS), Claim(ClaimKind.COMPLETE_RUN)
     for outcome in outcomes:
         if (result := outcome.result) is not None and outcome.not_applicable is None:
             series.add(result.verdict, result.gaps, result.claims, outcome.name)
         elif outcome.is_missed:
             series.add("unknown", [NOT_TRIGGERED])
-    if left := next((one for one in outcomes if one.verdict == NOT_RUN), None):
+    if left := next((outcome for outcome in outcomes if outcome.verdict == NOT_RUN), None):
         whole.leave_open(Gap(GapKind.UNFINISHED, f"{left.name} was not run: {left.stopped}"))
     return series.conclude([whole])
 
 
 def require_applicable(plan: Plan, schedules: Sequence[Schedule]) -> None:
     """Raise InputError if the user has named a scenario that cannot happen, whatever the application does."""
-    for name in [one.name for one in schedules if one.name in SCENARIOS and not one.is_optional]:
+    for name in [schedule.name for schedule in schedules if schedule.name in SCENARIOS and not schedule.is_optional]:
         if (why := why_not_applicable(name, plan, _ALL_APIS)) is not None:
             raise InputError(f"--schedule {name}: {why}; leave one of them out")
 
@@ -173,11 +173,13 @@ class ScenarioSubject(ApplicationSubject):
 
     @cached_property
     def planned(self) -> dict[str, Aimed]:
-        """Each schedule with each of its aims, by the name of its case. Raises InputError."""
+        """Each schedule for each service or group that it can hit, by the name of its run. Raises InputError."""
         planned: dict[str, Aimed] = {}
-        for one in (one for schedule in self.schedules for one in self.reference.aimed(self.plan, schedule)):
-            title = one.schedule.title
-            planned[f"{title} ({len(planned) + 1})" if title in planned else title] = one
+        for variant in (
+            variant for schedule in self.schedules for variant in self.reference.aimed(self.plan, schedule)
+        ):
+            title = variant.schedule.title
+            planned[f"{title} ({len(planned) + 1})" if title in planned else title] = variant
         return planned
 
     @property
@@ -191,26 +193,28 @@ class ScenarioSubject(ApplicationSubject):
         return None  # `combine` says it
 
     def rounds(self, campaign: Campaign) -> Iterator[Round]:
-        yield Round("scenarios", self._cases(campaign), sum(not one.not_applicable for one in self.planned.values()))
+        yield Round(
+            "scenarios", self._cases(campaign), sum(not variant.not_applicable for variant in self.planned.values())
+        )
         # A late run may have sent the requests for lack of which an earlier scenario was left out.
         if late := list(self._cases(campaign)):
             yield Round.of("scenarios", late)
 
     def _cases(self, campaign: Campaign) -> Iterator[Case]:
-        for place, (name, (schedule, not_applicable)) in enumerate(self.planned.items()):
+        for position, (name, (schedule, not_applicable)) in enumerate(self.planned.items()):
             if name in campaign.named:
                 continue
             earlier = list(campaign.named.values())
-            if any(_seen_in(one).is_interrupted for one in earlier):
+            if any(_profile_in(outcome).is_interrupted for outcome in earlier):
                 raise KeyboardInterrupt
             if self.needs_reference(earlier):
                 return
             if not_applicable or self._why_not_tried(schedule, earlier):
                 continue
             is_one_of_several = len(self.planned) > 1 or self.reference.profile
-            title = f"scenario {place + 1} of {len(self.planned)}: {schedule.title}" if is_one_of_several else None
+            title = f"scenario {position + 1} of {len(self.planned)}: {schedule.title}" if is_one_of_several else None
             progress = nullcontext(NO_PROGRESS) if self.showing is None else self.showing(title)
-            run, delay_s = self._run_of(schedule), self.delay_s(campaign.config, place)
+            run, delay_s = self._run_of(schedule), self.delay_s(campaign.config, position)
             yield Case(name, partial(_perform, self.plan, run, schedule.title, progress, delay_s=delay_s))
 
     def _run_of(self, schedule: Schedule) -> Run:
@@ -227,19 +231,19 @@ class ScenarioSubject(ApplicationSubject):
                 outcome.stopped = campaign.stopped
             else:
                 outcome.run = with_faults_of(outcome.result, self._run_of(schedule))
-            if schedule.is_optional and outcome.seen.has_only_missed:
+            if schedule.is_optional and outcome.profile.has_only_missed:
                 scenario, why = (
                     SCENARIOS[schedule.name],
                     why_not_applicable(schedule.name, self.plan, self._apis(results)),
                 )
-                may_not_apply = scenario.deletes_input or outcome.seen.has_finished
+                may_not_apply = scenario.deletes_input or outcome.profile.has_finished
                 outcome.not_applicable = why or (scenario.why_not_applicable if may_not_apply else None)
                 outcome.is_missed = why is None
             outcomes.append(outcome)
         return outcomes
 
     def has_several_aims(self, results: Sequence[SeedOutcome] = ()) -> bool:
-        """Return whether a scenario must be run more than once, as far as these runs show."""
+        """Return whether these runs show several services, groups or dependencies, which each need their own run."""
         deployment, profile = self.plan.deployment, self.reference.profile
         parts = (
             deployment.services,
@@ -247,7 +251,7 @@ class ScenarioSubject(ApplicationSubject):
             deployment.dependencies,
             profile.groups if profile else (),
         )
-        return self.plan.is_aimed and max(*map(len, parts), *(_seen_in(one).groups for one in results)) > 1
+        return self.plan.is_aimed and max(*map(len, parts), *(_profile_in(result).groups for result in results)) > 1
 
     def needs_reference(self, results: Sequence[SeedOutcome] = ()) -> bool:
         """Return whether a run without faults must come first. These results then do not count, unless one has failed.
@@ -255,7 +259,7 @@ class ScenarioSubject(ApplicationSubject):
         It gives the baseline output and the effects. A scenario needs it to count the occurrences of its step (seed 1
         just takes the first), to find the services and groups, or to learn the clients' timeouts.
         """
-        is_over = any(one.verdict == "invalid" or _seen_in(one).is_interrupted for one in results)
+        is_over = any(result.verdict == "invalid" or _profile_in(result).is_interrupted for result in results)
         if self.reference.profile is not None or is_over:
             return False
         if self.plan.deployment.has_undeclared_input or any(
@@ -263,25 +267,33 @@ class ScenarioSubject(ApplicationSubject):
         ):
             return True
         return self.plan.needs_baseline or any(
-            self.seed != 1 or self.has_several_aims(results) or one.aim.label or SCENARIOS[one.name].outlasts_timeouts
-            for one in self.schedules
-            if one.name in SCENARIOS
+            self.seed != 1
+            or self.has_several_aims(results)
+            or schedule.aim.label
+            or SCENARIOS[schedule.name].outlasts_timeouts
+            for schedule in self.schedules
+            if schedule.name in SCENARIOS
         )
 
     def _apis(self, results: Sequence[SeedOutcome]) -> set[str]:
         profile = self.reference.profile
-        return {*(profile.apis if profile else ()), *(api for one in results for api in _seen_in(one).apis)}
+        return {*(profile.apis if profile else ()), *(api for result in results for api in _profile_in(result).apis)}
 
     def _why_not_tried(self, schedule: Schedule, earlier: Sequence[SeedOutcome]) -> str | None:
-        """Return why one of `all` is not even tried: it would take long or mislead, and cannot happen all the same."""
+        """Return why a scenario of `--schedule all` is skipped without a run, or None.
+
+        That is for one which cannot happen, and whose attempt would take long or mislead.
+        """
         if not schedule.is_optional:
             return None
         scenario, profile = SCENARIOS[schedule.name], self.reference.profile
         is_costly = scenario.requires in (GROUPS, TRANSACTIONS) or scenario.deletes_input
         # The requests seen so far are trusted only after a valid run. Otherwise assume that it may send any.
-        apis = self._apis(earlier) if is_costly and any(one.verdict == "valid" for one in earlier) else _ALL_APIS
+        apis = (
+            self._apis(earlier) if is_costly and any(outcome.verdict == "valid" for outcome in earlier) else _ALL_APIS
+        )
         can_spare = (profile is None or profile.has_spare_broker) and all(
-            _seen_in(one).has_spare_broker for one in earlier
+            _profile_in(outcome).has_spare_broker for outcome in earlier
         )
         return why_not_applicable(schedule.name, self.plan, apis, can_spare)
 

@@ -1,7 +1,8 @@
-"""Makes the second run without faults, which with the first shows the effects of consumers without a pipeline.
+"""Makes the further runs without faults that show where the input goes if no pipeline is declared.
 
-If a place without tokens is among them, a third run with less input shows whether its state depends on the input.
-A further short run with bad records shows whether the input was rejected.
+A second run, with the input reversed, shows which topics, tables and files each consumer writes. If one of them has no
+trace of single inputs, as a total has not, a third run with less input shows whether it depends on the input at all. A
+further short run with malformed records shows whether the usual input was merely rejected.
 """
 
 from collections.abc import Sequence
@@ -26,7 +27,10 @@ _REQUEST_SPEED = 4
 
 
 def expected_effects(plan: Plan, run: Run, result: ApplicationResult, watch: ProgressListener) -> ExpectedEffects:
-    """Return what all further runs must show. `run` is the first without faults. Raises InputError."""
+    """Learn which topics, tables and files the input must reach. `run` is the first without faults.
+
+    Raises InputError.
+    """
     assert result.record.observed is not None
     first = result.record.observed.control
     consumers = first.consumers
@@ -57,7 +61,10 @@ def expected_effects(plan: Plan, run: Run, result: ApplicationResult, watch: Pro
 def _with_probes(
     plan: Plan, run: Run, first: RunRecord, expected: ExpectedEffects, watch: ProgressListener
 ) -> ExpectedEffects:
-    """A crash or a stall in this run is no finding. It only shows that the service parses its input."""
+    """Make a run with malformed records, to see whether an output only holds rejected input.
+
+    A crash or a stall in this run is no finding. It only shows that the service parses its input.
+    """
     assert first.observed is not None
     demands, control = plan.deployment.expected.effects, first.observed.control
     consumers = unproven(expected, demands, plan.deployment.fed)
@@ -93,7 +100,10 @@ def _with_probes(
 
 
 def _half_us(run_record: RunRecord) -> int:
-    """A feed that does not repeat may have ended long before the run's input."""
+    """Return the time in which the feeds write half of the input of this run.
+
+    A feed that does not repeat may have ended long before the run's input.
+    """
     written_us = run_record.fed.written_us
     return round(max(feed.due(written_us) / feed.per_second for feed in run_record.setup.feeds) * 1_000_000 / 2)
 
@@ -106,7 +116,7 @@ def _unfinished(run_record: RunRecord, which: str) -> str:
 def _perform(
     plan: Plan, run: Run, first: Control, staged: Sequence[ServiceInput], watch: ProgressListener
 ) -> ApplicationResult:
-    """Its verdict does not count, so a failure needs no confirmation."""
+    """Repeat the input quickly and without faults. The verdict does not count, so no failure is confirmed."""
     period_us = max(1, first.input_us // _REQUEST_SPEED) if plan.deployment.endpoints else 1
     script = Script([ScriptStep(Action.PROLONG, first.input_us, period_us=period_us)], plan.deployment.services[0].name)
     with run_directory() as directory:

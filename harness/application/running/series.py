@@ -42,7 +42,7 @@ _AIMED_SHARE = 0.95
 
 @dataclass(slots=True)
 class Reference:
-    """What the runs without faults have shown.
+    """What runs without faults have shown about an application: its requests, its output and its files.
 
     profile: None if there was none.
     baseline: for `--expect`.
@@ -85,7 +85,7 @@ class Reference:
         return self.run(schedule.name, seed, faults)._replace(instances=schedule.instances)
 
     def run(self, name: str, seed: int, faults: Sequence[PlannedFault]) -> Run:
-        """Return a run with these faults."""
+        """Return a run with these faults, which expects what the runs without faults have shown."""
         profile = self.profile or Profile({})
         return Run(
             name,
@@ -99,17 +99,21 @@ class Reference:
 
 
 def run_aimed(plan: Plan, run: Run, watch: ProgressListener) -> tuple[Run, ApplicationResult]:
-    """Perform a run. If its scenario came too late to happen, aim at a much earlier occurrence, and then the first."""
+    """Perform a run. If the request that was to trigger its scenario never came, retry with earlier ones."""
     result = plan.run(run, watch)
-    for one in [one for one in run.faults if isinstance(one, Occurrence)]:
-        after_a_third = 1 + (one.number - 1) // 3
-        earlier = sorted({after_a_third, 1} - {one.number}, reverse=True)
-        others = [one._replace(number=number) for number in earlier]
-        if one.aim and one.aim.group and one.aim.group not in (group.name for group in profile_of(result).groups):
+    for occurrence in [fault for fault in run.faults if isinstance(fault, Occurrence)]:
+        after_a_third = 1 + (occurrence.number - 1) // 3
+        earlier = sorted({after_a_third, 1} - {occurrence.number}, reverse=True)
+        others = [occurrence._replace(number=number) for number in earlier]
+        if (
+            occurrence.aim
+            and occurrence.aim.group
+            and occurrence.aim.group not in (group.name for group in profile_of(result).groups)
+        ):
             # The group has a new name in each run, so only its topics and instances can stand for it.
-            others = [one._replace(number=1, aim=one.aim._replace(group=None))]
+            others = [occurrence._replace(number=1, aim=occurrence.aim._replace(group=None))]
         for other in others:
-            if has_only_missed(one.name, result):
+            if has_only_missed(occurrence.name, result):
                 run = run._replace(faults=[other])
                 result = plan.run(run, watch)
     return run, result
@@ -131,7 +135,7 @@ def why_not_applicable(name: str, plan: Plan, used_apis: Set[str], has_spare_bro
 
 
 class Watched(NamedTuple):
-    """The last run without faults, and what all of them have shown."""
+    """The last run of an application without faults, and what all such runs have shown."""
 
     run: Run
     result: ApplicationResult
@@ -146,7 +150,10 @@ def run_without_faults(
     is_quiet: bool = True,
     script: Script | None = None,
 ) -> Watched:
-    """Run once, or twice for a baseline, and once more to find effects. A run that fails is stored. Raises InputError.
+    """Run the application without faults, as often as is needed to learn its usual output.
+
+    That is once, twice for a baseline, and more if no pipeline is declared. A run that fails is stored. Raises
+    InputError.
 
     showing: gets the title of a run, and shows its progress.
     """

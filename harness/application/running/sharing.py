@@ -26,7 +26,7 @@ _PATH = re.compile(r"(?<![\w}])(?:~|\.\.)?/[\w./-]+")
 
 
 def why_shared(run_record: RunRecord, footprint: Footprint) -> str | None:
-    """Return what two runs at once would share, with the remedy; or None."""
+    """Return the port, file or server that parallel runs would share, with the remedy; or None."""
     deployment = run_record.deployment
     if why := why_elsewhere(deployment) or _shared_server(run_record, footprint):
         return why
@@ -53,7 +53,7 @@ def _shared_server(run_record: RunRecord, footprint: Footprint) -> str | None:
 
 
 def _fixed_ports(deployment: Deployment, footprint: Footprint) -> Iterator[int]:
-    """Yield ports that are the same in each run, and zeros."""
+    """Yield the ports that are the same in each run. A zero stands for one that is chosen freely."""
     yield deployment.cluster.port
     yield deployment.registry_listener.port
     for dependency in deployment.dependencies:
@@ -66,24 +66,30 @@ def _fixed_ports(deployment: Deployment, footprint: Footprint) -> Iterator[int]:
 
 
 def files_outside(deployment: Deployment, footprint: Footprint) -> list[Path]:
-    """Return the data outside the folder of a run: what it was seen to write, and what has changed where it works."""
+    """Return the files outside FENCEPOST_RUN_DIR that a run has written, or that have changed in its folders."""
     folders = [Path(service.command.directory or "") for service in deployment.services]
     named = [Path(os.path.expanduser(path)) for text in command_texts(deployment) for path in _PATH.findall(text)]
     temporary = os.path.realpath(tempfile.gettempdir())
     tops = {os.path.realpath(path) for path in (*folders, *named)} - {"/", temporary}
-    own = (f"{os.path.realpath(deployment.store)}/", f"{temporary}/fencepost-prepared-")
-    found = {os.path.realpath(path) for path in footprint.written}
+    fencepost_folders = (f"{os.path.realpath(deployment.store)}/", f"{temporary}/fencepost-prepared-")
+    changed = {os.path.realpath(path) for path in footprint.written}
     for top in tops:
-        found.update(path for path in islice(_below(top, own), _MOST_ENTRIES) if _is_newer(path, footprint.began_ns))
-    words = " ".join(command_texts(deployment))
+        changed.update(
+            path
+            for path in islice(_below(top, fencepost_folders), _MOST_ENTRIES)
+            if _is_newer(path, footprint.began_ns)
+        )
+    command_text = " ".join(command_texts(deployment))
 
     def is_data(path: str) -> bool:
-        is_log = path.endswith(".log") and os.path.basename(path) not in words
+        is_log = path.endswith(".log") and os.path.basename(path) not in command_text
         # A temporary file has a name of its own. Elsewhere, one that is gone may have been a lock.
         is_gone = not os.path.exists(path) and (not path.startswith(f"{temporary}/") or os.path.dirname(path) in tops)
-        return (os.path.isfile(path) or is_gone) and not (is_log or path.startswith(own) or _NO_DATA.search(path))
+        return (os.path.isfile(path) or is_gone) and not (
+            is_log or path.startswith(fencepost_folders) or _NO_DATA.search(path)
+        )
 
-    data = set(map(Path, filter(is_data, found)))
+    data = set(map(Path, filter(is_data, changed)))
     # The run's processes have ended. A file that is still open is another's, such as that of `tee`.
     others = (path for process in PROC.glob("[0-9]*") for path in files_written_by(int(process.name)))
     return sorted(data.difference(files_written_by(os.getpid()), set(others).difference(footprint.written)))

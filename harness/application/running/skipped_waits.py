@@ -36,7 +36,7 @@ _LEAST_JUMP_NS = 1_000_000_000
 
 
 class _SkippingCluster(DeployedCluster):
-    """A cluster on a clock of its own, which its server closes."""
+    """A cluster whose clock jumps over the application's waits. Its server closes that clock."""
 
     def __init__(self, run_plan: RunPlan, clock: SkippingClock) -> None:
         self._clock, self._began_ns = clock, clock.monotonic_ns()
@@ -60,9 +60,9 @@ class _SkippingCluster(DeployedCluster):
     def _read_clock(self) -> ClockRecord:
         real_rate_ns, clock_ns = self._clock.real_rate_ns, self._clock.monotonic_ns() - self._began_ns
         # Fencepost's own servers answer at once, and in one piece.
-        own = [self.control_url, *([] if self.plan.deployment.schema_registry else [self.schema_registry_url])]
-        own += self.dependencies.token_urls
-        called_ports = self._clock.called_ports - {urlsplit(url).port for url in own}
+        own_urls = [self.control_url, *([] if self.plan.deployment.schema_registry else [self.schema_registry_url])]
+        own_urls += self.dependencies.token_urls
+        called_ports = self._clock.called_ports - {urlsplit(url).port for url in own_urls}
         has_called = bool(self.dependencies.databases or called_ports)
         durations = Durations(
             clock_us=clock_ns // 1000,
@@ -119,10 +119,10 @@ def with_skipped_waits(plan: Plan) -> Plan:
 
 
 def may_gain(deployment: Deployment) -> bool:
-    """Return whether nothing is known that would keep the clock from jumping."""
+    """Return whether `--skip-waits` may speed this application up, as far as is known before a run."""
     for service in deployment.services:
-        words = service.command.words
-        program = service.command.find(words.text.split()[0] if isinstance(words, ShellCommand) else words[0])
+        argv = service.command.words
+        program = service.command.find(argv.text.split()[0] if isinstance(argv, ShellCommand) else argv[0])
         if program is not None and is_go(Path(program)):
             return False
     return why_not_skipped(deployment) is None

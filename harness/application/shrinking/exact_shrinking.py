@@ -40,8 +40,8 @@ def near_violation(violation: ReportedViolation, events: Sequence[Event]) -> lis
     time_us = began_us(violation, events)
     return [
         index
-        for index, one in _injected(events).items()
-        if one.time_us - _NEAR_US <= time_us <= one.time_us + one.duration_us + _NEAR_US
+        for index, fault in _injected(events).items()
+        if fault.time_us - _NEAR_US <= time_us <= fault.time_us + fault.duration_us + _NEAR_US
     ]
 
 
@@ -93,5 +93,5 @@ def as_errors(faults: Faults, errors: Iterable[Fault]) -> Faults:
 
 
 def _injected(events: Iterable[Event]) -> dict[int, Injected]:
-    happened = (one for one in events if isinstance(one, Injected) and one.error is None)
-    return dict(sorted({one.fault: one for one in happened if one.fault is not None}.items()))
+    happened = (event for event in events if isinstance(event, Injected) and event.error is None)
+    return dict(sorted({fault.fault: fault for fault in happened if fault.fault is not None}.items()))

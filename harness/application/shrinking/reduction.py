@@ -61,7 +61,7 @@ class Attempt:
 
 
 class Smaller(NamedTuple):
-    """A smaller run.
+    """A candidate of shrinking: a failing run with fewer faults or instances.
 
     only: as in `Run`.
     part: the name of those instances, if they are fewer than before.
@@ -92,38 +92,40 @@ class Tried:
     errors: Sequence[Fault] = ()
 
 
-def attempt(one: Attempt) -> Tried | None:
-    """Perform the run. Return None if its faults are not a valid schedule."""
+def attempt(trial: Attempt) -> Tried | None:
+    """Perform a run, and look for the violation that is being shrunk. Return None if its schedule is invalid."""
     with ending_cleanly():
         try:
-            result, difference = one.plan.time.repeat(one.plan, one.run, one.repeats)
+            result, difference = trial.plan.time.repeat(trial.plan, trial.run, trial.repeats)
         except InputError:
             return None
-        of_rule = (each for each in result.shown_violations() if each.rule == one.rule)
-        violation = next((each for each in of_rule if one.symptom in (None, one.plan.symptom(each))), None)
-        if violation is not None and one.name is not None:
-            one.plan.store(result, one.name)
+        of_rule = (candidate for candidate in result.shown_violations() if candidate.rule == trial.rule)
+        violation = next(
+            (candidate for candidate in of_rule if trial.symptom in (None, trial.plan.symptom(candidate))), None
+        )
+        if violation is not None and trial.name is not None:
+            trial.plan.store(result, trial.name)
     injected = sorted(injected_faults(result.events))
     tried = Tried(violation, injected, result.report["digest"], result.report["run_directory"], difference)
-    if violation is None or not (one.plan.is_exact and _schedule_of(one.run)):
+    if violation is None or not (trial.plan.is_exact and _schedule_of(trial.run)):
         return tried
-    guesses = list(_guesses(one, result, violation)) if one.symptom is None else []
-    return replace(tried, guesses=guesses, errors=one.plan.errors_in(result))
+    guesses = list(_guesses(trial, result, violation)) if trial.symptom is None else []
+    return replace(tried, guesses=guesses, errors=trial.plan.errors_in(result))
 
 
-def _guesses(one: Attempt, result: ApplicationResult, violation: ReportedViolation) -> Iterator[Smaller]:
-    """A run with only the instances and the faults that the violation is about is much cheaper."""
-    faults = _schedule_of(one.run)
+def _guesses(trial: Attempt, result: ApplicationResult, violation: ReportedViolation) -> Iterator[Smaller]:
+    """Yield the smaller runs to try first: with only the instances and the faults that the violation is about."""
+    faults = _schedule_of(trial.run)
     near = near_violation(violation, result.events)
-    for name, instances in one.plan.parts(one.run, one.rule).items():
+    for name, instances in trial.plan.parts(trial.run, trial.rule).items():
         fixed = with_fewer_instances(faults, result, instances)
         # First with only the faults near the violation, then with all.
         for kept in (near, fixed):
-            places = [place for place, index in enumerate(fixed) if index in kept]
+            places = [position for position, index in enumerate(fixed) if index in kept]
             yield Smaller(without(list(fixed.values()), places), instances, name)
     if len(near) < len(injected_faults(result.events)):
-        own = [index for index in near if index < len(one.run.faults)]
-        yield Smaller(without(faults, own), one.run.only)
+        near_faults = [index for index in near if index < len(trial.run.faults)]
+        yield Smaller(without(faults, near_faults), trial.run.only)
 
 
 def _schedule_of(run: Run) -> Faults:
@@ -185,19 +187,19 @@ class _Reduction:
         self.result.is_exact = self._plan.is_exact
 
     def run(self, shrinks: bool) -> None:
-        result, injected, found = self.result, set[int](), None
+        result, injected, failing = self.result, set[int](), None
         repetitions = [self._failure] * (1 if self._plan.is_exact else REPEATS)
         for tried in self._tried(repetitions):
             result.repeats += 1
             result.difference = None if tried is None else tried.difference
             result.digests += [tried.digest] if tried is not None else []
             if tried is not None and tried.violation is not None:
-                result.returned, found = result.returned + 1, tried
+                result.returned, failing = result.returned + 1, tried
                 injected.update(tried.injected)
-        if shrinks and found is not None and _schedule_of(self._run):
+        if shrinks and failing is not None and _schedule_of(self._run):
             self._watch.begin(f"shrinking {result.rule}", "runs", limit_s=self._budget_s - result.elapsed_s)
             # A run of a driver adds a fault of its own to the schedule.
-            self._shrink(found, sorted(injected.intersection(range(len(result.faults)))))
+            self._shrink(failing, sorted(injected.intersection(range(len(result.faults)))))
             result.finished = not self._is_cut_short
 
     @property
@@ -211,17 +213,17 @@ class _Reduction:
         rate = (self.result.returned + 1) / (self.result.repeats + 2)
         return min(_MOST_TRIES, math.ceil(math.log(_RISK) / math.log(1 - rate)))
 
-    def _shrink(self, found: Tried, injected: list[int]) -> None:
+    def _shrink(self, failing: Tried, injected: list[int]) -> None:
         """Remove faults for as long as the rule is still broken.
 
-        found: a repetition that has failed.
+        failing: a repetition that has failed.
         """
-        self._best = found
+        self._best = failing
         self.result.faults = without(_schedule_of(self._run), injected)
-        if self._plan.is_exact and found.violation is not None:
-            self._symptom = self._plan.symptom(found.violation)
-            if (place := self._first_failing(found.guesses)) is not None:
-                self.result.part = found.guesses[place].part
+        if self._plan.is_exact and failing.violation is not None:
+            self._symptom = self._plan.symptom(failing.violation)
+            if (position := self._first_failing(failing.guesses)) is not None:
+                self.result.part = failing.guesses[position].part
         self._remove_faults(self.result.faults)
         if self.result.part is not None:
             self._replace_by_errors()
@@ -237,7 +239,10 @@ class _Reduction:
         minimise(range(len(faults)), first_failing)
 
     def _replace_by_errors(self) -> None:
-        """It may take several faults to make the brokers send an error. A fault `fail` does it alone."""
+        """Try to replace the faults by the error responses that they have caused.
+
+        It may take several faults to make the brokers send an error. A fault `fail` does it alone.
+        """
         faults = self.result.faults
         errors = as_errors(faults, self._best.errors)
         fewer = len(faults) - 1
@@ -246,43 +251,50 @@ class _Reduction:
         # Try the errors alone, and then beside each single fault if that can still give a shorter schedule.
         beside: list[Faults] = [[]]
         if fewer > 1:
-            beside += [without(faults, [place]) for place in range(len(faults))]
-        candidates = [Smaller([*one, *errors], self._run.only) for one in beside]
-        if (place := self._first_failing(candidates, fewer)) is not None:
-            self._remove_faults(candidates[place].faults, fewer)
+            beside += [without(faults, [index]) for index in range(len(faults))]
+        candidates = [Smaller([*kept, *errors], self._run.only) for kept in beside]
+        if (position := self._first_failing(candidates, fewer)) is not None:
+            self._remove_faults(candidates[position].faults, fewer)
 
     def _first_failing(self, candidates: Iterable[Smaller], most: float = math.inf) -> int | None:
-        """Return the position of the first with the same failure. With up to `most` faults, it becomes the result."""
+        """Run smaller schedules, and return the position of the first with the same failure.
+
+        If that has at most `most` faults, it becomes the result.
+        """
         begun: list[tuple[int, Smaller]] = []
-        found: int | None = None
+        first_failed: int | None = None
 
         def attempts() -> Iterator[Attempt]:
-            for position, one in enumerate(candidates):
+            for position, candidate in enumerate(candidates):
                 # The run without faults has passed, and another has not become more likely to fail.
-                if one.faults and one not in self._passed:
-                    run = self._run._replace(faults=one.faults, only=one.only)
-                    name = run.name.removesuffix(SHRUNK) + SHRUNK if len(one.faults) <= most else None
+                if candidate.faults and candidate not in self._passed:
+                    run = self._run._replace(faults=candidate.faults, only=candidate.only)
+                    name = run.name.removesuffix(SHRUNK) + SHRUNK if len(candidate.faults) <= most else None
                     for _ in range(self._tries):
-                        if found is not None:
+                        if first_failed is not None:
                             return
-                        begun.append((position, one))
+                        begun.append((position, candidate))
                         yield Attempt(self._plan, run, self.result.rule, name, symptom=self._symptom)
 
         # The runs that have begun are completed, so that only the smallest failure stays in the store.
         for number, tried in enumerate(self._tried(attempts())):
-            position, one = begun[number]
+            position, candidate = begun[number]
             if tried is not None and tried.violation is not None:
                 # One stored run is deleted: this one, or the previous best if this one replaces it.
                 surplus = tried.run_directory
-                if found is None and len(one.faults) <= most:
-                    self._best, self._run, self.result.faults = tried, self._run._replace(only=one.only), one.faults
+                if first_failed is None and len(candidate.faults) <= most:
+                    self._best, self._run, self.result.faults = (
+                        tried,
+                        self._run._replace(only=candidate.only),
+                        candidate.faults,
+                    )
                     surplus, self.result.run_directory = self.result.run_directory, tried.run_directory
-                found = position if found is None else found
+                first_failed = position if first_failed is None else first_failed
                 if surplus is not None and surplus not in (self._original, self.result.run_directory):
                     shutil.rmtree(surplus, ignore_errors=True)
-            elif found is None and (number + 1) % self._tries == 0:  # it has passed its last try
-                self._passed.append(one)
-        return found
+            elif first_failed is None and (number + 1) % self._tries == 0:  # it has passed its last try
+                self._passed.append(candidate)
+        return first_failed
 
     def _tried(self, attempts: Iterable[Attempt]) -> Iterator[Tried | None]:
         for tried in self._workers.run(self._in_time(attempts)):
@@ -292,8 +304,8 @@ class _Reduction:
             yield tried
 
     def _in_time(self, attempts: Iterable[Attempt]) -> Iterator[Attempt]:
-        for one in attempts:
+        for trial in attempts:
             if time.monotonic() - self._began_s >= self._budget_s:
                 self._is_cut_short = True
                 return
-            yield one
+            yield trial

@@ -1,6 +1,6 @@
-"""The cases of the calls to a dependency. They go by their place in a piece of work.
+"""The cases of a sweep that fail a service's calls to a dependency, such as the second query for a record.
 
-The `target` is one service, with its run without faults (`watched`). That run shows how many calls to a dependency,
+A `SweptService` is one service, with its run without faults (`watched`). That run shows how many calls to a dependency,
 such as a database, one record takes. Each of these calls gets a row of cases. A `StepFault` is one way to fail it: the
 call is refused, its answer is lost or late, or the service is killed, stopped or paused around it.
 """
@@ -46,19 +46,19 @@ from fencepost.nemesis.kinds.dependencies import (
     "before a write or commit. A service that does not use Kafka itself gets no signals. In `rejected-once`, "
     "HTTP answers with 503 and with 429, and PostgreSQL or MySQL with a deadlock at each of the next two writes.",
 )
-def of_calls(target: SweptService) -> Iterator[SweepCase]:
-    """Yield the cases of each dependency that the service calls at work."""
-    for name in target.profile.dependencies:
-        yield from _rejections(target, name)
-        for position, (place, occurrence) in enumerate(_occurrences(target, name).items()):
-            for step_fault in _step_faults(target, name, f"call {place} to {name}"):
+def of_calls(swept: SweptService) -> Iterator[SweepCase]:
+    """Yield the sweep's cases for each dependency that the service calls while it processes input."""
+    for name in swept.profile.dependencies:
+        yield from _rejections(swept, name)
+        for position, (call_name, occurrence) in enumerate(_occurrences(swept, name).items()):
+            for step_fault in _step_faults(swept, name, f"call {call_name} to {name}"):
                 yield SweepCase(
-                    row=Row(target.name, f"{name}:call-{place}", has_columns=True, is_call=True),
+                    row=Row(swept.name, f"{name}:call-{call_name}", has_columns=True, is_call=True),
                     column=step_fault.column,
                     what=step_fault.what,
                     area=step_fault.area,
-                    run=target.run_at_work(
-                        [step_fault.aimed(target.hosts(step_fault.instances), occurrence)], step_fault.instances
+                    run=swept.run_at_work(
+                        [step_fault.aimed(swept.hosts(step_fault.instances), occurrence)], step_fault.instances
                     ),
                     likelihood=step_fault.likelihood,
                     is_slow=step_fault.is_slow,
@@ -66,17 +66,22 @@ def of_calls(target: SweptService) -> Iterator[SweepCase]:
                 )
                 if position == 0 and step_fault.refuses is not None:
                     # Also kill or stop the service while its calls are being refused.
-                    yield from ends_during(target, name, step_fault, occurrence)
+                    yield from ends_during(swept, name, step_fault, occurrence)
 
 
-def _rejections(target: SweptService, dependency: str) -> Iterator[SweepCase]:
-    """Yield a case for each call. Its fault hits the next that can be rejected. `--quick` takes one of them."""
-    if (protocol := _protocol_of(target, dependency)) is None:
+def _rejections(swept: SweptService, dependency: str) -> Iterator[SweepCase]:
+    """Yield a case for each call in which the dependency answers with an error, such as a deadlock.
+
+    The fault hits the next call that can be rejected. `--quick` takes one of these cases.
+    """
+    if (protocol := _protocol_of(swept, dependency)) is None:
         return
-    occurrences = {place: number for place, number in _occurrences(target, dependency).items() if place.isdecimal()}
-    once = Fault(RejectCalls.name, target.long_us, target="peer", dependency=dependency, times=1)
-    for position, (place, occurrence) in enumerate(occurrences.items(), 1):
-        call = f"call {place} to {dependency}"
+    occurrences = {
+        call_name: number for call_name, number in _occurrences(swept, dependency).items() if call_name.isdecimal()
+    }
+    once = Fault(RejectCalls.name, swept.long_us, target="peer", dependency=dependency, times=1)
+    for position, (call_name, occurrence) in enumerate(occurrences.items(), 1):
+        call = f"call {call_name} to {dependency}"
         if protocol == CallProtocol.HTTP:
             faults = {
                 f"{call} gets status {status}": replace(once, error=error) for error, status in HTTP_ERRORS.items()
@@ -90,11 +95,11 @@ def _rejections(target: SweptService, dependency: str) -> Iterator[SweepCase]:
         )
         first, *others = (
             SweepCase(
-                row=Row(target.name, f"{dependency}:call-{place}", has_columns=True, is_call=True),
+                row=Row(swept.name, f"{dependency}:call-{call_name}", has_columns=True, is_call=True),
                 column=step_fault.column,
                 what=step_fault.what,
                 area=step_fault.area,
-                run=target.run_at_work([step_fault.aimed(target.hosts(), occurrence)]),
+                run=swept.run_at_work([step_fault.aimed(swept.hosts(), occurrence)]),
             )
             for step_fault in step_faults
         )
@@ -106,24 +111,27 @@ def _rejections(target: SweptService, dependency: str) -> Iterator[SweepCase]:
         )
 
 
-def _protocol_of(target: SweptService, dependency: str) -> str | None:
-    """Return the protocol in which the service's calls at work can be rejected, if there is one."""
-    own, since_us = target.deployment.numbers_of(target.name), target.watched.record.script.disturbed_us or 0
-    calls = (event for event in target.watched.events if isinstance(event, DependencyCall) and event.key == dependency)
+def _protocol_of(swept: SweptService, dependency: str) -> str | None:
+    """Return the protocol of a service's calls to a dependency, if the proxy can reject a call in it."""
+    instances, since_us = swept.deployment.numbers_of(swept.name), swept.watched.record.script.disturbed_us or 0
+    calls = (event for event in swept.watched.events if isinstance(event, DependencyCall) and event.key == dependency)
     return next(
-        (call.protocol for call in calls if call.protocol and call.instance in own and call.time_us >= since_us), None
+        (call.protocol for call in calls if call.protocol and call.instance in instances and call.time_us >= since_us),
+        None,
     )
 
 
-def without_kafka(target: SweptService) -> list[SweepCase]:
-    """Return the cases of a service that only calls dependencies. Nothing could show that a signal has hit it.
+def without_kafka(swept: SweptService) -> list[SweepCase]:
+    """Return the sweep's cases for a service that calls dependencies, and not Kafka.
+
+    It gets no kill or pause, because nothing could show that a signal has hit it.
 
     One that has a pipeline and makes no call gets a case that cannot be reached, so that the sweep is not VALID.
     """
-    cases = [case for case in of_calls(target) if case.area is Area.CALL and case.row.has_columns]
-    if cases or not target.service.pipelines:
+    cases = [case for case in of_calls(swept) if case.area is Area.CALL and case.row.has_columns]
+    if cases or not swept.service.pipelines:
         return cases
-    row, run = Row(target.name, "calls"), target.run_at_work([])
+    row, run = Row(swept.name, "calls"), swept.run_at_work([])
     return [
         SweepCase(
             row=row,
@@ -137,65 +145,65 @@ def without_kafka(target: SweptService) -> list[SweepCase]:
     ]
 
 
-def calls_left_out(target: SweptService) -> Iterator[str]:
-    """Yield a phrase for each dependency that cannot reject a call, or has more calls for a record than rows."""
-    for name in target.profile.dependencies:
-        if _occurrences(target, name) and _protocol_of(target, name) is None:
+def calls_left_out(swept: SweptService) -> Iterator[str]:
+    """Yield a phrase for each dependency whose calls the sweep cannot fail in all ways."""
+    for name in swept.profile.dependencies:
+        if _occurrences(swept, name) and _protocol_of(swept, name) is None:
             yield f"error responses of {name} (they need HTTP/1, or a write to PostgreSQL or MySQL, without TLS)"
-        if (number := _per_record(target, name)) > MOST_PLACES + 1:
+        if (number := _per_record(swept, name)) > MOST_PLACES + 1:
             yield f"calls {MOST_PLACES + 1} to {number - 1} of a record to {name}"
 
 
-def _per_record(target: SweptService, dependency: str) -> int:
-    """Return how many calls the service makes for each record that it reads; or else writes, or is sent."""
-    own = target.deployment.numbers_of(target.name)
-    work = [one for one in work_in(target.watched) if one.instance in own and one.type == OK]
-    batches = {(one.key, *batch) for one in work if isinstance(one, AppFetch) for batch in one.batches}
+def _per_record(swept: SweptService, dependency: str) -> int:
+    """Return how many calls to a dependency the service makes for each record or HTTP request."""
+    instances = swept.deployment.numbers_of(swept.name)
+    work = [event for event in work_in(swept.watched) if event.instance in instances and event.type == OK]
+    batches = {(event.key, *batch) for event in work if isinstance(event, AppFetch) for batch in event.batches}
     read = sum(end - base for _, name, base, end in batches if name is not None)
-    written = sum(one.count_ for one in work if isinstance(one, AppProduce))
-    requests = len(target.watched.record.fed.accepted_ids)
-    return math.ceil(target.profile.times_of(f"{CALLING}:{dependency}", own) / max(1, read or written or requests))
+    written = sum(event.count_ for event in work if isinstance(event, AppProduce))
+    requests = len(swept.watched.record.fed.accepted_ids)
+    return math.ceil(swept.profile.times_of(f"{CALLING}:{dependency}", instances) / max(1, read or written or requests))
 
 
-def _occurrences(target: SweptService, dependency: str) -> dict[str, int]:
+def _occurrences(swept: SweptService, dependency: str) -> dict[str, int]:
     """Choose the calls to fail: those for the first record, and the last before a write or a commit to Kafka.
 
     That last one may end a database transaction. The result maps a name ("1", "2", ..., "last") to the call's number,
     counted from the moment at which a run schedules its faults.
     """
-    watched, own = target.watched, target.deployment.numbers_of(target.name)
+    watched, instances = swept.watched, swept.deployment.numbers_of(swept.name)
     since_us = watched.record.script.disturbed_us or 0  # that moment; 0 if Fencepost writes no input (no feed)
     every = [
-        one
-        for one in watched.events
-        if isinstance(one, DependencyCall) and one.key == dependency and one.instance in own
+        event
+        for event in watched.events
+        if isinstance(event, DependencyCall) and event.key == dependency and event.instance in instances
     ]
-    work = [one for one in work_in(watched) if one.instance in own and one.time_us >= since_us]
-    counted = [one for one in every if one.time_us >= since_us]
+    work = [event for event in work_in(watched) if event.instance in instances and event.time_us >= since_us]
+    counted = [call for call in every if call.time_us >= since_us]
     # Without a feed, the faults count from the start, which has a login and perhaps a migration.
-    calls = [one for one in counted if since_us or (work and one.index > work[0].index)]
+    calls = [call for call in counted if since_us or (work and call.index > work[0].index)]
     if not calls:
         return {}
     early = len(counted) - len(calls)
-    per_record = _per_record(target, dependency)
-    found = {str(place): early + place for place in range(1, min(per_record, MOST_PLACES, len(calls)) + 1)}
-    ends = (one.index for one in work if one.type == INVOKE and not isinstance(one, AppFetch))
+    per_record = _per_record(swept, dependency)
+    numbers = {str(position): early + position for position in range(1, min(per_record, MOST_PLACES, len(calls)) + 1)}
+    ends = (event.index for event in work if event.type == INVOKE and not isinstance(event, AppFetch))
     end = next((index for index in ends if index > calls[0].index), 0)
-    last = sum(one.index < end for one in calls)
-    return found | {"last": early + last} if last > len(found) else found
+    last = sum(call.index < end for call in calls)
+    return numbers | {"last": early + last} if last > len(numbers) else numbers
 
 
-def _step_faults(target: SweptService, dependency: str, call: str) -> Iterator[StepFault]:
-    before, after, time = f"{CALLING}:{dependency}", f"{CALLED}:{dependency}", rough_duration(target.long_us)
-    lasting = Fault(RefuseCalls.name, target.long_us, target="peer", dependency=dependency)
+def _step_faults(swept: SweptService, dependency: str, call: str) -> Iterator[StepFault]:
+    before, after, time = f"{CALLING}:{dependency}", f"{CALLED}:{dependency}", rough_duration(swept.long_us)
+    lasting = Fault(RefuseCalls.name, swept.long_us, target="peer", dependency=dependency)
     once = replace(lasting, times=1)
     faults = {
         "retriable-once": (f"{call} is refused", once),
         RETRIABLE_LONG: (f"{call} and all others are refused for {time}", lasting),
         "lost": (f"the answer to {call} is lost", replace(once, kind=LoseAnswers.name)),
-        "late": (f"the answer to {call} is {time} late", replace(once, kind=SlowCalls.name, delay_us=target.long_us)),
+        "late": (f"the answer to {call} is {time} late", replace(once, kind=SlowCalls.name, delay_us=swept.long_us)),
     }
     for column, (what, fault) in faults.items():
         refuses = ErrorClass.RETRIABLE if fault is lasting else None
         yield StepFault(column, what, Area.CALL, fault, before, Likelihood.HIGH, refuses=refuses)
-    yield from target.interruptions(call, (before, after), target.hosts())
+    yield from swept.interruptions(call, (before, after), swept.hosts())

@@ -18,7 +18,7 @@ UNDER = "@"
 
 
 class Phase(StrEnum):
-    """When a service takes a step. It may have other code for that step in each."""
+    """When a service sends a request: at its start, at work, in a recovery or at its stop. Its code may differ."""
 
     START = "start"
     WORK = "work"
@@ -28,7 +28,7 @@ class Phase(StrEnum):
 
 
 class Row(NamedTuple):
-    """A step of a service, such as `Produce:invoices`, or a group of other cases, such as `partition`.
+    """A row of a sweep's results: a request such as `Produce:invoices`, or a group of cases such as `partition`.
 
     has_columns: its cases are among `COLUMNS`.
     is_call: it is a call to a dependency, which is known only by its place.
@@ -72,7 +72,7 @@ SLOW_COLUMNS = (RETRIABLE_LONG, "applied-long", "abortable-long", "final-long", 
 
 
 class Proof(Enum):
-    """What a run must show, besides its faults and work after them."""
+    """What must have happened in a run for its case of a sweep to count, such as a partition's move."""
 
     #: A partition went to another instance of the service.
     MOVE = auto()
@@ -89,7 +89,7 @@ class Proof(Enum):
 
 
 class Likelihood(IntEnum):
-    """How often such a case finds a mistake."""
+    """How likely a case of the sweep is to find a bug."""
 
     HIGH = auto()
     MEDIUM = auto()
@@ -114,7 +114,7 @@ class Area(StrEnum):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SweepCase:
-    """One cell of the grid.
+    """One test of a sweep: one step of a service, failed in one way.
 
     what: the fault, as a part of a sentence.
     fallback: a run that is aimed less closely, for when the first misses.
@@ -150,26 +150,31 @@ class SweepCase:
 
     @property
     def cell(self) -> str:
-        """Its place in the grid, such as `billing/Produce:invoices/final-once`."""
+        """The case's service, row and column in the results, such as `billing/Produce:invoices/final-once`."""
         return "/".join(filter(None, (self.row.service, self.row.title, self.column)))
 
     @property
     def shown_column(self) -> str:
-        """The one of `COLUMNS` that has its mark. A rejection is an error that goes away."""
+        """The column of the results that shows this case. A call that is rejected once counts as a retriable error."""
         return COLUMNS["retriable"][0] if self.column == REJECTED_ONCE else self.column
 
     @property
     def name(self) -> str:
-        """The text with which `--case` repeats it."""
+        """The name with which `--case` repeats this case."""
         if self.is_also_at_work:
             return f"{self.cell}{UNDER}{self.phase}"
         return self.cell if self.under is None else f"{self.cell}{UNDER}{self.under.cell}"
 
     def matches(self, pattern: str) -> bool:
-        """Return whether a text of `--case` names it. Each part must be one of its cell, perhaps with wildcards."""
+        """Return whether a pattern of `--case` selects this case.
+
+        Each of its parts must match, perhaps with wildcards.
+        """
         wants_start = pattern.endswith(UNDER + Phase.START)
         if (wants_start and self.phase is not Phase.START) or (self.is_also_at_work and pattern == self.cell):
             return False
         parts = [*self.cell.split("/"), *self.row.title.split(":")]
         wanted = (pattern.rpartition(UNDER)[0] or pattern).split("/")
-        return pattern in (self.name, self.cell) or all(any(fnmatchcase(part, one) for part in parts) for one in wanted)
+        return pattern in (self.name, self.cell) or all(
+            any(fnmatchcase(part, wanted_part) for part in parts) for wanted_part in wanted
+        )

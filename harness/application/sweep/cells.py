@@ -32,7 +32,7 @@ from fencepost.harness.search.suspects import unconfirmed
 
 
 class State(StrEnum):
-    """What has become of a case, the worst first."""
+    """The result of one case of a sweep, the worst first."""
 
     FAILED = "failed"
     UNKNOWN = "unknown"
@@ -43,13 +43,13 @@ class State(StrEnum):
 
     @property
     def words(self) -> str:
-        """Its name in a sentence."""
+        """The state as it is written in a sentence, such as "not reached"."""
         return self.replace("-", " ")
 
 
 @dataclass(slots=True)
 class Cell:
-    """A case with its outcome, which is None until it has been run."""
+    """A case of a sweep with its outcome, which is None until it has been run."""
 
     case: SweepCase
     outcome: SeedOutcome | None = None
@@ -68,7 +68,7 @@ class Cell:
 
     @property
     def reason(self) -> str | None:
-        """Why it has not passed, if it was run."""
+        """Why the case has not passed, if it was run."""
         if self.outcome is None or not self.outcome.violations:
             return None if self.outcome is None else self.outcome.reason
         return f"{self.outcome.violations[0].rule}: {self.outcome.violations[0].message}"
@@ -83,28 +83,28 @@ class Cell:
 
     @property
     def what(self) -> str:
-        """The fault of the run that has decided it."""
+        """A description of the fault in the run that has decided this case."""
         return str(self._extra.get("fault", self.case.what))
 
     @property
     def has_only_exited(self) -> bool:
-        """Whether it has passed because the process exited in each run, so that no other handling was tested."""
+        """Whether the case has passed only because the process exited, so that no error handling was tested."""
         return self.state is State.PASSED and bool(self._extra.get("exited"))
 
     @property
     def provoked(self) -> Iterator[tuple[SweepCase, Request]]:
-        """The requests between a fault and the end of the work, each with the case of the error that led to it."""
+        """The requests that the service sent after this case's faults, each with the case whose error led to it."""
         for case, requests in zip((self.case, *self.case.other_errors), self._extra.get("provoked", ()), strict=False):
             yield from ((case, request_from_json(request)) for request in requests)
 
     @property
     def keepers(self) -> tuple[str, ...]:
-        """The places in which its bad record was set aside."""
+        """The topics, tables and files in which the service has put this case's malformed record."""
         return tuple(self._extra.get("keepers", ()))
 
     @property
     def steps(self) -> list[ServiceStep]:
-        """The writes, commits and calls of its runs."""
+        """The writes, commits and dependency calls that the service made in this case's runs."""
         return list(map(ServiceStep._make, self._extra.get("steps", ())))
 
 
@@ -161,7 +161,7 @@ def _outcome_of(case: SweepCase, run: Run, result: ApplicationResult) -> SeedOut
     run_record = result.record
     outcome.extra |= {
         # The sweep's second round fails the requests that this fault has provoked.
-        "requests": [one for one in requests_in(result) if one.times and one.is_before_work],
+        "requests": [request for request in requests_in(result) if request.times and request.is_before_work],
         "restarts": result.record.processes.restarts,
         "fault": case.what,
         "exited": case.area is not Area.RESTART and any(record.exits for record in result.record.processes.supervisors),
@@ -174,7 +174,7 @@ def _outcome_of(case: SweepCase, run: Run, result: ApplicationResult) -> SeedOut
 
 
 def _why_missed(case: SweepCase, result: ApplicationResult) -> Gap | None:
-    """Return why the case was not reached, or None. A violation or another reason for UNKNOWN takes precedence."""
+    """Return why a case's fault never hit, or None. A violation or another reason for UNKNOWN takes precedence."""
     if result.verdict == "invalid" or any(gap.kind.reported != GapKind.FAULT_MISSED for gap in result.run.gaps):
         return None
     why = why_not_reached(case, result)

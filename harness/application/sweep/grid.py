@@ -1,4 +1,4 @@
-"""The result of a sweep: its cells by row, its failures by cause, and its verdict.
+"""The result of a sweep: its cases by request, its failures by cause, and its verdict.
 
 One mistake usually fails many cases. So failures are grouped by their *cause*: the service, the rule that was broken,
 and the *area* that the fault hit, such as writes or commits. The sweep is VALID only if it ran to its end, reached its
@@ -27,7 +27,7 @@ _SHOWN_NOTES = (NoteKind.HALTED, NoteKind.KEYLESS, NoteKind.OVERTAKEN, NoteKind.
 
 
 class CommonCause(NamedTuple):
-    """What failures have in common that one mistake probably explains.
+    """The service, rule and kind of fault that several failed cases share, so that one bug probably explains them.
 
     area: None for a known bug of a client, whose id says all.
     """
@@ -43,7 +43,7 @@ class CommonCause(NamedTuple):
 
 @dataclass(slots=True)
 class Grid:
-    """The cells of a sweep.
+    """All cases of a sweep with their outcomes.
 
     stopped: why it ended early, or None.
     limits: what it leaves out, a phrase each.
@@ -64,7 +64,7 @@ class Grid:
         return [cell.outcome for cell in self.cells if cell.outcome is not None]
 
     def having(self, state: State) -> list[Cell]:
-        """Return the cells in a state, the likeliest first."""
+        """Return the cases with this result. Those that are likeliest to find a bug come first."""
         return sorted((cell for cell in self.cells if cell.state is state), key=lambda cell: cell.case.likelihood)
 
     def totals_words(self) -> str:
@@ -84,7 +84,7 @@ class Grid:
         return [note for note in dict.fromkeys(notes) if note not in self.doubts]
 
     def untried_words(self) -> list[str]:
-        """Return the phrase that names the untried steps, if there are any."""
+        """Return a phrase that names the writes, commits and calls which no case has failed, if there are any."""
         return [f"a failure of {', '.join(map(str, self.untried))}"] if self.untried else []
 
     def left_words(self) -> list[str]:
@@ -96,7 +96,7 @@ class Grid:
         return [f"--sweep adds {cases}, and the requests of a start or a recovery"]
 
     def rows(self) -> dict[Row, list[Cell]]:
-        """Return the cells of each row. Of each service, the requests come first."""
+        """Return the sweep's cases by row. Of each service, the rows of Kafka requests come first."""
         services, rows = [cell.case.row.service for cell in self.cells], dict[Row, list[Cell]]()
         for cell in self.cells:
             rows.setdefault(cell.case.row, []).append(cell)
@@ -117,19 +117,21 @@ class Grid:
             else:
                 areas = [Area.WRITE, Area.COMMIT, Area.READ] if cause.area is Area.BROKERS else []
             known = (cause._replace(area=area) for area in areas)
-            causes.setdefault(next((one for one in known if one in direct), cause), []).append(cell)
+            causes.setdefault(next((known_cause for known_cause in known if known_cause in direct), cause), []).append(
+                cell
+            )
         by_harm = sorted(causes, key=lambda cause: harm_rank(cause.rule))
         return {cause: sorted(causes[cause], key=lambda cell: cell.case.area != cause.area) for cause in by_harm}
 
     def conclusion(self) -> Conclusion:
-        """Return the verdict. A case that was not reached is no evidence."""
+        """Return the verdict of the sweep. A case whose fault never hit is no evidence."""
         series, whole = Series(OF_SCENARIOS, share=_MOST_SET_ASIDE), Claim(ClaimKind.COMPLETE_RUN)
         for cell in self.cells:
             if (outcome := cell.outcome) is not None:
                 series.add(outcome.verdict, outcome.gaps, outcome.claims, cell.case.name)
         if self.stopped is not None:
             whole.leave_open(Gap(GapKind.UNFINISHED, f"{self.stopped} after {count(len(self.outcomes), 'case')}"))
-        missed = next((one for one in self.having(State.NOT_REACHED) if one.case.is_required), None)
+        missed = next((cell for cell in self.having(State.NOT_REACHED) if cell.case.is_required), None)
         if missed is not None:
             whole.leave_open(Gap(GapKind.FAULT_MISSED, f"{missed.case.name} was not reached: {missed.reason}"))
         for doubt in self.doubts:
@@ -140,6 +142,6 @@ class Grid:
 def cause_of(cell: Cell) -> CommonCause:
     """Return the cause of a failure. A known bug is the cause only if it explains all violations."""
     assert cell.outcome is not None
-    violation = min(cell.outcome.violations, key=lambda one: bool(one.client_bug))
+    violation = min(cell.outcome.violations, key=lambda violation: bool(violation.client_bug))
     bug = violation.client_bug
     return CommonCause(cell.case.row.service, violation.rule, None if bug else cell.case.area, bug)

@@ -1,4 +1,4 @@
-"""The cases with unusual input. Each entry of `INPUTS` has its input, its right outcomes and its row of the manual."""
+"""The cases of a sweep with unusual input, such as a tombstone. `INPUTS` lists them, with their right outcomes."""
 
 from collections.abc import Callable, Collection, Iterable, Iterator
 from dataclasses import dataclass, replace
@@ -34,63 +34,66 @@ _MOST_RATIO = 10
 
 
 def _changed(record: ClientRecord, **parts: Any) -> ClientRecord:
-    """Unlike a lambda, this can be sent to a worker."""
+    """Return the record with these fields replaced. Unlike a lambda, this function can be sent to a worker."""
     return record._replace(**parts)
 
 
-def _among_usual_input(declared: "InputCase", target: SweptService, feed: Feed) -> Iterator[SweepCase]:
-    unusual = declared.unusual
-    if declared.lacks_key and feed.topic in ApplicationHeader.of(target.watched.run.header).compacted:
+def _among_usual_input(declared: "InputCase", swept: SweptService, feed: Feed) -> Iterator[SweepCase]:
+    mutation = declared.unusual
+    if declared.lacks_key and feed.topic in ApplicationHeader.of(swept.watched.run.header).compacted:
         return
     records = (fed_record(feed, ID_STEP + number, 0) for number in range(_SAMPLES))
-    if unusual.damage is not None and all(unusual.damage(record) == record for record in records):
+    if mutation.damage is not None and all(mutation.damage(record) == record for record in records):
         return
-    run = target.run(scripts.around())
+    run = swept.run(scripts.around())
     assert run.script is not None
-    run = run._replace(script=run.script._replace(unusual=unusual, topic=feed.topic))
-    if declared.may_count and target.deployment.expected.expect == "final":
+    run = run._replace(script=run.script._replace(unusual=mutation, topic=feed.topic))
+    if declared.may_count and swept.deployment.expected.expect == "final":
         run = run._replace(baseline=None)
     # With a further fault, any exit would pass, or the input would not be that of the baseline.
-    can_provoke = not (unusual.fills_limit or target.plan.needs_baseline)
-    yield replace(declared.case(target, feed, run), proofs=(Proof.UNUSUAL_INPUT,), can_provoke=can_provoke)
+    can_provoke = not (mutation.fills_limit or swept.plan.needs_baseline)
+    yield replace(declared.case(swept, feed, run), proofs=(Proof.UNUSUAL_INPUT,), can_provoke=can_provoke)
 
 
-def _before_restart(declared: "InputCase", target: SweptService, feed: Feed) -> Iterator[SweepCase]:
-    """A position that a service counts and stores for itself shows only when the service starts from it."""
-    if not target.keeps_position:
+def _before_restart(declared: "InputCase", swept: SweptService, feed: Feed) -> Iterator[SweepCase]:
+    """Yield the cases in which the service is restarted after the unusual input.
+
+    A position that a service counts and stores for itself shows only when the service starts from it.
+    """
+    if not swept.keeps_position:
         return
-    for case in _among_usual_input(declared, target, feed):
+    for case in _among_usual_input(declared, swept, feed):
         assert case.run.script is not None
-        script = case.run.script._replace(steps=scripts.after_two_batches([target.restart()]))
+        script = case.run.script._replace(steps=scripts.after_two_batches([swept.restart()]))
         yield replace(case, run=case.run._replace(script=script), can_provoke=False)
 
 
 def can_flood(run_record: RunRecord, feed: Feed) -> bool:
     """Return whether a run can give a topic much more input than usual."""
-    is_fast = all(one.per_second <= _MOST_RATIO * feed.per_second for one in run_record.setup.feeds)
+    is_fast = all(other.per_second <= _MOST_RATIO * feed.per_second for other in run_record.setup.feeds)
     return is_fast and fixed_amount_us(run_record.plan, run_record.setup.feeds) is None
 
 
-def _flood(declared: "InputCase", target: SweptService, feed: Feed) -> Iterator[SweepCase]:
-    run_record = target.watched.record
+def _flood(declared: "InputCase", swept: SweptService, feed: Feed) -> Iterator[SweepCase]:
+    run_record = swept.watched.record
     # Records of one key that come together show whether it keeps the right one.
-    overwrites = feed.topic in target.overwritten_sources
+    overwrites = feed.topic in swept.overwritten_sources
     is_whole = can_flood(run_record, feed)
     if is_whole or overwrites:
         per_second = feed.per_second if is_whole else max(other.per_second for other in run_record.setup.feeds)
         amount_s = _FLOOD_RECORDS / per_second / stretch_of(run_record.setup.feeds)
-        case = declared.case(target, feed, target.run(scripts.flooded(round(amount_s * 1_000_000))))
+        case = declared.case(swept, feed, swept.run(scripts.flooded(round(amount_s * 1_000_000))))
         yield replace(
             case, what=case.what if is_whole else f"{feed.topic} gets its input at once", is_always_quick=overwrites
         )
 
 
-def _new_partition(declared: "InputCase", target: SweptService, feed: Feed) -> Iterator[SweepCase]:
-    if target.plan.needs_baseline:  # keys move, which changes the right result of a service that keeps state
+def _new_partition(declared: "InputCase", swept: SweptService, feed: Feed) -> Iterator[SweepCase]:
+    if swept.plan.needs_baseline:  # keys move, which changes the right result of a service that keeps state
         return
     fault = Fault("add-partition", _METADATA_AGE_US + BEYOND_US, at_us=0, topic=feed.topic)
     for has_backlog, suffix, how in ((False, "-idle", ""), (True, "-backlog", ", which has records at once")):
-        case = declared.case(target, feed, target.run(scripts.growing(has_backlog, [fault])))
+        case = declared.case(swept, feed, swept.run(scripts.growing(has_backlog, [fault])))
         yield replace(
             case, column=case.column + suffix, what=case.what + how, proofs=(Proof.NEW_PARTITION,), is_slow=True
         )
@@ -98,7 +101,7 @@ def _new_partition(declared: "InputCase", target: SweptService, feed: Feed) -> I
 
 @dataclass(frozen=True, slots=True)
 class InputCase:
-    """One kind of unusual input.
+    """One kind of unusual input that a sweep tries, such as a tombstone or an aborted record.
 
     what: ends a sentence that begins with the topic.
     written, right: its row of the manual.
@@ -125,10 +128,10 @@ class InputCase:
     def column(self) -> str:
         return self.unusual.name + self.suffix
 
-    def case(self, target: SweptService, feed: Feed, run: Run) -> SweepCase:
-        """Return its cell of the grid, with this run."""
+    def case(self, swept: SweptService, feed: Feed, run: Run) -> SweepCase:
+        """Return the sweep's case that gives a service this input in this run."""
         return SweepCase(
-            row=Row(target.name, f"input:{feed.topic}"),
+            row=Row(swept.name, f"input:{feed.topic}"),
             column=self.column,
             what=f"{feed.topic} {self.what}",
             area=self.area,
@@ -256,22 +259,22 @@ UNUSUAL = {declared.unusual.name: declared.unusual for declared in INPUTS}
 
 
 @in_manual("input:TOPIC", "Unusual input in each fed topic; see below.")
-def unusual_input(target: SweptService) -> Iterator[SweepCase]:
-    """Yield the cases of each fed topic that the service reads."""
-    for feed in target.watched.record.setup.feeds:
-        if feed.endpoint is None and target.times_of(f"fetched:{feed.topic}"):
+def unusual_input(swept: SweptService) -> Iterator[SweepCase]:
+    """Yield the cases with unusual records, for each topic with test input that the service reads."""
+    for feed in swept.watched.record.setup.feeds:
+        if feed.endpoint is None and swept.times_of(f"fetched:{feed.topic}"):
             for declared in INPUTS:
-                yield from declared.cases(declared, target, feed)
+                yield from declared.cases(declared, swept, feed)
 
 
 def read_never(texts: Iterable[str], topics: Iterable[str]) -> set[tuple[str, str]]:
-    """Return the kinds and topics that texts such as `tombstone:orders` rule out. Raises InputError.
+    """Parse `--never`, such as `tombstone:orders`, into (kind of input, topic). Raises InputError.
 
     topics: those of the feeds. A text without a topic is about all of them.
     """
     fed = list(topics)
-    found: set[tuple[str, str]] = set()
-    for text in (one.strip() for listed in texts for one in listed.split(",")):
+    never: set[tuple[str, str]] = set()
+    for text in (entry.strip() for listed in texts for entry in listed.split(",")):
         kind, _, topic = text.partition(":")
         if kind not in UNUSUAL:
             raise InputError(f"--never {text!r:.60}: there is no such input; {did_you_mean(kind, UNUSUAL)}")
@@ -279,5 +282,5 @@ def read_never(texts: Iterable[str], topics: Iterable[str]) -> set[tuple[str, st
             hint = did_you_mean(topic, fed) if fed else "take it out"
             raise InputError(f"--never {text!r:.60}: no feed writes to that topic; {hint}")
         ruled_out = [kind, *(declared.unusual.name for declared in INPUTS if declared.part_of == kind)]
-        found |= {(each, one) for each in ruled_out for one in fed if topic in ("", one)}
-    return found
+        never |= {(name, fed_topic) for name in ruled_out for fed_topic in fed if topic in ("", fed_topic)}
+    return never

@@ -7,16 +7,21 @@ from fencepost.harness.application.sweep.cases import Likelihood, SweepCase
 
 
 def is_quick(case: SweepCase) -> bool:
-    """Return whether a case is both likely and cheap."""
+    """Return whether a case of the sweep is both likely to find a bug and quick to run."""
     return _tier(case) == (Likelihood.HIGH, False)
 
 
 def in_turns(cases: Iterable[SweepCase]) -> list[SweepCase]:
-    """Return the likely and cheap cases first. Among equals, services take turns, and so do their areas and rows."""
+    """Sort a sweep's cases: first those that are quick and likely to find a bug.
+
+    Among equals the services take turns, and so do their kinds of fault and their requests.
+    """
     return [
         case
         for _, equals in groupby(sorted(cases, key=_tier), _tier)
-        for case in _alternating(list(equals), lambda one: one.row.service, lambda one: one.area, lambda one: one.row)
+        for case in _alternating(
+            list(equals), lambda case: case.row.service, lambda case: case.area, lambda case: case.row
+        )
     ]
 
 

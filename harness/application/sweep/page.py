@@ -45,7 +45,7 @@ def write_page(grid: Grid, path: Path) -> None:
         "totals": grid.totals_words(),
         "notes": [
             *(gap.message for gap in conclusion.gaps),
-            *(f"Not checked: {one}" for one in grid.limits),
+            *(f"Not checked: {limit}" for limit in grid.limits),
             *(f"Not tried: {phrase}" for phrase in grid.untried_words()),
             *grid.left_words(),
         ],

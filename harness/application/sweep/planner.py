@@ -63,7 +63,7 @@ def watching_script(deployment: Deployment) -> Script | None:
 
 
 class SweepPlanner:
-    """Knows the run without faults.
+    """Derives the cases of a sweep from the requests that the application sends without faults.
 
     requests: those of that run.
     hints: the risky settings that it has shown.
@@ -75,36 +75,42 @@ class SweepPlanner:
         self.requests = requests_in(watched)
         self._usual_steps = steps_in(watched)
         self._input_us = input_began_us(watched)
-        active = [one for one in plan.deployment.services if any(each.service == one.name for each in self.requests)]
-        self._targets = {one.name: SweptService(one, plan, reference, watched, seed) for one in active}
+        active = [
+            service
+            for service in plan.deployment.services
+            if any(request.service == service.name for request in self.requests)
+        ]
+        self._targets = {service.name: SweptService(service, plan, reference, watched, seed) for service in active}
         #: The services that do not use Kafka themselves, such as the API of an outbox.
         self._others = [
-            SweptService(one, plan, reference, watched, seed) for one in plan.deployment.services if one not in active
+            SweptService(service, plan, reference, watched, seed)
+            for service in plan.deployment.services
+            if service not in active
         ]
-        self.hints = [hint for target in self._targets.values() for hint in hints_of(target)]
-        self.restarts = [case for target in self._targets.values() for case in other_cases.restart(target)]
+        self.hints = [hint for swept in self._targets.values() for hint in hints_of(swept)]
+        self.restarts = [case for swept in self._targets.values() for case in other_cases.restart(swept)]
 
     def first_round(self) -> Iterator[SweepCase]:
-        """Yield its cases in the order of the grid."""
+        """Yield the cases that follow from the run without faults, in the order in which their results are shown."""
         ruled_out = {f"{kind}:{topic}" for kind, topic in self._never}
-        for name, target in self._targets.items():
+        for name, swept in self._targets.items():
             for request in self.requests:
                 if request.service == name and self._is_at_work(request):
-                    yield from request_cases.at_work(target, request)
-            yield from (case for cases_of in _ROWS for case in cases_of(target) if case.never not in ruled_out)
-        for target in self._others:
-            yield from call_cases.without_kafka(target)
-            yield from (case for case in scenario_cases.of_scenarios(target) if case.area is Area.CALL)
+                    yield from request_cases.at_work(swept, request)
+            yield from (case for cases_of in _ROWS for case in cases_of(swept) if case.never not in ruled_out)
+        for swept in self._others:
+            yield from call_cases.without_kafka(swept)
+            yield from (case for case in scenario_cases.of_scenarios(swept) if case.area is Area.CALL)
 
     def second_round(self, cells: Sequence[Cell]) -> Iterator[SweepCase]:
-        """Yield its cases.
+        """Yield the cases for the requests that only a fault or a start provokes, such as FindCoordinator.
 
         cells: those of the first round. A case that has not passed is no cause, because all under it would fail.
         """
-        known = {one.key for one in self.requests if self._is_at_work(one)}
-        causes = [one for one in cells if one.state is State.PASSED and one.case.can_provoke]
+        known = {request.key for request in self.requests if self._is_at_work(request)}
+        causes = [cell for cell in cells if cell.state is State.PASSED and cell.case.can_provoke]
         # Each request is covered once, in the first way that reaches it: a restart, the first start, or another fault.
-        yield from self._provoked([one for one in causes if one.case in self.restarts], known)
+        yield from self._provoked([cause for cause in causes if cause.case in self.restarts], known)
         for request in self.requests:
             if request.key not in known and self._plan.deployment.feeds:
                 known.add(request.key)
@@ -132,13 +138,13 @@ class SweepPlanner:
         return untried_steps(self._usual_steps, (step for cell in cells for step in cell.steps), tried)
 
     def doubts(self) -> list[str]:
-        """Return what the run without faults has shown against VALID, although no run is long enough for the harm."""
+        """Return reasons against VALID whose harm no run is long enough to show, such as a queue that only grows."""
         return growing_queue_notes(self._record)
 
     def limits(self) -> list[str]:
         """Return what the sweep leaves out, a phrase each."""
         deployment, limits = self._plan.deployment, []
-        if not deployment.feeds and any(target.times_of("fetched") for target in self._targets.values()):
+        if not deployment.feeds and any(swept.times_of("fetched") for swept in self._targets.values()):
             limits.append("unusual input, new partitions and idle rebalances (they need a --feed)")
         elif deployment.feeds and self._plan.needs_baseline:
             limits.append("new partitions, and values that a bad or repeated record can change (they have no baseline)")
@@ -146,27 +152,25 @@ class SweepPlanner:
             states := [state.place for state in self._record.plan.effects.states]
         ):
             limits.append(f"{', '.join(dict.fromkeys(states))} after unusual input (no run without faults had that)")
-        feeds = [one for one in self._record.setup.feeds if one.endpoint is None]
-        if calm := [one.topic for one in feeds if not input_cases.can_flood(self._record, one)]:
+        feeds = [feed for feed in self._record.setup.feeds if feed.endpoint is None]
+        if calm := [feed.topic for feed in feeds if not input_cases.can_flood(self._record, feed)]:
             limits.append(
                 f"a flood in {', '.join(calm)} (the amount of input is fixed, or another feed is much faster)"
             )
-        read = {topic for target in self._targets.values() for group in target.profile.groups for topic in group.topics}
+        read = {topic for swept in self._targets.values() for group in swept.profile.groups for topic in group.topics}
         if deployment.feeds and (unfed := sorted(read.difference(deployment.fed))):
             limits.append(f"unusual input in {', '.join(unfed)} (no feed writes there)")
-        if not all(target.keeps_position for target in self._targets.values()):
+        if not all(swept.keeps_position for swept in self._targets.values()):
             limits.append("kills and stops of a program that commits no offsets (they need a --pipeline)")
         limits += [
-            phrase
-            for target in (*self._targets.values(), *self._others)
-            for phrase in call_cases.calls_left_out(target)
+            phrase for swept in (*self._targets.values(), *self._others) for phrase in call_cases.calls_left_out(swept)
         ]
         if self._never:
             limits.append(f"{', '.join(f'{kind}:{topic}' for kind, topic in sorted(self._never))} (--never)")
-        return limits + [f"signals to service {one.name} (it sent no request to Kafka)" for one in self._others]
+        return limits + [f"signals to service {other.name} (it sent no request to Kafka)" for other in self._others]
 
     def _provoked(self, causes: Sequence[Cell], known: set[tuple[str, str]]) -> Iterator[SweepCase]:
-        """Yield the cases of the requests that these causes have provoked, unless `known`. Add them to `known`."""
+        """Yield the cases for the new requests that these earlier cases have provoked, and add those to `known`."""
         for cause in causes:
             for case, request in cause.provoked:
                 if (
@@ -181,7 +185,7 @@ class SweepPlanner:
                     )
 
     def _takes_dead_letters(self, topic: str) -> bool:
-        """Return whether input is set aside in a topic that only a fault or a bad record makes the service write."""
+        """Return whether a topic that is written only after a fault or a bad record holds dead letters."""
         expected = self._plan.deployment.expected
         if (demand := expected.effects.of(Kind.TOPIC.place(topic))) is not None:
             return demand in (Demand.DEAD_LETTERS, Demand.REQUIRED)
@@ -189,15 +193,18 @@ class SweepPlanner:
         return any(topic in topics for topics in declared) or is_for_failures(topic)
 
     def _is_at_start(self, request: Request) -> bool:
-        """Whether the service sends it before its first input. It fetches then with the same code as later."""
-        own = self._plan.deployment.numbers_of(request.service)
+        """Whether a service sends this request before its first input.
+
+        Polling does not count: its code stays the same.
+        """
+        instances = self._plan.deployment.numbers_of(request.service)
         tallies = (
-            self._record.processes.requests.get(Sender(number, request.title, request.subject)) for number in own
+            self._record.processes.requests.get(Sender(number, request.title, request.subject)) for number in instances
         )
         return request.title not in _OF_POLLING and any(tally and tally.first_us < self._input_us for tally in tallies)
 
     def _is_at_work(self, request: Request) -> bool:
-        """Whether the service sends it while it has input, without being provoked."""
+        """Whether a service sends this request while it processes input, even without a fault."""
         # `times` counts from the end of the warm-up. One read, write or commit is enough. Any other request must recur;
         # without a feed there is no warm-up, and it only has to come before the end of the work.
         if request.title in request_cases.WORK:

@@ -18,7 +18,7 @@ _MET_BY_ANY_INPUT = (Area.WRITE, Area.CALL, Area.BAD_RECORD, Area.INPUT)
 
 
 def within_budget(cases: Sequence[SweepCase], hints: Sequence[Hint], budget: int | None = None) -> list[SweepCase]:
-    """Return the likely and cheap cases that fit, in their given order. Services, areas and rows take turns."""
+    """Return the cases that `--quick` runs: quick ones that are likely to find a bug, up to its budget."""
     likely = [case for case in cases if is_quick(case) and not case.is_always_quick]
     budget = budget or max(_BUDGET, _SERVICE_BUDGET * len({case.row.service for case in likely}))
     distinct = [case for case in likely if not _has_neighbour(case)]
@@ -28,24 +28,27 @@ def within_budget(cases: Sequence[SweepCase], hints: Sequence[Hint], budget: int
 
 
 def _has_neighbour(case: SweepCase) -> bool:
-    """A kill before a step leaves nearly the same state as one after the step before."""
+    """Whether `--quick` can do without this case, because another tests nearly the same.
+
+    A kill before a step leaves nearly the same state as one after the step before.
+    """
     return case.column == "kill-before"
 
 
 def hinted_first(cases: Sequence[SweepCase], hints: Sequence[Hint]) -> list[SweepCase]:
-    """Return the cases with those of the hints in front."""
+    """Return the cases with those in front that test a risky setting of the service, such as acks=1."""
     return sorted(cases, key=lambda case: [not hint.fits(case) for hint in hints])
 
 
 def with_short_waits(cases: Sequence[SweepCase], plan: Plan) -> list[SweepCase]:
-    """Return the cases as `shortened` does. The first kill of each service still waits for the session."""
+    """Return the cases without waits for session timeouts, except for the first kill of each service."""
     kills = [case for case in in_turns(cases) if case.column in ("kill-before", "kill-after")]
     waiting = {case.row.service: case.name for case in reversed(kills)}
     return [case if case.name in waiting.values() else shortened(case, plan) for case in cases]
 
 
 def shortened(case: SweepCase, plan: Plan) -> SweepCase:
-    """Return the case with runs that remove dead members. In real time, some also get their input faster."""
+    """Return a case in whose runs a killed consumer leaves its group at once. Some also get their input faster."""
     if plan.is_exact:  # a wait costs nothing there
         return case
 

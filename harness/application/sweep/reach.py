@@ -40,9 +40,9 @@ def work_in(result: ApplicationResult) -> list[AppRequest]:
 
 
 def why_not_reached(case: SweepCase, result: ApplicationResult) -> str | None:
-    """Return why the run says nothing about its case, or None."""
+    """Return why a run has not tested its case of the sweep, as when its fault never hit; or None."""
     run_record, events = result.record, result.events
-    own = run_record.deployment.numbers_of(case.row.service)
+    instances = run_record.deployment.numbers_of(case.row.service)
     if result.report["application"]["missed_scenarios"]:
         return "the scenario did not happen"
     assert case.run.script is not None
@@ -59,41 +59,43 @@ def why_not_reached(case: SweepCase, result: ApplicationResult) -> str | None:
     is_plain_scenario = run_record.faults.scenarios and case.under is None
     first_or_last = min if is_plain_scenario else max
     hit_us = first_or_last(hits_us, default=run_record.script.disturbed_us or 0)
-    work = [event for event in work_in(result) if event.instance in own]
-    if not any(sender.instance in own for sender in run_record.processes.requests):
-        has_called = any(isinstance(one, DependencyCall) and one.instance in own for one in events)
+    work = [event for event in work_in(result) if event.instance in instances]
+    if not any(sender.instance in instances for sender in run_record.processes.requests):
+        has_called = any(isinstance(event, DependencyCall) and event.instance in instances for event in events)
         return None if has_called else "the service uses neither Kafka nor a dependency; declare its database as one"
     later = [event for event in work if event.time_us >= hit_us]
     if not later:
         return "the service had no work left by then"
     if Proof.EXPIRY in case.proofs:
-        expiry_us = first_expiry_us(event for event in events if isinstance(event, AppLogin) and event.instance in own)
+        expiry_us = first_expiry_us(
+            event for event in events if isinstance(event, AppLogin) and event.instance in instances
+        )
         if expiry_us is None or later[-1].time_us < expiry_us:
             return "no token expired during the service's work; its tokens must last 15 minutes or less"
     if Proof.NEW_PARTITION in case.proofs:
         old = {event.key for event in events if event.time_us < hit_us}
         if all(event.key in old for event in later if isinstance(event, AppFetch)):
             return "no key of the feed belongs to the new partition"
-    return _why_not_moved(case, events, own)
+    return _why_not_moved(case, events, instances)
 
 
-def _why_not_moved(case: SweepCase, events: Sequence[Event], own: Sequence[int]) -> str | None:
+def _why_not_moved(case: SweepCase, events: Sequence[Event], instances: Sequence[int]) -> str | None:
     """Check that a partition went to the instance that joined late, or came back from it, if the case needs that.
 
-    own: the instances of the service. The last is the one that joined late.
+    instances: the instances of the service. The last is the one that joined late.
     """
     if Proof.MOVE not in case.proofs and Proof.RETURN not in case.proofs:
         return None
-    moves = Moves(own)
+    moves = Moves(instances)
     for event in events:
         moves.feed(event)
     if Proof.RETURN in case.proofs:
-        found = [move for move in moves.found if move.is_return and move.earlier[-1] == own[-1]]
+        matching = [move for move in moves.found if move.is_return and move.earlier[-1] == instances[-1]]
     else:
-        found = [move for move in moves.found if move.earlier and move.assignment.instance == own[-1]]
-    if not found:
+        matching = [move for move in moves.found if move.earlier and move.assignment.instance == instances[-1]]
+    if not matching:
         return "no partition changed its owner; the topic needs several, and the work must last"
-    if Proof.BACKLOG in case.proofs and not any(_had_backlog(move, events) for move in found):
+    if Proof.BACKLOG in case.proofs and not any(_had_backlog(move, events) for move in matching):
         return "the service had no backlog when the partition moved"
     return None
 

@@ -1,7 +1,7 @@
-"""The cases of one request: each class of error that is declared for it, its response, and its sender.
+"""The cases of a sweep for one Kafka request: it gets an error, its response is lost, or its sender dies.
 
-The `target` is one service, with what its run without faults has shown. A `StepFault` is one way to fail a request: an
-error once or for long, a lost or a late response, or a kill, stop or pause just before or after it.
+A `SweptService` is one service, with what its run without faults has shown. A `StepFault` is one way to fail a request:
+an error once or for long, a lost or a late response, or a kill, stop or pause just before or after it.
 
 The public functions differ in when the service sends the request, and so in the run that can reach it: during its work,
 only at its start, or only after another case's fault.
@@ -33,7 +33,7 @@ _OCCURRENCES = 4
 
 
 class Work(NamedTuple):
-    """A kind of request that carries a service's work.
+    """How a sweep treats a kind of request that carries a service's work, such as Produce or OffsetCommit.
 
     retries_us: for so long a client may retry it, whatever timeouts it sends.
     further: the cases that build on a lasting error of a class.
@@ -75,20 +75,23 @@ class Failures:
     long_us: int
 
     def once(self, error: ErrorCase, column: str) -> StepFault:
-        """Return a single error. A retriable one seldom finds a mistake, because the client library hides it."""
+        """Return the fault that answers one request with this error.
+
+        A retriable error seldom finds a bug, because the client library hides it.
+        """
         step_fault = self._error(error, column, "once", replace(error.fault(self.long_us), times=1))
         return step_fault._replace(
             likelihood=Likelihood.LOW if error.error_class is ErrorClass.RETRIABLE else Likelihood.HIGH
         )
 
     def lasting(self, error: ErrorCase, column: str, time_us: int) -> StepFault:
-        """Return an error that each such request gets for this time."""
+        """Return the fault that answers each such request with this error, for this time."""
         fault = replace(error.fault(time_us), delay_us=time_us // _MOST_RETRIES)
         step_fault = self._error(error, column, f"for {rough_duration(time_us)}", fault)
         return step_fault._replace(refuses=None if error.is_applied else error.error_class)
 
     def of_response(self, lost_at: str | None = None) -> Iterator[StepFault]:
-        """Yield a lost and a late response. `lost_at` is the point of the first, if not any response will do."""
+        """Yield the faults that lose and that delay the response. `lost_at` is the failpoint for the loss, if given."""
         what, answered = f"the response to {self.request.name} is", f"{ANSWERED}:{self.request.name}"
         reset = Fault("reset", target="here", others="clients")
         yield StepFault("lost", f"{what} lost", self._area, reset, lost_at or answered, Likelihood.HIGH)
@@ -106,74 +109,72 @@ class Failures:
         return StepFault(column, what, self._area, fault, f"{SENDING}:{request.name}")
 
 
-def at_work(target: SweptService, request: Request) -> Iterator[SweepCase]:
-    """Yield the cases of a request that the service keeps sending."""
+def at_work(swept: SweptService, request: Request) -> Iterator[SweepCase]:
+    """Yield the cases that fail a request which the service keeps sending."""
     work = WORK.get(request.title, _LOOKUP)
-    is_work = work.area is not Area.READ or _brings_records(target, request)
+    is_work = work.area is not Area.READ or _brings_records(swept, request)
     is_frequent = work.area is not Area.READ and request.times >= 3 * _OCCURRENCES
     # By default it is the second, which is in the middle of a batch of input.
-    occurrence = 1 + target.seed % _OCCURRENCES if is_frequent else 1
-    is_commit = work.area is Area.COMMIT and bool(target.deployment.feeds)
-    period_us = target.commit_period_us(request.subject) if is_commit else None
+    occurrence = 1 + swept.seed % _OCCURRENCES if is_frequent else 1
+    is_commit = work.area is Area.COMMIT and bool(swept.deployment.feeds)
+    period_us = swept.commit_period_us(request.subject) if is_commit else None
 
     def case_of(step_fault: StepFault) -> SweepCase:
         # The fallback hits the first occurrence, and is run if the chosen one never comes.
         instances = step_fault.instances if is_work else 1
         run, fallback = (
-            target.run_at_work([step_fault.aimed(target.hosts(instances), number)], instances)
+            swept.run_at_work([step_fault.aimed(swept.hosts(instances), number)], instances)
             for number in (occurrence, 1)
         )
         if is_commit and step_fault.area is Area.RESTART:
             # A kill or a stop at a commit loses records only if some are unprocessed, so give the service a backlog.
-            run = target.run(
-                scripts.busy([step_fault.aimed(target.hosts(), 1 if period_us else occurrence)], period_us)
-            )
+            run = swept.run(scripts.busy([step_fault.aimed(swept.hosts(), 1 if period_us else occurrence)], period_us))
         case = replace(_case(request, step_fault, run), fallback=fallback)
         return replace(case, likelihood=step_fault.likelihood, is_required=True) if is_work else case
 
-    for step_fault in _step_faults(target, request, target.hosts()):
+    for step_fault in _step_faults(swept, request, swept.hosts()):
         yield _with_other_errors(case_of, step_fault)
         for error_class, further_cases in work.further:
             if step_fault.refuses is error_class:
-                yield from further_cases(target, request, step_fault)
+                yield from further_cases(swept, request, step_fault)
 
 
-def _brings_records(target: SweptService, request: Request) -> bool:
+def _brings_records(swept: SweptService, request: Request) -> bool:
     work = WORK.get(request.title)
-    return work is not None and work.area is Area.READ and bool(target.times_of(f"fetched:{request.subject}"))
+    return work is not None and work.area is Area.READ and bool(swept.times_of(f"fetched:{request.subject}"))
 
 
-def at_start(target: SweptService, request: Request, is_also_at_work: bool = False) -> Iterator[SweepCase]:
-    """Yield the cases of a request that the service sends when it first starts."""
+def at_start(swept: SweptService, request: Request, is_also_at_work: bool = False) -> Iterator[SweepCase]:
+    """Yield the cases that fail a request which the service sends when it first starts."""
 
     def case_of(step_fault: StepFault) -> SweepCase:
-        case = _case(request, step_fault, target.run(scripts.around(), [step_fault.aimed(target.hosts())]))
+        case = _case(request, step_fault, swept.run(scripts.around(), [step_fault.aimed(swept.hosts())]))
         what = f"it starts, and {step_fault.what}" if is_also_at_work else step_fault.what
         return replace(case, what=what, phase=Phase.START, is_also_at_work=is_also_at_work)
 
-    return (_with_other_errors(case_of, step_fault) for step_fault in _step_faults(target, request, target.hosts()))
+    return (_with_other_errors(case_of, step_fault) for step_fault in _step_faults(swept, request, swept.hosts()))
 
 
-def of_loading(target: SweptService, request: Request) -> Iterator[SweepCase]:
-    """Yield a late and a failed Fetch at the start, if its topic has only records from before that."""
-    events = target.watched.events[target.watched.record.setup.first_event :]
+def of_loading(swept: SweptService, request: Request) -> Iterator[SweepCase]:
+    """Yield the cases that delay or fail the Fetch with which a starting service loads its state from a topic."""
+    events = swept.watched.events[swept.watched.record.setup.first_event :]
     is_written = any(isinstance(event, AppProduce) and topic_of(event.key) == request.subject for event in events)
-    if is_written or not _brings_records(target, request):
+    if is_written or not _brings_records(swept, request):
         return
-    for case in at_start(target, request, is_also_at_work=True):
+    for case in at_start(swept, request, is_also_at_work=True):
         if case.column in ("late", "final-once"):
             yield replace(case, likelihood=Likelihood.HIGH, is_always_quick=True)
 
 
 def under(
-    target: SweptService, request: Request, cause: SweepCase, is_dead_letter: bool = False, keepers: Sequence[str] = ()
+    swept: SweptService, request: Request, cause: SweepCase, is_dead_letter: bool = False, keepers: Sequence[str] = ()
 ) -> Iterator[SweepCase]:
-    """Yield the cases of a request that the service has sent because of another case.
+    """Yield the cases that fail a request which the service sends only after the fault of another case.
 
     is_dead_letter: it sets input aside, which is as important as the usual output.
     keepers: the places in which that case has set its bad record aside.
     """
-    hosts = target.hosts(cause.run.instances)
+    hosts = swept.hosts(cause.run.instances)
     run = cause.run
     assert run.script is not None
     # An unusual record comes in the warm-up, before a script injects its faults.
@@ -196,7 +197,7 @@ def under(
             is_required=is_owed,
         )
 
-    return (_with_other_errors(case_of, step_fault) for step_fault in _step_faults(target, request, hosts))
+    return (_with_other_errors(case_of, step_fault) for step_fault in _step_faults(swept, request, hosts))
 
 
 def _with_other_errors(case_of: Callable[[StepFault], SweepCase], step_fault: StepFault) -> SweepCase:
@@ -208,9 +209,9 @@ def _with_fault(run: Run, fault: Fault) -> Run:
     """Return the run with one more fault, which is scheduled with its first disturbance, or else at its start."""
     assert run.script is not None
     steps = list(run.script.steps)
-    for place, step in enumerate(steps):
+    for position, step in enumerate(steps):
         if step.action in (Action.INJECT, Action.JOIN):
-            steps[place] = step._replace(faults=[*step.faults, fault])
+            steps[position] = step._replace(faults=[*step.faults, fault])
             return run._replace(script=run.script._replace(steps=steps))
     return run._replace(faults=[*run.faults, fault])
 
@@ -228,40 +229,40 @@ def _case(request: Request, step_fault: StepFault, run: Run) -> SweepCase:
     )
 
 
-def _step_faults(target: SweptService, request: Request, hosts: Sequence[int]) -> Iterator[StepFault]:
+def _step_faults(swept: SweptService, request: Request, hosts: Sequence[int]) -> Iterator[StepFault]:
     """Yield each way to fail a request that one of these hosts sends.
 
     A `StepFault` has its name, a description, the area of the service's code that it tests, the fault, and the event
-    that triggers the fault. `target.long_us` outlasts the clients' timeouts.
+    that triggers the fault. `swept.long_us` outlasts the clients' timeouts.
     """
     before, answered = f"{SENDING}:{request.name}", f"{ANSWERED}:{request.name}"
     # Most responses to Fetch are empty.
-    after = f"{APPLICATION}fetched:{request.subject}" if _brings_records(target, request) else answered
-    retried_us = max(target.long_us, WORK.get(request.title, _LOOKUP).retries_us + BEYOND_US)
-    failures = Failures(request, hosts, target.long_us)
+    after = f"{APPLICATION}fetched:{request.subject}" if _brings_records(swept, request) else answered
+    retried_us = max(swept.long_us, WORK.get(request.title, _LOOKUP).retries_us + BEYOND_US)
+    failures = Failures(request, hosts, swept.long_us)
     for heading, listed in _by_class(request.errors).items():
         # A library hides retriable errors alike. Each of the others reaches the program in its own way.
         is_retriable = listed[0].error_class is ErrorClass.RETRIABLE
-        turn = (target.seed - 1) % len(listed)
+        turn = (swept.seed - 1) % len(listed)
         by_seed = [*listed[turn:], *listed[:turn]]
         once, *others = (failures.once(error, f"{heading}-once") for error in (by_seed if is_retriable else listed))
         yield once._replace(other_errors=tuple(others), needs_each_error=not is_retriable)
-        time_us = retried_us if is_retriable else target.long_us
+        time_us = retried_us if is_retriable else swept.long_us
         lasting, *others = (failures.lasting(error, f"{heading}-long", time_us) for error in by_seed)
         yield lasting._replace(other_errors=tuple(others))
     if request.is_answered:
         yield from failures.of_response(after)
-    step_faults = target.interruptions(request.name, (before, after), hosts)
+    step_faults = swept.interruptions(request.name, (before, after), hosts)
     yield from (step_fault for step_fault in step_faults if request.is_answered or step_fault.point == before)
 
 
 def likeliest_of_each_class(errors: Sequence[ErrorCase]) -> dict[str, ErrorCase]:
-    """Return one error for each heading of the grid."""
+    """Return the most common error of each class, such as retriable or final."""
     return {heading: listed[0] for heading, listed in _by_class(errors).items()}
 
 
 def _by_class(errors: Sequence[ErrorCase]) -> dict[str, list[ErrorCase]]:
-    """The errors that come after the request took effect are "applied"."""
+    """Group a request's errors by class. Those that come after it took effect form the class "applied"."""
     classes: dict[str, list[ErrorCase]] = {}
     for error in errors:
         classes.setdefault("applied" if error.is_applied else error.error_class, []).append(error)

@@ -17,7 +17,7 @@ from fencepost.harness.wire.gateway import LOGIN_REQUESTS
 
 
 class Request(NamedTuple):
-    """The requests of one kind and subject that a service has sent.
+    """The requests that a service has sent to one Kafka API for one topic or group.
 
     times: how many there were since the run was first disturbed; all if it has no such moment.
     is_before_work: the application has read or written since the first of them.
@@ -35,18 +35,18 @@ class Request(NamedTuple):
 
     @property
     def name(self) -> str:
-        """Such as `Produce:invoices`."""
+        """The API with its topic or group, such as `Produce:invoices`."""
         return f"{self.title}:{self.subject}" if self.subject else self.title
 
     @property
     def key(self) -> tuple[str, str]:
-        """What is the same in each run."""
+        """The service and the request's name, which identify the request across runs."""
         return self.service, self.name
 
 
 def requests_in(result: ApplicationResult) -> list[Request]:
     """Return the requests in the order of their API keys, without those that only open a connection."""
-    run_record, found = result.record, dict[tuple[str, str], Request]()
+    run_record, requests = result.record, dict[tuple[str, str], Request]()
     worked_us = max((event.time_us for event in work_in(result)), default=0)
     for sender, tally in sorted(
         run_record.processes.requests.items(), key=lambda item: (item[1].last.api.key, item[0].subject)
@@ -68,8 +68,8 @@ def requests_in(result: ApplicationResult) -> list[Request]:
             errors=possible_cases(tally.last, result.run.spec.mode, has_member_epoch),
         )
         # Of several instances of a service, the busiest counts.
-        found[request.key] = max(found.get(request.key, request), request, key=lambda one: one.times)
-    return list(found.values())
+        requests[request.key] = max(requests.get(request.key, request), request, key=lambda request: request.times)
+    return list(requests.values())
 
 
 def request_from_json(data: Sequence[Any]) -> Request:

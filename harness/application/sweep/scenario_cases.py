@@ -22,21 +22,23 @@ _LIKELY = ("unreplicated-tail", "crash-before-send", "crash-before-commit", "dep
     "Each scenario of `--schedule all` but `retention`, with its timing: it waits from the start, while input "
     "comes at a steady rate.",
 )
-def of_scenarios(target: SweptService) -> Iterator[SweepCase]:
+def of_scenarios(swept: SweptService) -> Iterator[SweepCase]:
     """Yield each scenario that applies to the service, for each of its groups and dependencies."""
     # Steady input leaves nothing for `retention` to delete. The row `brokers` has it, with a backlog.
-    wanted = [Schedule(name, [name], is_optional=True) for name, one in SCENARIOS.items() if not one.deletes_input]
-    for schedule in applicable(target.plan, target.reference, wanted)[0]:
+    wanted = [
+        Schedule(name, [name], is_optional=True) for name, scenario in SCENARIOS.items() if not scenario.deletes_input
+    ]
+    for schedule in applicable(swept.plan, swept.reference, wanted)[0]:
         scenario, aim = SCENARIOS[schedule.name], schedule.aim
-        if aim.service != target.name:
+        if aim.service != swept.name:
             continue
-        faults = target.reference.run_of(target.plan, schedule, target.seed, turn=target.seed).faults
+        faults = swept.reference.run_of(swept.plan, schedule, swept.seed, turn=swept.seed).faults
         yield SweepCase(
-            row=Row(target.name, ":".join(filter(None, ("scenario", aim.group, aim.dependency)))),
+            row=Row(swept.name, ":".join(filter(None, ("scenario", aim.group, aim.dependency)))),
             column=schedule.name,
             what=f"the scenario {schedule.name} happens",
             area=_area_of(scenario),
-            run=target.run(scripts.steady() if target.deployment.feeds else [], faults, schedule.instances),
+            run=swept.run(scripts.steady() if swept.deployment.feeds else [], faults, schedule.instances),
             likelihood=Likelihood.HIGH if schedule.name in _LIKELY else Likelihood.LOW,
             is_slow=scenario.outlasts_timeouts or scenario.hits_dependency,
             can_provoke=False,

@@ -39,22 +39,22 @@ _SURGE = ScriptStep(Action.RUSH, 15 * _SECOND_US)
 
 
 def around(faults: Sequence[PlannedFault] = ()) -> list[ScriptStep]:
-    """Return the steps for faults that hit a service at work."""
+    """Return a script that injects faults while the service processes steady input."""
     return [*_WARM_UP, ScriptStep(Action.INJECT, faults=faults), _BATCH, _STEADY, _AWAIT_FAULTS, _TAIL]
 
 
 def hurried(steps: Sequence[ScriptStep]) -> list[ScriptStep]:
-    """Return the steps with the same input in less time, for a fault that does not wait for a periodic commit."""
+    """Return a script with the same input in less time, for a fault that does not wait for a periodic commit."""
     return [step._replace(action=Action.RUSH) if step == _STEADY else step for step in steps]
 
 
 def at_the_end(faults: Sequence[PlannedFault]) -> list[ScriptStep]:
-    """Return the steps for faults that hit the last input. No later record finishes what they have left undone."""
+    """Return a script for faults that hit the last input. No later record finishes what they have left undone."""
     return [*_WARM_UP, ScriptStep(Action.INJECT, faults=faults), _BATCH, _AWAIT_FAULTS]
 
 
 def at_few_records(faults: Sequence[PlannedFault]) -> list[ScriptStep]:
-    """Return the steps for faults that hit so few records that each is likely to be the last of its key."""
+    """Return a script for faults that hit so few records that each is likely to be the last of its key."""
     few = ScriptStep(Action.BURST, _SECOND_US // 5)
     return [
         ScriptStep(Action.BURST, 10 * _SECOND_US),
@@ -67,17 +67,17 @@ def at_few_records(faults: Sequence[PlannedFault]) -> list[ScriptStep]:
 
 
 def after_two_batches(faults: Sequence[PlannedFault]) -> list[ScriptStep]:
-    """Like `around`, for a service that has read past the marker between two transactions."""
+    """Return a script that injects faults after the service has read past the marker between two transactions."""
     return [*_WARM_UP, *around(faults)]
 
 
 def steady() -> list[ScriptStep]:
-    """Return the steps for faults that wait from the start. As in a run without a script, input keeps its rate."""
+    """Return a script with input at its usual rate, for faults that are scheduled from the start."""
     return [ScriptStep(Action.FEED, 15 * _SECOND_US), _AWAIT_FAULTS, ScriptStep(Action.FEED, 5 * _SECOND_US)]
 
 
 def busy(faults: Sequence[PlannedFault], period_us: int | None) -> list[ScriptStep]:
-    """Return the steps for faults at an offset commit, while fetched records are still unprocessed.
+    """Return a script for faults at an offset commit, while fetched records are still unprocessed.
 
     period_us: the interval of the commits, if a timer makes them. The backlog is then written just before the next.
     """
@@ -86,12 +86,12 @@ def busy(faults: Sequence[PlannedFault], period_us: int | None) -> list[ScriptSt
 
 
 def behind(faults: Sequence[PlannedFault]) -> list[ScriptStep]:
-    """Return the steps for faults that need a backlog."""
+    """Return a script that injects faults while the consumers have a backlog."""
     return [*_WARM_UP, ScriptStep(Action.INJECT, faults=faults), _BACKLOG, _SURGE, _AWAIT_FAULTS, _TAIL]
 
 
 def flooded(amount_us: int) -> list[ScriptStep]:
-    """Return the steps in which so much input comes at once."""
+    """Return a script that writes this much input at once."""
     # INJECT without faults only marks the moment at which the disturbance begins.
     return [*_WARM_UP, ScriptStep(Action.INJECT), ScriptStep(Action.BURST, amount_us), _DRAIN, _TAIL]
 
@@ -113,7 +113,7 @@ def moving(has_backlog: bool, leaving: Sequence[PlannedFault]) -> list[ScriptSte
 
 
 def moving_without_feed(leaving: Sequence[PlannedFault]) -> list[ScriptStep]:
-    """Like `moving`, for input that is all there at the start. The new instance joins after the first fetch."""
+    """Return a script for a rebalance if all input is there at the start: an instance joins after the first fetch."""
     back = [ScriptStep(Action.LEAVE, faults=leaving)] if leaving else []
     return [ScriptStep(Action.AWAIT_WORK), _JOIN, _AWAIT_MOVE, *back]
 
@@ -130,6 +130,6 @@ def growing(has_backlog: bool, faults: Sequence[PlannedFault]) -> list[ScriptSte
 
 
 def outliving(tokens: int, lifetime_us: int, is_busy: bool, faults: Sequence[PlannedFault] = ()) -> list[ScriptStep]:
-    """Return the steps in which so many OAuth tokens expire, one after another."""
+    """Return a script that lasts until this many OAuth tokens have expired, one after another."""
     lifetime = ScriptStep(Action.OUTLIVE_TOKEN, 10 * _SECOND_US if is_busy else 0, period_us=lifetime_us)
     return [*_WARM_UP, ScriptStep(Action.INJECT, faults=faults), *[lifetime] * tokens, _AWAIT_FAULTS, _STEADY]

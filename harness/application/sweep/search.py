@@ -1,4 +1,4 @@
-"""A sweep as the subject of a campaign.
+"""Gives the cases of a sweep to the campaign's loop, which runs them in workers.
 
 The `SweepPlanner` makes its cases in two rounds. The first has the requests of a run without faults. The second has
 those that the application sent only because of a fault in the first, such as a search for a new coordinator.
@@ -26,7 +26,7 @@ from fencepost.histories.text.suggestions import did_you_mean
 
 @dataclass(kw_only=True)
 class Sweep(ApplicationSubject):
-    """One sweep, from its run without faults on.
+    """An application under `exec --sweep`: it yields the cases to run, in two rounds.
 
     patterns: those of `--case`; none for all cases.
     is_quick: it has only the likely and cheap cases: those of the first round, and of dead letters. With patterns it
@@ -92,13 +92,15 @@ class Sweep(ApplicationSubject):
     def _chosen(self, cases: Sequence[SweepCase], causes: Sequence[SweepCase] = ()) -> list[SweepCase]:
         if not (patterns := self.patterns):
             return list(cases)
-        chosen = [one for one in cases if one in causes or any(map(one.matches, patterns))]
+        chosen = [case for case in cases if case in causes or any(map(case.matches, patterns))]
         if self.is_quick:
             chosen = [quick.shortened(case, self.plan) for case in chosen]
-        return [replace(one, is_required=True) if one.name in patterns and one not in causes else one for one in chosen]
+        return [
+            replace(case, is_required=True) if case.name in patterns and case not in causes else case for case in chosen
+        ]
 
     def _causes_for_patterns(self, first: Sequence[SweepCase]) -> list[SweepCase]:
-        """Return the cases of the first round that those of the second need, if the user has chosen any."""
+        """Return the cases that must run first, because their faults provoke the requests that `--case` selects."""
         causes = []
         for pattern in self.patterns:
             if any(case.matches(pattern) for case in first) or pattern.endswith(UNDER + Phase.START):

@@ -1,4 +1,4 @@
-"""The account of the writes, commits and calls that the runs of a sweep have shown, and of those that it has failed.
+"""Tracks which of a service's writes, commits and calls a sweep has seen, and which of them it has failed.
 
 A service can have other code for one step at its start, at work, in a recovery and when it stops. So a step counts as
 tried only in the phase in which a case has failed it.
@@ -34,7 +34,7 @@ class ServiceStep(NamedTuple):
 
 
 def input_began_us(result: ApplicationResult) -> int:
-    """Return when the first input of a feed came, which ends the start. Without a feed, all of a run is work."""
+    """Return when the first test input came, which ends a service's start-up; 0 without test input."""
     run_record = result.record
     writes = (event for event in result.events[run_record.setup.first_event :] if isinstance(event, AppProduce))
     fed_us = [write.time_us for write in writes if write.client_id == OWN_CLIENT_ID]
@@ -42,7 +42,10 @@ def input_began_us(result: ApplicationResult) -> int:
 
 
 def steps_in(result: ApplicationResult) -> list[ServiceStep]:
-    """Return the steps of a run. One run cannot tell a recovery from work, so both count as work."""
+    """Return the writes, commits and dependency calls of a run, each with its phase.
+
+    One run cannot tell a recovery from normal work, so both count as work.
+    """
     run_record = result.record
     began_us = input_began_us(result)
     steps = []
@@ -66,14 +69,14 @@ def _name_of(event: AppProduce | AppCommit | DependencyCall) -> str | None:
 
 
 def untried_steps(
-    usual: Collection[ServiceStep], seen: Iterable[ServiceStep], cases: Iterable[SweepCase]
+    usual: Collection[ServiceStep], under_faults: Iterable[ServiceStep], cases: Iterable[SweepCase]
 ) -> list[ServiceStep]:
-    """Return the steps that none of these cases fails.
+    """Return the writes, commits and dependency calls that none of these cases fails.
 
-    usual, seen: those of the run without faults, and of the other runs.
+    usual, under_faults: those of the run without faults, and of the other runs.
     """
     steps = dict.fromkeys(usual)
-    for step in seen:
+    for step in under_faults:
         is_recovery = step.phase == Phase.WORK and step not in usual
         steps[step._replace(phase=Phase.RECOVERY) if is_recovery else step] = None
     for case in cases:

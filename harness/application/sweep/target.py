@@ -42,7 +42,7 @@ KILL = Fault("kill", duration="200ms")
 
 
 class StepFault(NamedTuple):
-    """What one column does to a step of a service.
+    """One way to fail a request or call of a service, such as a lost response: a column of the sweep's results.
 
     fault: without its trigger.
     point: the one at which it begins.
@@ -64,17 +64,17 @@ class StepFault(NamedTuple):
 
     @property
     def is_slow(self) -> bool:
-        """Whether it outlasts the clients' timeouts, during which they keep trying."""
+        """Whether the fault outlasts the clients' timeouts, during which they keep retrying."""
         return self.column in SLOW_COLUMNS
 
     def aimed(self, hosts: Sequence[int], occurrence: int = 1, after: str | None = None) -> Fault:
-        """Return its fault with the trigger: these hosts reach its point for that time since `after` began."""
+        """Return the fault, triggered when these hosts reach its failpoint for the n-th time since `after` began."""
         return triggered(self.fault, Trigger(self.point, occurrence, peers=tuple(hosts), after=after))
 
 
 @dataclass(frozen=True, slots=True)
 class SweptService:
-    """A service, and what is known about it.
+    """A service under a sweep, with the requests and timeouts that it has shown without faults.
 
     watched: the run without faults.
     seed: chooses among the errors of a class, and among the occurrences of a step.
@@ -100,17 +100,20 @@ class SweptService:
         return self.reference.profile
 
     def times_of(self, step: str) -> int:
-        """Return how often it has reached a point, such as `fetched:orders`, in the run without faults."""
+        """Return how often the service has reached a failpoint, such as `fetched:orders`, without faults."""
         return self.profile.times_of(APPLICATION + step, self.deployment.numbers_of(self.name))
 
     @property
     def keeps_position(self) -> bool:
-        """Otherwise it begins again after a kill, and nothing says what it may then write."""
+        """Whether the service must resume where it was after a kill.
+
+        Otherwise it begins again, and nothing says what it may then write.
+        """
         return bool(self.deployment.expected.pipelines or self.reference.has_effects or self.times_of("committed"))
 
     @property
     def overwritten_sources(self) -> set[str]:
-        """The topics of which it keeps the last input of each key."""
+        """The input topics of which the service stores only the last record of each key."""
         effects = self.reference.effects.effects if self.reference.effects else ()
         return {
             effect.consumer.source for effect in effects if effect.keeps_last and effect.consumer.service == self.name
@@ -118,41 +121,53 @@ class SweptService:
 
     @property
     def long_us(self) -> int:
-        """A time after which its clients have given up on a request."""
-        return max([_API_TIMEOUT_US, *(one for one in self.profile.timeouts_us if one <= _MOST_TIMEOUT_US)]) + BEYOND_US
+        """A time after which the service's clients have given up on a request."""
+        return (
+            max(
+                [
+                    _API_TIMEOUT_US,
+                    *(timeout_us for timeout_us in self.profile.timeouts_us if timeout_us <= _MOST_TIMEOUT_US),
+                ]
+            )
+            + BEYOND_US
+        )
 
     @property
     def expiry_us(self) -> int:
-        """A time after which its sessions and transactions have expired."""
-        own, found_us = self.deployment.numbers_of(self.name), []
+        """A time after which the service's sessions and transactions have expired."""
+        instances, found_us = self.deployment.numbers_of(self.name), []
         for event in self.watched.events:
-            if isinstance(event, AppJoin | AppInitProducer) and event.type == INVOKE and event.instance in own:
+            if isinstance(event, AppJoin | AppInitProducer) and event.type == INVOKE and event.instance in instances:
                 timeout_ms = event.session_timeout_ms if isinstance(event, AppJoin) else event.timeout_ms
                 found_us.append(1000 * timeout_ms if timeout_ms else _SESSION_US)
         return min(_MOST_TIMEOUT_US, max(found_us, default=_SESSION_US)) + BEYOND_US
 
     @property
     def rejoin_us(self) -> int:
-        """A time within which it has rejoined its groups after a rebalance has begun, or is no longer waited for."""
-        own = self.deployment.numbers_of(self.name)
-        joins = (event for event in self.watched.events if isinstance(event, AppJoin) and event.instance in own)
+        """The longest that a rebalance waits for the service to rejoin its groups."""
+        instances = self.deployment.numbers_of(self.name)
+        joins = (event for event in self.watched.events if isinstance(event, AppJoin) and event.instance in instances)
         longest_us = max((1000 * (join.rebalance_timeout_ms or 0) for join in joins), default=0)
         return max(self.long_us, min(_MOST_TIMEOUT_US, longest_us) + BEYOND_US)
 
     def commit_period_us(self, group: str) -> int | None:
         """Return the time between the commits of a group if a timer seems to make them, as with auto-commit."""
-        commits = [one for one in work_in(self.watched) if isinstance(one, AppCommit) and one.key == group]
-        times_us = [one.time_us for one in commits if one.type == INVOKE and one.instance == commits[0].instance]
+        commits = [event for event in work_in(self.watched) if isinstance(event, AppCommit) and event.key == group]
+        times_us = [
+            commit.time_us for commit in commits if commit.type == INVOKE and commit.instance == commits[0].instance
+        ]
         period_us = median_low([after - before for before, after in pairwise(times_us)] or [0])
         return period_us if period_us >= _LEAST_PERIOD_US else None
 
     def hosts(self, instances: int = 1) -> list[int]:
-        """Return the nodes of its instances in a run that has at least so many."""
+        """Return the node ids of the service's instances, in a run that has at least this many."""
         first = ApplicationHeader.of(self.watched.run.header).hosts[0]
-        return [first + one for one in self.deployment.with_instances(instances, self.name).numbers_of(self.name)]
+        return [
+            first + instance for instance in self.deployment.with_instances(instances, self.name).numbers_of(self.name)
+        ]
 
     def run(self, steps: Sequence[ScriptStep], faults: Sequence[PlannedFault] = (), instances: int = 1) -> Run:
-        """Return a run with these steps.
+        """Return a run that leads the service through these steps of a script.
 
         faults: those that are there from its start.
         """
@@ -163,7 +178,7 @@ class SweptService:
         )
 
     def run_at_work(self, faults: Sequence[PlannedFault], instances: int = 1) -> Run:
-        """Return a run in which these faults wait for the service to be at work."""
+        """Return a run that injects these faults while the service processes input."""
         if self.deployment.feeds:
             return self.run(scripts.around(faults), instances=instances)
         return self.run([], faults, instances)
@@ -174,7 +189,7 @@ class SweptService:
         return Fault("shutdown", self.service.command.grace_us, at_us=0, target=victim, until=exited)
 
     def restart(self) -> Fault:
-        """Return an immediate SIGTERM for its first instance."""
+        """Return a fault that restarts the service's first instance at once, with SIGTERM."""
         host = self.hosts()[0]
         return self.stop([host], f"node {host}")
 

@@ -1,4 +1,4 @@
-"""The grid of a sweep as lines of text, and the marks and explanations that its page shares.
+"""Prints the results of a sweep as a table. The HTML page shares its symbols and explanations.
 
 The grid has a row for each kind of request or call, and a column for each way to fail it. Other cases, such as unusual
 input, are listed below it. A mark that stands for several cases shows the worst.
@@ -37,29 +37,32 @@ _TITLE_WIDTH, _MARKS_WIDTH = 24, 53
 
 
 def grid_lines(rows: Mapping[Row, Sequence[Cell]], most: int | None) -> Iterator[str]:
-    """Yield the headings, the rows of which a case was run, and the legend.
+    """Yield the lines of a sweep's table: the headings, each row of which a case was run, and the legend.
 
     most: beyond so many rows, those with the least to say are merged.
     """
     has_services = len({row.service for row in rows}) > 1
-    rows = {row: run for row, cells in rows.items() if (run := [one for one in cells if one.outcome is not None])}
+    rows = {row: run for row, cells in rows.items() if (run := [cell for cell in cells if cell.outcome is not None])}
     shown = sorted(rows, key=lambda row: list(State).index(_worst(rows[row])))
     if most is not None and len(rows) > most:
         shown = shown[: most - 2]  # leaves room for "other requests" and "other cases"
 
     def titled(has_columns: bool, noun: str) -> Iterator[tuple[str, Sequence[Cell]]]:
-        own = [row for row in rows if row.has_columns == has_columns]
+        chosen = [row for row in rows if row.has_columns == has_columns]
         yield from (
-            (f"{row.service}/{row.title}" if has_services else row.title, rows[row]) for row in own if row in shown
+            (f"{row.service}/{row.title}" if has_services else row.title, rows[row]) for row in chosen if row in shown
         )
-        if others := [cell for row in own if row not in shown for cell in rows[row]]:
+        if others := [cell for row in chosen if row not in shown for cell in rows[row]]:
             yield f"other {noun}", others
 
     if requests := list(titled(True, "requests")):
         yield _line("request", _in_groups(what for what, _ in GROUPS))
         yield _line(
             "",
-            _in_groups(" ".join(_SHORT.get(one, one) for one in group if one != "reply") for group in GROUPS.values()),
+            _in_groups(
+                " ".join(_SHORT.get(heading, heading) for heading in group if heading != "reply")
+                for group in GROUPS.values()
+            ),
         )
         yield _line("  two marks each:", _in_groups(pair for _, pair in GROUPS))
         yield from (_line(title, _in_columns(cells)) for title, cells in requests)
@@ -72,32 +75,34 @@ def grid_lines(rows: Mapping[Row, Sequence[Cell]], most: int | None) -> Iterator
 
 
 def mark_of(cells: Sequence[Cell]) -> str:
-    """Return the mark of the worst of these cells."""
+    """Return the table's symbol for the worst result among these cases."""
     state = _worst(cells)
     return _EXITED if state is State.PASSED and any(cell.has_only_exited for cell in cells) else _MARKS[state]
 
 
 def legend(cells: Iterable[Cell]) -> str:
-    """Return the meaning of the marks that these cells have."""
+    """Return the legend for the symbols with which the table shows these cases."""
     used = {mark_of([cell]) for cell in cells}
     meanings = {mark: state.words for state, mark in _MARKS.items()} | {_EXITED: "passed by exiting"}
     return ", ".join(f"{mark} {meaning}" for mark, meaning in meanings.items() if mark in used)
 
 
 def explanations(cells: Sequence[Cell], is_short: bool = False) -> list[str]:
-    """Return what the headings and the rows of these cells mean, where that is not obvious.
+    """Return what the table's headings and rows for these cases mean, where that is not obvious.
 
     is_short: with the headings of the terminal.
     """
     columns, names = {cell.case.shown_column for cell in cells}, _SHORT if is_short else {}
-    found = [
-        f"{names.get(one, one)}: {meaning}" for one, meaning in MEANINGS.items() if columns.intersection(COLUMNS[one])
+    lines = [
+        f"{names.get(heading, heading)}: {meaning}"
+        for heading, meaning in MEANINGS.items()
+        if columns.intersection(COLUMNS[heading])
     ]
     if any(cell.case.row.is_call for cell in cells):
-        found.append(
+        lines.append(
             "call-N: the Nth call to that server in the work on one record, or the last before a write or commit"
         )
-    return found
+    return lines
 
 
 def _worst(cells: Iterable[Cell]) -> State:
@@ -106,15 +111,16 @@ def _worst(cells: Iterable[Cell]) -> State:
 
 def _in_groups(texts: Iterable[str]) -> str:
     widths = (
-        max(*map(len, words), len(" ".join(_SHORT.get(one, one) for one in group))) for words, group in GROUPS.items()
+        max(*map(len, group_title), len(" ".join(_SHORT.get(heading, heading) for heading in group)))
+        for group_title, group in GROUPS.items()
     )
     return "| ".join(text.ljust(width) for text, width in zip(texts, widths, strict=True))
 
 
 def _in_columns(cells: Sequence[Cell]) -> str:
     def mark(column: str) -> str:
-        own = [cell for cell in cells if cell.case.shown_column == column]
-        return mark_of(own) if own else " "
+        in_column = [cell for cell in cells if cell.case.shown_column == column]
+        return mark_of(in_column) if in_column else " "
 
     def pair(heading: str) -> str:
         return "".join(map(mark, COLUMNS[heading])).ljust(len(_SHORT.get(heading, heading)))
@@ -123,7 +129,10 @@ def _in_columns(cells: Sequence[Cell]) -> str:
 
 
 def _in_words(cells: Sequence[Cell]) -> str:
-    """The cases that have not passed are named. Marks would seem to belong to the headings above."""
+    """Summarise a row of cases in words, and name those that have not passed.
+
+    Symbols would seem to belong to the column headings above.
+    """
     parts = []
     for state in State:
         if names := [cell.case.column for cell in cells if cell.state is state]:

@@ -52,10 +52,14 @@ def read_deployment(
     if (host := deployment.cluster.host) in ("0.0.0.0", "::") and deployment.cluster.advertised_host is None:
         remark(f"--host {host}: clients in a container cannot reach that address; give --advertised-host too")
     if not deployment.dependencies:
-        unfit = [one for one in schedules if one.name in SCENARIOS and SCENARIOS[one.name].hits_dependency]
-        if name := next((one.name for one in unfit if not one.is_optional), None):
+        unfit = [
+            schedule
+            for schedule in schedules
+            if schedule.name in SCENARIOS and SCENARIOS[schedule.name].hits_dependency
+        ]
+        if name := next((schedule.name for schedule in unfit if not schedule.is_optional), None):
             raise InputError(f"--schedule {name}: it needs a table [dependency.NAME] in fencepost.toml; add one")
-        schedules = [one for one in schedules if one not in unfit]
+        schedules = [schedule for schedule in schedules if schedule not in unfit]
     return schedules, deployment
 
 

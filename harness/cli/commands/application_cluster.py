@@ -59,9 +59,11 @@ def cluster(options: ApplicationOptions) -> int:
     if "all" in options.schedule:
         # They are injected together, so none may need the application's process, or keep brokers down for long.
         unfit = [
-            name for name, one in SCENARIOS.items() if one.kills or one.outlasts_timeouts or one.needs_spare_broker
+            name
+            for name, scenario in SCENARIOS.items()
+            if scenario.kills or scenario.outlasts_timeouts or scenario.needs_spare_broker
         ]
-        schedules = [one for one in schedules if not (one.is_optional and one.name in unfit)]
+        schedules = [schedule for schedule in schedules if not (schedule.is_optional and schedule.name in unfit)]
     instances = max([options.instances, *(schedule.instances for schedule in schedules)])
     for schedule in schedules:
         refuse_crash(schedule.name)
@@ -86,7 +88,7 @@ def cluster(options: ApplicationOptions) -> int:
             given = live.registry.variables if deployment.schema_registry else {}
             shown = live.variables | ({TOKEN_URL: live.token_url} if live.token_url else {})
             variables = [f"{name}={value}" for name, value in shown.items() if name not in given]
-            say(*(f"KAFKA_BOOTSTRAP_SERVERS={one}" for one in servers), *variables)
+            say(*(f"KAFKA_BOOTSTRAP_SERVERS={server}" for server in servers), *variables)
             say("Type a fault, `help` or `quit`.")
         converse(live, Printer(sys.stderr if as_json else None))
     with ProgressDisplay() as progress:

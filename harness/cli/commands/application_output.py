@@ -85,7 +85,7 @@ def conclude(
 
 def _reduce_exact_failures(plan: Plan | None, outcomes: Sequence[ScheduleOutcome], options: ApplicationOptions) -> None:
     """If runs repeat exactly, repeat each failure to prove that, and shrink it."""
-    if plan is None or not plan.is_exact or any(outcome.seen.is_interrupted for outcome in outcomes):
+    if plan is None or not plan.is_exact or any(outcome.profile.is_interrupted for outcome in outcomes):
         return
     for outcome in outcomes:
         if outcome.run is not None and outcome.result is not None and (rule := outcome.result.first_rule):
@@ -162,7 +162,7 @@ def _add_outcome(screen: Screen, outcome: ScheduleOutcome, is_named: bool) -> No
         screen.listed("unknown", [gap.message for gap in result.gaps])
         return
     shrunk = shrunk_data(outcome.reduced, result.run_directory)
-    summary.add_result(screen, shrunk or data, () if shrunk else outcome.seen.quoted_notes)
+    summary.add_result(screen, shrunk or data, () if shrunk else outcome.profile.quoted_notes)
     if outcome.reduced is not None:
         add_reduced(screen, outcome.reduced)
     summary.add_stored(screen, shrunk or data)

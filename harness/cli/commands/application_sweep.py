@@ -83,10 +83,10 @@ def run_and_print(plan: Plan, options: ApplicationOptions) -> int:
     if not sweep.patterns:
         remark(*(hint.words for hint in planner.hints))
     if measures_jobs:
-        jobs, room = measured_jobs(plan, watched.result.record, footprint)
+        jobs, limit = measured_jobs(plan, watched.result.record, footprint)
     else:
-        jobs, room = application_campaign.possible_jobs(plan, options, files), None
-    done = run_cases(sweep, replace(options, jobs=jobs), room=room)
+        jobs, limit = application_campaign.possible_jobs(plan, options, files), None
+    done = run_cases(sweep, replace(options, jobs=jobs), room=limit)
     grid = sweep.grid(done)
     # The repetition of one case leaves the page of the whole sweep alone.
     name = "sweep-cases" if sweep.patterns else "quick" if sweep.is_quick else "sweep"

@@ -41,26 +41,26 @@ def defect_in(error: object) -> str | None:
         if not isinstance(error, BaseException):
             break
         is_defect = type(error) in _DEFECTS or type(error).__name__ == "InvalidStateError"
-        if is_defect and (place := _place_in_library(error)) is not None:
-            return f"{error!r} in {place}"
+        if is_defect and (location := _place_in_library(error)) is not None:
+            return f"{error!r} in {location}"
         error = error.__cause__ or next(iter(error.args), None)
     return None
 
 
 def _place_in_library(error: BaseException) -> str | None:
     """Return the library's innermost frame, unless that has called the driver."""
-    place = None
+    location = None
     for frame, line in traceback.walk_tb(error.__traceback__):
         code, module = frame.f_code, frame.f_globals.get("__name__", "")
         if module.startswith("aiokafka") and code.co_name in _REFUSALS and isinstance(error, AssertionError):
             return None
         if module.partition(".")[0] in _LIBRARIES:
-            if place is None and code.co_name == "__init__" and type(error) in _OF_SETTINGS:
+            if location is None and code.co_name == "__init__" and type(error) in _OF_SETTINGS:
                 return None
-            place = f"{code.co_name} ({os.path.basename(code.co_filename)}:{line})"
+            location = f"{code.co_name} ({os.path.basename(code.co_filename)}:{line})"
         elif module.rpartition(".")[0] == __name__.rpartition(".")[0]:
-            place = None
-    return place
+            location = None
+    return location
 
 
 def watch_background(report: Callable[[object], None]) -> None:

@@ -57,7 +57,7 @@ class _TokenProvider(AbstractTokenProvider):  # type: ignore[misc]
 
 
 def main() -> None:
-    """Do the job of the environment."""
+    """Run the producer, consumer or pipeline that FENCEPOST_JOB describes."""
     job = Job()
     job.require_known([*_parameters(AIOKafkaProducer), *_parameters(AIOKafkaConsumer)])
     say(
@@ -153,7 +153,10 @@ def _answered(key: str, future: asyncio.Future[Any]) -> None:
 
 
 async def _unless_cancelled(call: Any, cancel_s: float | None) -> Any:
-    """Unlike `wait_for` in some versions of Python, this never drops a result."""
+    """Await a call, and cancel it after `cancel_s`. Return None if it was cancelled.
+
+    Unlike `wait_for` in some versions of Python, this never drops a result.
+    """
     if cancel_s is None:
         return await call
     task = asyncio.ensure_future(call)
@@ -165,7 +168,7 @@ async def _unless_cancelled(call: Any, cancel_s: float | None) -> Any:
 async def _poll(
     consumer: Any, cancel_s: float | None = None, timeout_ms: int = POLL_MS, is_single: bool = False
 ) -> tuple[list[Any], dict[Any, int]]:
-    """Return the records, and the offsets to commit after them."""
+    """Poll the consumer, and return its records and the offsets to commit after them."""
     try:
         if is_single:
             with calling("getone"):
@@ -191,8 +194,8 @@ async def _consume(job: Job) -> None:
             records, offsets = await _poll(
                 consumer, limit_s(step, "cancel_ms"), step.get("poll_ms", POLL_MS), "single-reads" in job.calls
             )
-            for one in records:
-                say_record(one.topic, one.partition, one.offset, one.key, one.value)
+            for record in records:
+                say_record(record.topic, record.partition, record.offset, record.key, record.value)
             if records and step["commit"] and not job.has_auto_commit:
                 await _commit(consumer, offsets, step)
             await asyncio.sleep(step["pause_ms"] / 1000)
@@ -214,7 +217,10 @@ async def _pipeline(job: Job) -> None:
 
 
 async def _copy_until_close(job: Job) -> None:
-    """Without group metadata, only a new producer makes the committed offsets stable after a rebalance."""
+    """Copy the input to the output in transactions, until the job closes these clients.
+
+    Without group metadata, only a new producer makes the committed offsets stable after a rebalance.
+    """
     producer, listener = await _started(job, AIOKafkaProducer, job.producer), _Listener()
     consumer = await _started(job, AIOKafkaConsumer, job.consumer, listener)
     try:
@@ -236,15 +242,17 @@ async def _copy_until_close(job: Job) -> None:
 
 
 async def _copy(job: Job, producer: Any, records: list[Any], offsets: dict[Any, int]) -> None:
-    """Repeat the records in new transactions until one is committed."""
+    """Write the records and their offsets in a transaction, and retry in new ones until one is committed."""
     failures, is_committed = 0, False
     while not is_committed:
-        step, name = next(job.steps), job.new_transaction(one.key for one in records)
+        step, name = next(job.steps), job.new_transaction(record.key for record in records)
         with calling("begin_transaction"):
             await producer.begin_transaction()
         try:
             with calling("send"):
-                futures = [await producer.send(job.output, name.encode(), one.key, one.partition) for one in records]
+                futures = [
+                    await producer.send(job.output, name.encode(), record.key, record.partition) for record in records
+                ]
                 if step["wait"]:
                     await asyncio.gather(*futures)
             with calling("send_offsets_to_transaction"):

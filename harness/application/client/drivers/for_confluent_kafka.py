@@ -38,7 +38,7 @@ _LEFT_TO_THE_BROKER = ("session.timeout.ms", "heartbeat.interval.ms", "partition
 
 
 def main() -> None:
-    """Do the job of the environment."""
+    """Run the producer, consumer or pipeline that FENCEPOST_JOB describes."""
     job = Job()
     try:
         Producer({**job.properties, "log_level": 0})
@@ -81,7 +81,10 @@ def _new_producer(job: Job) -> Any:
 
 
 def _close_producer(job: Job, producer: Any) -> None:
-    """Only the flush has a timeout. Older versions have no `close`, and a producer ends with its last reference."""
+    """Flush and close a producer.
+
+    Only the flush has a timeout. Older versions have no `close`, and a producer ends with its last reference.
+    """
     with contextlib.suppress(*_ERRORS), calling("flush", closes=True, timeout_ms=job.close_timeout_ms):
         producer.flush(job.close_timeout_ms / 1000)
     with contextlib.suppress(*_ERRORS), calling("purge"):
@@ -123,7 +126,10 @@ def _send(job: Job, producer: Any) -> None:
 
 @contextlib.contextmanager
 def _reporting_errors() -> Iterator[None]:
-    """A fatal error is raised only once, by whichever call serves the producer's queue."""
+    """Report an error of the block, and whether it is fatal.
+
+    A fatal error is raised only once, by whichever call serves the producer's queue.
+    """
     try:
         yield
     except _ERRORS as error:
@@ -140,7 +146,7 @@ def _answered(key: str, error: object, record: Any) -> None:
 
 
 class _Member:
-    """A consumer.
+    """A consumer of confluent-kafka that reports its records and rebalances.
 
     records: those of the current `poll`, without the partitions that were revoked during it.
     """
@@ -175,8 +181,8 @@ class _Member:
 
     def _drop(self, line: str, partitions: list[Any]) -> None:
         say_partitions(line, partitions)
-        revoked = {(one.topic, one.partition) for one in partitions}
-        self.records = [one for one in self.records if (one.topic(), one.partition()) not in revoked]
+        revoked = {(partition.topic, partition.partition) for partition in partitions}
+        self.records = [record for record in self.records if (record.topic(), record.partition()) not in revoked]
 
     def poll(self, timeout_ms: int = POLL_MS) -> list[Any]:
         """Read the records that are ready, and return the offsets to commit after them."""
@@ -188,7 +194,7 @@ class _Member:
             else:
                 with calling("poll"):
                     self._poll_each(timeout_ms)
-        ends = {(one.topic(), one.partition()): one.offset() + 1 for one in self.records}
+        ends = {(record.topic(), record.partition()): record.offset() + 1 for record in self.records}
         return [TopicPartition(*where, end) for where, end in ends.items()]
 
     def _poll_each(self, timeout_ms: int) -> None:
@@ -198,7 +204,7 @@ class _Member:
             self._take([message])
 
     def _take(self, messages: list[Any]) -> None:
-        """Keep all records of a batch, and then raise its first error. The end of a partition is none."""
+        """Keep all records of a batch, and then raise its first error. The end of a partition is no error."""
         for message in messages:
             if not message.error():
                 self.records.append(message)
@@ -240,10 +246,10 @@ def _commit(consumer: Any, offsets: list[Any], step: dict[str, Any]) -> None:
         with contextlib.suppress(*_ERRORS), calling("commit"):
             consumer.commit(asynchronous=step["commit_with"] == "async")
         return
-    with committing((one.topic, one.partition, one.offset) for one in offsets):
-        for one in consumer.commit(offsets=offsets, asynchronous=False):
-            if one.error:
-                raise KafkaException(one.error)
+    with committing((offset.topic, offset.partition, offset.offset) for offset in offsets):
+        for partition in consumer.commit(offsets=offsets, asynchronous=False):
+            if partition.error:
+                raise KafkaException(partition.error)
 
 
 def _patiently(producer: Any, method: str, *arguments: Any, deadline_s: float | None = None) -> None:
@@ -277,15 +283,15 @@ def _pipeline(job: Job) -> None:
 
 
 def _copy(job: Job, producer: Any, records: list[Any], offsets: list[Any], metadata: Any) -> None:
-    """Repeat the records in new transactions until one is committed."""
+    """Write the records and their offsets in a transaction, and retry in new ones until one is committed."""
     failures, is_committed = 0, False
     while not is_committed:
-        step, name = next(job.steps), job.new_transaction(one.key() for one in records)
+        step, name = next(job.steps), job.new_transaction(record.key() for record in records)
         producer.begin_transaction()
         try:
             with calling("produce"):
-                for one in records:
-                    producer.produce(job.output, name.encode(), one.key(), one.partition())
+                for record in records:
+                    producer.produce(job.output, name.encode(), record.key(), record.partition())
             if step["wait"]:
                 with calling("flush"):
                     producer.flush()

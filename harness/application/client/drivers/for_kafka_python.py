@@ -60,7 +60,7 @@ class _Listener(kafka.ConsumerRebalanceListener):  # type: ignore[misc]
 
 
 def main() -> None:
-    """Do the job of the environment."""
+    """Run the producer, consumer or pipeline that FENCEPOST_JOB describes."""
     job = Job()
     job.require_known([*KafkaProducer.DEFAULT_CONFIG, *KafkaConsumer.DEFAULT_CONFIG])
     offers = {
@@ -112,7 +112,7 @@ def _new_consumer(job: Job, listener: _Listener) -> Any:
 
 
 def _close_producer(producer: Any, timeout_ms: int | None) -> bool:
-    """Return whether it has closed. After a timeout it goes on sending."""
+    """Close a producer, and return whether that has worked. After a timeout it goes on sending."""
     with contextlib.suppress(KafkaError), calling("close", closes=True, timeout_ms=timeout_ms):
         producer.close(timeout_ms and timeout_ms / 1000)
         return True
@@ -157,13 +157,13 @@ def _succeeded(key: str, record: Any) -> None:
 
 
 def _poll(consumer: Any, timeout_ms: int = POLL_MS, iterates: bool = False) -> tuple[list[Any], dict[Any, Any]]:
-    """Return the records, and the offsets to commit after them."""
+    """Poll the consumer, and return its records and the offsets to commit after them."""
     polled = {}
     with contextlib.suppress(KafkaError), calling("poll"):
         if not iterates:
             polled = consumer.poll(timeout_ms)
-        elif (one := next(consumer, None)) is not None:
-            polled = {kafka.TopicPartition(one.topic, one.partition): [one]}
+        elif (record := next(consumer, None)) is not None:
+            polled = {kafka.TopicPartition(record.topic, record.partition): [record]}
     # Empty metadata; and no leader epoch, in the versions that have that field.
     no_metadata = ("", -1)[: len(OffsetAndMetadata._fields) - 1]
     offsets = {where: OffsetAndMetadata(some[-1].offset + 1, *no_metadata) for where, some in polled.items() if some}
@@ -178,8 +178,8 @@ def _consume(job: Job) -> None:
                 with calling("resume"):
                     consumer.resume(*consumer.assignment())
             records, offsets = _poll(consumer, poll_ms(step), step.get("iterate", "single-reads" in job.calls))
-            for one in records:
-                say_record(one.topic, one.partition, one.offset, one.key, one.value)
+            for record in records:
+                say_record(record.topic, record.partition, record.offset, record.key, record.value)
             if records and step["commit"] and not job.has_auto_commit:
                 _commit(consumer, offsets, step)
             time.sleep(step["pause_ms"] / 1000)
@@ -193,7 +193,7 @@ def _commit(consumer: Any, offsets: dict[Any, Any], step: dict[str, Any]) -> Non
             getattr(consumer, method)()
         return
     limit = {"timeout_ms": step["deadline_ms"]} if "deadline_ms" in step and _HAS_COMMIT_TIMEOUT else {}
-    with committing((where.topic, where.partition, one.offset) for where, one in offsets.items()):
+    with committing((where.topic, where.partition, committed.offset) for where, committed in offsets.items()):
         consumer.commit(offsets, **limit)
 
 
@@ -218,7 +218,10 @@ def _pipeline(job: Job) -> None:
 
 
 def _member(job: Job, consumer: Any, listener: _Listener) -> Any:
-    """Without group metadata, only a new producer makes the committed offsets stable after a rebalance."""
+    """Return the group metadata for a transaction's offsets. Raise if the consumer has lost its partitions.
+
+    Without group metadata, only a new producer makes the committed offsets stable after a rebalance.
+    """
     member = consumer.group_metadata() if _HAS_GROUP_METADATA else job.consumer["group.id"]
     has_lost_partitions = member.generation_id < 0 if _HAS_GROUP_METADATA else listener.assignments > 1
     if has_lost_partitions:
@@ -227,15 +230,15 @@ def _member(job: Job, consumer: Any, listener: _Listener) -> Any:
 
 
 def _copy(job: Job, producer: Any, records: list[Any], offsets: dict[Any, Any], member: Any) -> None:
-    """Repeat the records in new transactions until one is committed."""
+    """Write the records and their offsets in a transaction, and retry in new ones until one is committed."""
     failures, is_committed = 0, False
     while not is_committed:
-        step, name = next(job.steps), job.new_transaction(one.key for one in records)
+        step, name = next(job.steps), job.new_transaction(record.key for record in records)
         producer.begin_transaction()
         try:
             with calling("send"):
-                for one in records:
-                    producer.send(job.output, name.encode(), one.key, partition=one.partition)
+                for record in records:
+                    producer.send(job.output, name.encode(), record.key, partition=record.partition)
             if step["wait"]:
                 with calling("flush"):
                     producer.flush()

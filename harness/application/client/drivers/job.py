@@ -48,7 +48,7 @@ _defects: set[str] = set()
 
 
 def say(name: str, **fields: object) -> None:
-    """Print one line, without a buffer that a kill would lose."""
+    """Print one JSON line of the drivers' protocol, without a buffer that a kill would lose."""
     line = json.dumps({"name": name, **fields}).encode() + b"\n"
     with _printing:
         while line:
@@ -99,7 +99,7 @@ def say_record(topic: str, partition: int, offset: int, key: bytes | None, value
 
 def say_partitions(name: str, partitions: Iterable[Any]) -> None:
     """Report `partitions_assigned`, `partitions_revoked` or `partitions_lost`."""
-    say(name, partitions=[{"topic": one.topic, "partition": one.partition} for one in partitions])
+    say(name, partitions=[{"topic": partition.topic, "partition": partition.partition} for partition in partitions])
 
 
 @contextlib.contextmanager
@@ -129,14 +129,14 @@ def say_ended(transaction: str, is_committed: bool) -> None:
 
 
 def give_up(error: Exception) -> NoReturn:
-    """End a pipeline at once. Fencepost starts it again."""
+    """Report a fatal error of the library, and exit at once. Fencepost starts the driver again."""
     say_if_defect(error)
     say("fatal_error", message=repr(error))
     os._exit(75)  # EX_TEMPFAIL
 
 
 class Job:
-    """The driver's job.
+    """What a test driver must do with its client library, as FENCEPOST_JOB describes it.
 
     steps: endless.
     producer, consumer: the settings, by Kafka's names.
@@ -170,14 +170,17 @@ class Job:
         self._names = (f"{process}-{number}" for number in itertools.count(1))
 
     def until_close(self) -> Iterator[None]:
-        """Yield while one client is to work. The next gets twice as long, so that one outlasts any rebalance."""
+        """Yield until the current client is to be closed.
+
+        The next lives twice as long, so that one outlasts any rebalance.
+        """
         end_s = time.monotonic() + self._close_after_s
         self._close_after_s *= 2
         while time.monotonic() < end_s:
             yield
 
     def steps_until_close(self) -> Iterator[dict[str, Any]]:
-        """Yield the steps of one client."""
+        """Yield the job's steps until the current client is to be closed."""
         return (next(self.steps) for _ in self.until_close())
 
     @property
@@ -185,7 +188,7 @@ class Job:
         return f"{_OAUTH}token.endpoint.url" in self.properties
 
     def new_token(self) -> str:
-        """Ask the token endpoint. Raises OSError."""
+        """Fetch an OAuth token from the token endpoint. Raises OSError."""
         from urllib.parse import urlencode
         from urllib.request import urlopen  # a slow import, which most jobs do not need
 
@@ -210,10 +213,10 @@ class Job:
 
     def arguments(self, settings: Mapping[str, Any], known: Iterable[str]) -> dict[str, Any]:
         """Return those of the settings and the user's properties that a constructor knows, as its arguments."""
-        found = {_argument(name): value for name, value in settings.items() if value != "none"}
-        found.update({_argument(name): _typed(_argument(name), text) for name, text in self.properties.items()})
-        found["bootstrap_servers"] = self.servers.split(",")
-        return {name: found[name] for name in known if name in found}
+        keywords = {_argument(name): value for name, value in settings.items() if value != "none"}
+        keywords.update({_argument(name): _typed(_argument(name), text) for name, text in self.properties.items()})
+        keywords["bootstrap_servers"] = self.servers.split(",")
+        return {name: keywords[name] for name in known if name in keywords}
 
     def require_known(self, arguments: Iterable[str]) -> None:
         """Exit if one of the user's properties is not among the arguments of the constructors."""

@@ -11,7 +11,7 @@ _used: set[str] = set()
 
 
 def public_methods(*classes: Any) -> list[str]:
-    """Return those of these classes, each as `CLASS.METHOD`."""
+    """Return the public methods of these classes, each as `CLASS.METHOD`."""
     return [
         f"{owner.__name__}.{name}"
         for owner in classes
@@ -21,17 +21,17 @@ def public_methods(*classes: Any) -> list[str]:
 
 
 class Watched:
-    """Stands for a client, and reports the first use of each of its methods."""
+    """A proxy for a Kafka client that reports the first use of each of its methods."""
 
     def __init__(self, client: Any) -> None:
         self._client = client
 
     def __getattr__(self, name: str) -> Any:
-        found = getattr(self._client, name)
+        attribute = getattr(self._client, name)
         if (method := f"{type(self._client).__name__}.{name}") not in _used:
             _used.add(method)
             say("method_used", method=method)
-        return found
+        return attribute
 
     def __next__(self) -> Any:
         return next(self._client)
