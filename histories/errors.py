@@ -41,6 +41,10 @@ class StoreError(FencepostError):
     """The store cannot be written or read, for example because the disk is full or a permission is missing."""
 
 
+class PluginError(InputError):
+    """A plugin's code has raised an exception, or has returned what it must not."""
+
+
 def error_words(error: BaseException, file: str) -> str:
     """Describe an exception in one line, with the last line of the user's file that it has passed."""
     frames = traceback.extract_tb(error.__traceback__)

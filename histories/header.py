@@ -102,6 +102,14 @@ class Header(_TypedObject):
     claims: Sequence[Sequence[str]] | None = None
     #: The rules that the user has added, without their code.
     user_rules: Sequence[Mapping[str, str]] = ()
+    #: The file, the digest and the changes of each plugin.
+    plugins: Sequence[Mapping[str, Any]] = ()
+    #: At the end of the run, how often each method of their changes has run, by "Class.method".
+    calls_of_changes: Mapping[str, int] = _NOTHING
+    #: For each of their faults, the positions in the schedule of the parts of each occurrence.
+    plugin_faults: Mapping[str, Sequence[Sequence[int]]] = _NOTHING
+    #: Another run of the same command or test may reach the changes and inject those faults.
+    is_one_of_many: bool = False
 
     # The cluster.
     controllers: Sequence[int] = ()

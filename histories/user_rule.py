@@ -46,7 +46,7 @@ class UserRule:
     @property
     def missing_words(self) -> str:
         """The sentence for a rule without its code."""
-        return f"the run has the user's rule {self.name}, whose code is not stored; add --user-rules {self.file}"
+        return f"the run has the user's rule {self.name}, whose code is not stored; add --plugin {self.file}"
 
     def to_data(self) -> dict[str, str]:
         """Return the rule as a spec and a header store it."""

@@ -37,13 +37,16 @@ class ClaimKind(StrEnum):
     CLIENT_LIBRARY = "client-library"
     CONSISTENCY = "consistency"
     USER_RULE = "user-rule"
+    #: A method of a plugin's change has run, or a plugin's fault was injected.
+    CHANGE = "change"
+    PLUGIN_FAULT = "plugin-fault"
     FAULT = "fault"
     COMPLETE_RUN = "complete-run"
 
     @property
     def is_guarantee(self) -> bool:
         """Whether it is about the system under test. The other kinds say that the test itself was sound."""
-        return self not in (ClaimKind.FAULT, ClaimKind.COMPLETE_RUN)
+        return self not in (ClaimKind.CHANGE, ClaimKind.PLUGIN_FAULT, ClaimKind.FAULT, ClaimKind.COMPLETE_RUN)
 
     @property
     def words(self) -> str:

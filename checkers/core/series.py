@@ -16,6 +16,7 @@ from collections.abc import Collection, Iterable, Sequence
 from fencepost.checkers.core.claims import Claim, ClaimId, ClaimKind, Claims
 from fencepost.checkers.core.conclusion import Conclusion
 from fencepost.checkers.core.gaps import Gap, GapKind
+from fencepost.checkers.core.plugin_claims import leave_untested_open
 from fencepost.checkers.core.verdict import INVALID, UNKNOWN, VALID, Verdict
 from fencepost.histories.text.plurals import count
 
@@ -131,6 +132,7 @@ class Series:
         whole = claims[ClaimId(ClaimKind.COMPLETE_RUN)]
         whole.confirm(self.tested)
         own_gaps = [gap for claim in own for gap in claim.gaps]
+        own_gaps += leave_untested_open(claims.values())
         # A claim of the series says more about the cause than the share does.
         told = sorted(dict.fromkeys([*self.gaps, *own_gaps]), key=lambda gap: gap.kind in self.by_chance)
         for gap in self.gaps:

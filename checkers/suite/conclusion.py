@@ -14,8 +14,10 @@ from fencepost.checkers.core.claims import Claim, ClaimId, ClaimKind, Claims, St
 from fencepost.checkers.core.conclusion import Conclusion
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.gaps import Gap, GapKind
+from fencepost.checkers.core.plugin_claims import plugin_claims
 from fencepost.checkers.kafka.application.checker import Application
 from fencepost.checkers.kafka.client_library.checker import ClientLibrary
+from fencepost.checkers.kafka.run.requested_faults import injected_faults
 from fencepost.checkers.policy.causes import NOTHING_TO_COMPARE
 from fencepost.checkers.suite.accounts import audit, by_kind, count_challenges
 from fencepost.checkers.suite.completeness import check_completeness
@@ -60,6 +62,8 @@ def conclude(
     try:
         check_completeness(header, grouped, whole)
         audit(header, grouped, claims)
+        if header.plugins:
+            claims.add(plugin_claims(header, injected_faults(events)))
         _close(header, requested, claims)
         count_challenges(header, grouped, claims)
     except Exception as error:  # An event lacks a field. The violations that the checkers have found still count.

@@ -15,7 +15,7 @@ from fencepost.harness.cli.options import DEFAULT_CLIENTS, DEFAULT_STORE
 from fencepost.histories.modes import Mode
 
 if TYPE_CHECKING:
-    from fencepost.histories.user_rule import UserRule
+    from fencepost.harness.simulation.plugins.plugin import Plugin
 
 
 @dataclass_transform(frozen_default=True, kw_only_default=True)
@@ -47,7 +47,7 @@ class VerdictOptions(Options):
     """How the verdict is decided, printed and stored."""
 
     no_excuses: bool = False
-    user_rules: "tuple[UserRule, ...]" = ()
+    plugins: "tuple[Plugin, ...]" = ()
     store: Path = DEFAULT_STORE
     junit: Path | None = None
     verbose: bool = False

@@ -16,7 +16,7 @@ _PURPOSES = {
     "client-property role virtual-time skip-waits",
     "Reading the history": "format field function only per-key",
     "What is checked": "effects pipeline dead-letters key schema-registry "
-    "expect input-ids output-ids verify allow recover-within strict user-rules permanent ordinary-topics "
+    "expect input-ids output-ids verify allow recover-within strict plugin permanent ordinary-topics "
     "must-survive must-stay-writable rows planned must-roll-back "
     "assume migration topics partitions model models level initial option engine",
     "Faults": "schedule sweep case never accept faults seed duration bug as-released repaired flaw control",

@@ -12,7 +12,7 @@ from click.core import ParameterSource
 
 from fencepost.harness.cli import completion
 from fencepost.harness.cli.help import SpelledOnce
-from fencepost.harness.cli.values import FLAG, PATH, TIME, Choice, FileOrName, IntRange, Name, Text
+from fencepost.harness.cli.values import FLAG, PATH, TIME, Choice, FileOrName, IntRange, Name, OpenChoice, Text
 from fencepost.harness.runtime.text.plain import say
 from fencepost.histories.errors import InputError
 from fencepost.histories.text.durations import duration
@@ -20,7 +20,7 @@ from fencepost.histories.text.durations import duration
 if TYPE_CHECKING:
     from fencepost.harness.application.deployment.security import Users
     from fencepost.harness.runtime.pool import MakePool
-    from fencepost.histories.user_rule import UserRule
+    from fencepost.harness.simulation.plugins.plugin import Plugin
 
 Command = TypeVar("Command", bound=Callable[..., Any])
 DEFAULT_STORE = Path("store")
@@ -152,12 +152,22 @@ COMMAND_CONFIG = Option("--command-config", PATH, "With --bootstrap-server: TLS 
 # --- the clients ------------------------------------------------------------------------------------------------------
 
 CLIENTS = Option("--clients", IntRange(1, 6), "Number of clients.", default=DEFAULT_CLIENTS)
+_WORKLOADS = ("plain", "transactions", "share", "tiered")
+_DEFAULT_WORKLOAD = (
+    "transactions with a transactional.id and in a third of the generated KRaft clusters, otherwise plain"
+)
 WORKLOAD = Option(
     "--workload workload_kind",
-    Choice(["plain", "transactions", "share", "tiered"]),
+    Choice(_WORKLOADS),
     "What the clients do. `transactions` adds transactions and an exactly-once pipeline, `share` share groups, "
     "`tiered` tiered storage.",
-    "transactions with a transactional.id and in a third of the generated KRaft clusters, otherwise plain",
+    _DEFAULT_WORKLOAD,
+)
+SIMULATED_WORKLOAD = WORKLOAD.here(
+    "A JSON file of operations, or the name of a plugin's workload, replaces them all.",
+    _DEFAULT_WORKLOAD,
+    type=OpenChoice(_WORKLOADS),
+    metavar="|".join([*_WORKLOADS, "FILE", "NAME"]),
 )
 CLIENT_SETTINGS = (
     Option("--producer-properties", PATH, "Producer properties (Java or librdkafka), or Spring's application file."),
@@ -266,21 +276,27 @@ def _checked_junit(context: click.Context, _: click.Parameter, path: Path | None
     return path
 
 
-def _user_rules(context: click.Context, _: click.Parameter, paths: tuple[Path, ...]) -> "tuple[UserRule, ...]":
+def _plugins(context: click.Context, _: click.Parameter, paths: tuple[Path, ...]) -> "tuple[Plugin, ...]":
     if not paths or context.resilient_parsing:
         return ()
-    from fencepost.harness.results.runs.rule_files import load_rules
+    from fencepost.harness.results.runs.rule_files import rules_of
+    from fencepost.harness.simulation.plugin_use import check_plugins, private_notes
+    from fencepost.harness.simulation.plugins.plugin import load_plugins
 
-    return load_rules(paths, "--user-rules")
+    plugins = load_plugins(paths, "--plugin")
+    rules_of(plugins, "--plugin")  # only to refuse a name that is taken
+    check_plugins(plugins, ())
+    remark(*private_notes(plugins))
+    return plugins
 
 
-USER_RULES = Option(
-    "--user-rules",
+PLUGIN = Option(
+    "--plugin --user-rules plugins",
     PATH,
-    "Also check your own rules in this Python file, which is executed; repeatable.",
+    "Execute this Python file, and use its rules, changes of the model, faults, targets and workloads; repeatable.",
     metavar="FILE",
     multiple=True,
-    callback=_user_rules,
+    callback=_plugins,
 )
 STRICT = Option("--strict --no-excuses no_excuses", FLAG, "Fail also for losses that Kafka accepts by design.")
 STORE = Option("--store", PATH, "Directory for stored runs.", default=DEFAULT_STORE)
@@ -350,8 +366,8 @@ def typed_options(names: Collection[str]) -> str:
     words: list[str] = []
     for option in typed_parameters(names):
         value = click.get_current_context().params[str(option.name)]
-        if option.name == USER_RULES.name:
-            value = tuple(dict.fromkeys(rule.file for rule in value))
+        if option.name == PLUGIN.name:
+            value = tuple(plugin.file for plugin in value)
         for one in value if isinstance(value, tuple) else [value]:
             text = duration(one).replace(" ", "") if option.type is TIME else str(one)
             words += [option.opts[0]] if one is True else [option.opts[0], text]
@@ -410,7 +426,7 @@ SIMULATED_RUN = (
     SCHEDULE.here("A stored run is repeated."),
     BUG,
     *MODEL,
-    WORKLOAD,
+    SIMULATED_WORKLOAD,
     Option(
         "--transaction-version",
         Choice(["1", "2"]),
@@ -418,6 +434,6 @@ SIMULATED_RUN = (
         "2; 1 with ZooKeeper and with files of Kafka 3",
     ),
     *SIMULATED_CLUSTER,
-    USER_RULES,
+    PLUGIN,
     *VERDICT,
 )

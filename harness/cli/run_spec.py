@@ -21,13 +21,15 @@ from fencepost.harness.cli.configuration_files import (
 from fencepost.harness.cli.given import SimulationOptions
 from fencepost.harness.cli.option_effects import bug_notes, check_effects
 from fencepost.harness.cli.options import DEFAULT_CLIENTS, remark
+from fencepost.harness.cli.plugin_option import read_schedule_option, with_plugins
 from fencepost.harness.results.runs.cluster_under_test import ClusterUnderTest
+from fencepost.harness.simulation.own_workload import with_own_operations, with_workload_file
+from fencepost.harness.simulation.plugins.faults import with_prefixes
 from fencepost.harness.simulation.procedures.faults import kinds_around_steps
 from fencepost.harness.simulation.release_defaults import with_release_timeouts
 from fencepost.harness.simulation.schedules.schedule_file import (
     GivenSchedule,
     Simulation,
-    given_schedule,
     is_spec,
     own_fields,
     own_simulation,
@@ -46,7 +48,6 @@ from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.group_partitions import INTERNAL_TOPICS
 from fencepost.histories.modes import Mode
 from fencepost.histories.tiered_storage import TIERED_BROKERS, TIERED_TOPIC
-from fencepost.histories.user_rule import require_code
 from fencepost.histories.workload import Op
 from fencepost.model.bugs.catalogue import composer_with
 from fencepost.model.configuration.effective import AS_CONFIGURED, SHORTENED
@@ -142,7 +143,8 @@ def build_spec(
     description: the cluster, if the caller has read it.
     Raises InputError for invalid or contradictory options.
     """
-    schedule = None if options.schedule is None else given_schedule(options.schedule, takes_steps=True)
+    options = replace(options, faults=with_prefixes(options.faults, options.plugins))
+    schedule = read_schedule_option(options)
     has_steps = schedule is not None and is_procedure(schedule.data) and not is_spec(schedule.data)
     typed = options
     if schedule is not None and has_steps:
@@ -167,8 +169,8 @@ def build_spec(
             spec = replace(spec, draws_step_fault=True, draw_from=typed.faults)
     elif schedule is not None:
         spec, differences = _with_schedule(spec, schedule, options, has_seed)
-    spec = spec.with_user_rules(options.user_rules)
-    require_code(spec.user_rules, "--schedule")
+    spec, remarks = with_plugins(spec, options.plugins, is_stored_run=schedule is not None and is_spec(schedule.data))
+    differences += remarks
     spec = _with_transaction_version(spec, options.transaction_version)
     if not any_release:
         release, remarks = simulated_release(options.kafka_version, configuration, spec.mode)
@@ -183,6 +185,7 @@ def build_spec(
         answer = _with_preconditions(answer, configuration.cluster.preconditions, lists_preconditions)
     with_weakest = _with_weakest_topic(answer)
     with_weakest = with_weakest._replace(spec=_with_users_topics(with_weakest.spec, schedule))
+    with_weakest = with_weakest._replace(spec=with_workload_file(with_weakest.spec))
     source = "options" if schedule is None else schedule.source
     is_stored_run = schedule is not None and is_spec(schedule.data)
     check_spec(with_weakest.spec, "--topic-config", source, hand_written=not is_stored_run)
@@ -340,7 +343,9 @@ def _with_schedule(
         # The file has only faults that a seed once generated. Build the rest of the run as for generated faults.
         generating = replace(spec, faults=None, duration_us=options.duration or 0, draws_cluster=not describes)
         generating = _with_transaction_version(generating, version).with_release(options.kafka_version)
-        return with_generated_faults(generating, schedule.faults, source)
+        return with_generated_faults(
+            with_own_operations(generating.with_plugins(options.plugins)), schedule.faults, source
+        )
     if spec.workload_kind:
         schedule.refuse_own(("workload",), "--workload generates the operations, and the file has its own")
     if (simulation := own_simulation(data, source)) is not None:

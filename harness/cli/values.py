@@ -77,6 +77,13 @@ class Choice(click.Choice):  # type: ignore[type-arg]  # not generic before clic
         return str(value)
 
 
+class OpenChoice(Choice):
+    """One of a few words, or another text that the command checks."""
+
+    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> str:
+        return str(value)
+
+
 #: Other common names of the modes.
 _MODE_WORDS = {"zookeeper": ("zk",), "raft": ("kraft",), "kip-500": ("kraft",)}
 

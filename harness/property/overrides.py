@@ -7,13 +7,17 @@ _BY_NAME = ("properties", "topic_config")
 
 
 def overridden(outer: Mapping[str, Any], inner: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the arguments of both. The closer one wins, but Kafka's settings are merged by name, and rules add up."""
+    """Combine the arguments of two markers. Those of the inner marker win.
+
+    Kafka's settings are merged by name, and rules and plugins add up.
+    """
     arguments = {**outer, **inner}
     for name in _BY_NAME:
         if isinstance(outer.get(name), Mapping) and isinstance(inner.get(name), Mapping):
             arguments[name] = {key: value for key, value in {**outer[name], **inner[name]}.items() if value is not None}
-    if inner.get("user_rules"):
-        arguments["user_rules"] = (*as_tuple(outer.get("user_rules")), *as_tuple(inner["user_rules"]))
+    for name in ("user_rules", "plugin"):
+        if inner.get(name):
+            arguments[name] = (*as_tuple(outer.get(name)), *as_tuple(inner[name]))
     return arguments
 
 

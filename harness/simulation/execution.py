@@ -8,6 +8,7 @@ The phases are scheduled in virtual time, so a run can be stopped and inspected 
 
 from collections import Counter
 from collections.abc import Iterable, Sequence
+from contextlib import AbstractContextManager, nullcontext
 from typing import Self
 
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
@@ -15,6 +16,9 @@ from fencepost.harness.simulation.generated_cluster import given_producer_proper
 from fencepost.harness.simulation.generation import complete as complete
 from fencepost.harness.simulation.generation import fault_timing_of as fault_timing_of
 from fencepost.harness.simulation.operations.reading import workload_in_header
+from fencepost.harness.simulation.own_workload import with_own_operations
+from fencepost.harness.simulation.plugin_use import PluginTargets, check_plugins, plugins_in_header
+from fencepost.harness.simulation.plugins.plugin import changes_in, running
 from fencepost.harness.simulation.recovered import has_recovered, have_converged
 from fencepost.harness.simulation.spec import (
     ON_ZOOKEEPER,
@@ -62,12 +66,13 @@ def make_cluster(
     refusals: Counter[str] | None = None,
     acts: Counter[type] | None = None,
 ) -> SimulatedCluster:
-    """Build the cluster of the spec's mode, with the spec's bugs and flaws enabled.
+    """Build the cluster of the spec's mode, with the spec's bugs, flaws and changes enabled.
 
     refusals: if set, it counts the refusals of the fencing checks.
     acts: if set, it counts how often each patch of a bug acts.
     """
     composer = composer_with(spec.bugs, spec.mode, spec.flaws or ()).counting(refusals, acts)
+    composer = composer.with_changes(changes_in(spec.plugins), {})
     world = latencies(spec.profile, spec.steady)
     setup = ClusterSetup(spec.seed, spec.shape, config.kafka, config.client, world, composer, recorder)
     if spec.mode == "zk":
@@ -100,7 +105,7 @@ class Execution:
         # `draw_from` is the value of --faults. A run that never injects a kind which it names cannot be valid.
         named = named_kinds(spec.draw_from)  # by the user; the seed may add more
         # Normalise the spec, let the seed choose its settings, and make the quorum dynamic if the faults need that.
-        spec = with_required_quorum(with_generated_cluster(in_stored_form(spec, "the spec")))
+        spec = with_required_quorum(with_generated_cluster(in_stored_form(with_own_operations(spec), "the spec")))
         config = config_of(spec)
         self.phases = phases(spec.mode, spec.duration_us, config, spec.shape)
         #: The start of the final reads, and the next check whether they can start earlier. The first check waits until
@@ -125,8 +130,12 @@ class Execution:
         self.finished = False
         self._load_clients()
         faults = self.spec.schedule
-        self.injector = Injector(self.cluster, faults, self._fault_stream)
-        self.cluster.start()
+        self.injector = Injector(self.cluster, faults, self._fault_stream, PluginTargets(spec.plugins, self.cluster))
+        check_plugins(spec.plugins, faults)
+        if spec.plugins:
+            self.header.update(plugins_in_header(spec, faults, self.cluster.calls_of_changes, is_one_of_many))
+        with self._running_plugins():
+            self.cluster.start()
         self.injector.start()
         self._last_fault_sequence = self.cluster.simulation.scheduler.sequence
         self._schedule_heal()
@@ -158,7 +167,14 @@ class Execution:
         scheduler.backdate(since, self._last_fault_sequence)
 
     def run_until(self, time_us: int) -> None:
-        """Advance the run to `time_us`, or to its end if that is earlier."""
+        """Advance the run to `time_us`, or to its end if that is earlier. Raises PluginError."""
+        with self._running_plugins():
+            self._advance(time_us)
+
+    def _running_plugins(self) -> AbstractContextManager[None]:
+        return running(self.spec.plugins) if self.spec.plugins else nullcontext()
+
+    def _advance(self, time_us: int) -> None:
         if self.finished:
             return
         cluster = self.cluster

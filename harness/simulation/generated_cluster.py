@@ -17,6 +17,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 
 from fencepost.harness.simulation.features import Feature, features_of, kinds_of_features
+from fencepost.harness.simulation.plugins.plugin import functions_in
 from fencepost.harness.simulation.setting_ranges import (
     COARSE_VALUES,
     COMPACTION_RANGES,
@@ -174,6 +175,8 @@ def expires_offsets(spec: RunSpec) -> bool:
 
 
 def _is_fragile(spec: RunSpec) -> bool:
+    if functions_in(spec.plugins, "fault"):  # it may cause an outage, which Kafka does not survive with such settings
+        return False
     return Feature.FRAGILE_SETTINGS in features_of(spec.mode, spec.seed) and spec.draw_from == ALL
 
 

@@ -23,12 +23,14 @@ from fencepost.harness.simulation.final_reads import with_final_reads
 from fencepost.harness.simulation.generated_cluster import GENERATED, expires_offsets, given_producer_properties
 from fencepost.harness.simulation.group_workload import with_lasting_members, with_member_lives
 from fencepost.harness.simulation.life_workload import generate_client_settings, with_life_cycles
+from fencepost.harness.simulation.plugin_use import generate_plugin_faults
 from fencepost.harness.simulation.quiet_workload import falling_quiet
 from fencepost.harness.simulation.share_workload import SHARE_GROUPS, ShareOperations
 from fencepost.harness.simulation.spec import (
     SHARE,
     TRANSACTIONS,
     RunSpec,
+    names_own_workload,
     uses_share_groups,
     uses_tiered_topics,
     uses_transactions,
@@ -100,6 +102,7 @@ def complete(spec: RunSpec, config: EffectiveConfig, times: Phases) -> RunSpec:
             # Partitions move between members only while their coordinator works.
             generated = faults_after(generated, (timing.begin_us + timing.end_us) // 2, named_kinds(kinds))
         added = _faults_of_features(spec, timing) if has_features else []
+        added += generate_plugin_faults(spec, timing)
         first_draws = max((fault.draws or 0 for fault in generated), default=-1) + 1
         numbered = [replace(fault, draws=draws) for draws, fault in enumerate(added, first_draws)]
         faults = schedule_data([*generated, *numbered])
@@ -273,7 +276,13 @@ def _targeted_partitions(spec: RunSpec, config: EffectiveConfig) -> tuple[str, .
     kafka = config.kafka
     names = [f"{topic}-{index}" for topic in TOPICS for index in range(PARTITIONS)]
     # PIPELINE is the group of the clients that consume, transform and produce in transactions.
-    groups = (*GROUPS, PIPELINE) if uses_transactions(spec) else GROUPS
+    groups: tuple[str, ...] = (*GROUPS, PIPELINE) if uses_transactions(spec) else GROUPS
+    if names_own_workload(spec):
+        # Whatever a workload writes or commits has a final read.
+        names = (
+            sorted({f"{read.topic}-{read.partition}" for read in spec.operations if read.f == "final-read"}) or names
+        )
+        groups = tuple(sorted({read.group for read in spec.operations if read.f == "final-offsets"}))
     names += [f"{OFFSETS_TOPIC}-{group_partition(group, kafka.offsets_topic_num_partitions)}" for group in groups]
     if uses_transactions(spec):
         indexes = range(min(_TARGETED_TRANSACTION_PARTITIONS, kafka.transaction_state_log_num_partitions))

@@ -9,12 +9,16 @@ can edit it, for example remove one fault, without changing anything else.
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
+from pathlib import Path
 from typing import Any
 
 from fencepost.harness.runtime.text.words import shape_words
 from fencepost.harness.simulation.features import Feature, features_of
 from fencepost.harness.simulation.operations.kinds import OF_SHARE_GROUPS, TRANSACTIONAL
 from fencepost.harness.simulation.operations.reading import read_operations
+from fencepost.harness.simulation.plugins.faults import with_prefixes
+from fencepost.harness.simulation.plugins.parts import RunInfo
+from fencepost.harness.simulation.plugins.plugin import Plugin, load_plugins, plugin_options, with_given
 from fencepost.harness.simulation.spec_checks import RACK_FIELDS, check_groups
 from fencepost.harness.simulation.stored_list import StoredList
 from fencepost.histories.errors import InputError
@@ -41,6 +45,7 @@ from fencepost.model.configuration.known import (
 )
 from fencepost.model.configuration.releases import Release, named_release, release_in
 from fencepost.model.configuration.shape import Shape
+from fencepost.model.kernel.randomness import Stream
 from fencepost.model.procedures.steps import Procedure
 from fencepost.model.protocol.consumer_group import CLASSIC
 from fencepost.nemesis.core.faults import Fault, schedule_data
@@ -87,14 +92,15 @@ class RunSpec:
     the generated values are.
     assignments: the replicas of each partition by topic, preferred leader first, instead of Kafka's placement. The list
     repeats if the topic has more partitions. For the workload's topics and `__consumer_offsets`.
-    workload_kind: one of `WORKLOADS`, as in `--workload`. If it is empty, the workload has transactions if
-    transactional.id is set, or in some of the generated clusters. Not stored, because the workload is.
+    workload_kind: one of `WORKLOADS`, a plugin's workload or a file, as in `--workload`. If it is empty, the workload
+    has transactions if transactional.id is set, or in some of the generated clusters. Not stored; the workload is.
     user_rules: results of `user_rule`, which are checked beside Fencepost's rules. Their code is not stored.
     procedure: an operator's steps. The duration then only limits them, by default to an hour.
     draws_step_fault: the seed adds a fault around one of the steps. Not stored, because the fault is.
     flaws: the ids of the release's flaws that are switched on (`--as-released`), or None for the repaired model.
     doubted_flaws: those of them that only the model shows, if a failure that needs one is to be UNKNOWN.
     kafka_patch: the third number of the release. It decides only which flaws that has.
+    plugins: the paths of Python files, as in `--plugin`. They are executed at once. Their code is not stored.
     """
 
     seed: int
@@ -124,8 +130,11 @@ class RunSpec:
     flaws: tuple[str, ...] | None = None
     doubted_flaws: tuple[str, ...] = ()
     kafka_patch: int = 0
+    plugins: Sequence[Any] = ()
 
     def __post_init__(self) -> None:
+        if self.plugins:
+            self._load_plugins()
         object.__setattr__(self, "duration_us", as_us(self.duration_us))
         if not self.duration_us and self.procedure is not None:
             object.__setattr__(self, "duration_us", _PROCEDURE_LIMIT_US)
@@ -133,6 +142,20 @@ class RunSpec:
             is_generated = self.faults is None and self.workload is None
             is_short = is_generated and self.mode != "migration" and self.profile in _SHORT_TIMES
             object.__setattr__(self, "duration_us", GENERATED_DURATION_US if is_short else DEFAULT_DURATION_US)
+
+    def _load_plugins(self) -> None:
+        """Replace paths by `Plugin` objects, and take over their rules and the names of their faults."""
+        plugins = tuple(self.plugins) if isinstance(self.plugins, list | tuple) else (self.plugins,)
+        if not all(isinstance(plugin, Plugin) for plugin in plugins):
+            plugins = load_plugins(plugins, "plugins")
+        rules = [rule for plugin in plugins if plugin.source is not None for rule in plugin.rules]
+        object.__setattr__(self, "plugins", plugins)
+        object.__setattr__(self, "user_rules", with_code(self.user_rules, rules))
+        object.__setattr__(self, "draw_from", with_prefixes(self.draw_from, plugins))
+
+    def with_plugins(self, files: Iterable[str | Path | Plugin]) -> "RunSpec":
+        """Return the spec with these plugins too. Each replaces its earlier version, such as that of a stored run."""
+        return replace(self, plugins=with_given(self.plugins, load_plugins(files, "plugins")))
 
     @cached_property
     def schedule(self) -> tuple[Fault, ...]:
@@ -165,6 +188,8 @@ class RunSpec:
             own["procedure"] = self.procedure.to_data()
         if self.flaws is not None:
             own |= {"flaws": list(self.flaws), "doubted_flaws": list(self.doubted_flaws)}
+        if self.plugins:
+            own["plugins"] = [plugin.to_data() for plugin in self.plugins]
         if self.user_rules:
             own["user_rules"] = [rule.to_data() for rule in self.user_rules]
         return {
@@ -221,12 +246,23 @@ class RunSpec:
     @property
     def replay_command(self) -> str:
         """The command that repeats the run, without the run's directory."""
-        return "fencepost replay"
+        return f"fencepost replay{plugin_options(self.plugins)}"
 
     @property
     def nodes(self) -> str:
         """A description of the cluster's nodes, for the terminal output."""
         return shape_words(self.mode, self.shape)
+
+
+def plugin_info(spec: RunSpec, name: str) -> RunInfo:
+    """Return the argument of a plugin's fault or workload, with the random numbers of this name."""
+    random = Stream(spec.seed, f"plugin {name}")
+    return RunInfo(random, spec.mode, spec.shape.broker_ids(), spec.shape.clients, spec.duration_us)
+
+
+def names_own_workload(spec: RunSpec) -> bool:
+    """Return whether `workload_kind` is a file or a plugin's workload."""
+    return spec.workload_kind not in ("", *WORKLOADS)
 
 
 def uses_transactions(spec: RunSpec) -> bool:

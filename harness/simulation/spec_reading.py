@@ -17,6 +17,7 @@ from fencepost.harness.simulation.json_fields import (
     whole,
     whole_numbers,
 )
+from fencepost.harness.simulation.plugins.plugin import Plugin
 from fencepost.harness.simulation.spec import ON_ZOOKEEPER, VERSION, RunSpec
 from fencepost.harness.simulation.spec_checks import RACK_FIELDS
 from fencepost.harness.simulation.spec_validation import check_spec, in_stored_form
@@ -73,6 +74,7 @@ def spec_from_data(data: Any, where: str) -> RunSpec:
         consumer_properties=reader.take("consumer_properties", texts, {}),
         assignments=reader.take("assignments", is_a(dict, "an object"), {}),
         user_rules=UserRule.all_from_data(reader.take("user_rules", is_a(list, "a list"), []), where),
+        plugins=Plugin.all_from_data(reader.take("plugins", is_a(list, "a list"), []), where),
         procedure=None if procedure is None else stored_procedure(procedure, where),
     )
     reader.finish()

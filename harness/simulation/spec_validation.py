@@ -5,15 +5,18 @@ and begins the message.
 """
 
 from dataclasses import replace
+from functools import partial
 from typing import Any
 
 from fencepost.harness.simulation.operations.reading import read_operations
+from fencepost.harness.simulation.own_workload import with_own_operations
+from fencepost.harness.simulation.plugins.faults import expanded
 from fencepost.harness.simulation.spec import (
     MIN_DURATION_US,
     ON_ZOOKEEPER,
-    WORKLOADS,
     RunSpec,
     config_of,
+    plugin_info,
     uses_transactions,
 )
 from fencepost.harness.simulation.spec_checks import check_assignments, check_groups, check_racks, check_shape
@@ -58,8 +61,7 @@ def check_spec(spec: RunSpec, where: str, schedule: str | None = None, hand_writ
     config = config_of(spec)
     _check_topic_settings(spec, config, where)
     check_assignments(spec.assignments, spec.shape, config.kafka, where)
-    if spec.workload_kind not in ("", *WORKLOADS):
-        raise InputError(f"{where}: the workload is {spec.workload_kind!r:.60}; it must be {' or '.join(WORKLOADS)}")
+    spec = with_own_operations(spec)
     if config.consumer.is_used and uses_transactions(spec):
         raise InputError(f"{where}: consumers before Kafka 0.9 know no transactions; leave their properties out")
     if spec.procedure is not None:
@@ -70,6 +72,11 @@ def check_spec(spec: RunSpec, where: str, schedule: str | None = None, hand_writ
         check_groups(config, spec.mode, spec.operations)
     if hand_written:
         _check_last_operation(spec, config, schedule or where)
+
+
+def check_generated(spec: RunSpec, faults: list[Fault], where: str) -> None:
+    """Raise InputError if faults that a plugin has generated are impossible in the spec's cluster."""
+    _check_schedule(spec.with_schedule(faults), config_of(spec), where, hand_written=False)
 
 
 def _check_each_setting(spec: RunSpec, where: str) -> None:
@@ -125,6 +132,7 @@ def in_stored_form(spec: RunSpec, where: str) -> RunSpec:
             stored_form(fault.to_data() if isinstance(fault, Fault) else fault, f"{where}: fault {index}")
             for index, fault in enumerate(faults)
         ]
+        faults = expanded(faults, spec.plugins, partial(plugin_info, spec), where)
     if faults is not None:
         faults = StoredList(faults, check_faults(faults, where))
     return replace(spec, workload=workload, faults=faults)

@@ -16,6 +16,7 @@ from typing import Any
 from fencepost.model.broker.partition import Partition
 from fencepost.model.broker.partition_core import FOLLOWER
 from fencepost.model.configuration.modelled import KafkaConfig
+from fencepost.model.kernel.component import Component
 from fencepost.model.kernel.node import Node
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.data import (
@@ -26,7 +27,7 @@ from fencepost.model.protocol.data import (
 )
 
 
-class ReplicaFetcher:
+class ReplicaFetcher(Component):
     """Fetches from one leader. The loop stops while there is nothing to fetch."""
 
     def __init__(self, node: Node, config: KafkaConfig, manager: Any, leader_id: int) -> None:

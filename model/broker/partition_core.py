@@ -11,6 +11,7 @@ from typing import Any, NamedTuple
 from fencepost.model.broker.log_settings import LogSettings
 from fencepost.model.broker.storage.replica_log import ReplicaLog
 from fencepost.model.configuration.modelled import KafkaConfig
+from fencepost.model.kernel.component import Component
 from fencepost.model.kernel.node import Node
 from fencepost.model.kernel.scheduler import Timer
 from fencepost.model.protocol.data import FetchRequest
@@ -85,7 +86,7 @@ class VerificationGuard:
         self.created_us = created_us
 
 
-class PartitionCore:
+class PartitionCore(Component):
     """The fields of a partition. `manager` sends its requests and completes its delayed fetches."""
 
     def __init__(

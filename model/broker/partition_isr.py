@@ -66,12 +66,13 @@ class PartitionIsr(PartitionCore):
         late = [
             member
             for member in self.isr
-            if member != self._node.node_id and member in self.followers and self._is_late(self.followers[member])
+            if member != self._node.node_id and member in self.followers and self.is_lagging(self.followers[member])
         ]
         if late:
             self._propose(tuple(member for member in self.isr if member not in late), self.isr)
 
-    def _is_late(self, follower: FollowerState) -> bool:
+    def is_lagging(self, follower: FollowerState) -> bool:
+        """Return whether a member must leave the ISR, because it has not caught up for replica.lag.time.max.ms."""
         if follower.end_offset == self.log.end_offset:
             return False
         return self._node.wall_us - follower.last_caught_up_us > self._config.replica_lag_time_max_us

@@ -8,7 +8,9 @@ timed out. A paused client resumes with stale state: the zombie consumer.
 An operation with `repeat_until_us` is invoked again if it is abandoned before that time.
 """
 
+from bisect import bisect_right
 from collections.abc import Callable, Sequence
+from operator import attrgetter
 from typing import Any
 
 from fencepost.histories.event import INFO, INVOKE, OK
@@ -98,6 +100,13 @@ class ClientProcess(Node):
         self._operations = [*self._operations, operation]
         if idle and self.running:
             self._schedule_next()
+
+    def insert(self, operation: Op) -> None:
+        """Add a future operation, with the same effect as if `load` had had it. A later one must be left."""
+        index = bisect_right(self._operations, operation.at_us, lo=self._next, key=attrgetter("at_us"))
+        self._operations = [*self._operations[:index], operation, *self._operations[index:]]
+        if index == self._next and self._open is None and self._alarm is not None:
+            self.scheduler.move(self._alarm, max(operation.at_us, self.busy_until_us))
 
     def withdraw(self, operation: Op) -> None:
         """Remove an operation of `do` that has not started. `at_us` is ignored when operations are compared."""

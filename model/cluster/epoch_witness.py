@@ -62,6 +62,23 @@ class _WatchedReply(Reply):
         super().send(response)
 
 
+class StaleRequest(NamedTuple):
+    """A request between servers that came with an older epoch than its receiver had.
+
+    request: its type, such as "LeaderAndIsrRequest".
+    epoch, current_epoch: that of the request, and that of the receiver.
+    is_refused: the receiver has not accepted it, and has changed nothing because of it.
+    """
+
+    time_us: int
+    sender: int
+    receiver: int
+    request: str
+    epoch: int
+    current_epoch: int
+    is_refused: bool
+
+
 class EpochWitness:
     """Implements `kernel.probes.Witness`."""
 
@@ -71,6 +88,23 @@ class EpochWitness:
         self._events_read = 0
         #: The number of requests with an old epoch that nodes have read.
         self.stale_requests = 0
+        #: If this is set, it gets each such request, with its time and its stale epochs.
+        self.kept: list[tuple[int, _Delivery, list[_Stale]]] | None = None
+
+    def kept_requests(self) -> list[StaleRequest]:
+        """Describe the requests in `kept`. `_record` removes from a delivery each stale epoch that was obeyed."""
+        return [
+            StaleRequest(
+                time_us,
+                delivery.sender,
+                delivery.node,
+                type(delivery.message).__name__,
+                stale[0].epoch,
+                stale[0].seen.epoch,
+                is_refused=delivery.stale == stale,
+            )
+            for time_us, delivery, stale in self.kept or ()
+        ]
 
     def request(self, node: int, handler: Callable[..., None], request: Any, reply: Reply) -> None:
         stale = self._stale_epochs(node, request)
@@ -78,6 +112,8 @@ class EpochWitness:
             self.stale_requests += 1
         if stale or type(request) in _OF_ROLES:
             delivery = _Delivery(node, reply.peer, request, stale)
+            if stale and self.kept is not None:
+                self.kept.append((self._simulation.scheduler.now_us, delivery, list(stale)))
             self._watch(delivery, handler, _WatchedReply(reply, partial(self._on_response, delivery)))
         else:
             handler(request, reply)

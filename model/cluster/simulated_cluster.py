@@ -63,6 +63,8 @@ class SimulatedCluster(DiskFaults):
         self.shape = shape
         self.config = config
         self._composer = composer
+        #: How often each method of a plugin's change has run, by "Class.method".
+        self.calls_of_changes = composer.calls
         self.simulation = Simulation(seed, latencies, recorder, config.takes_shortcuts)
         self.racks = self.simulation.shared(Placement).racks = shape.node_racks()
         self.network = Network(self.simulation)

@@ -23,7 +23,9 @@ from fencepost.model.controller.configuration_control import ConfigurationContro
 from fencepost.model.controller.heartbeat_manager import NO_ACTIVE_BROKER, HeartbeatManager, HeartbeatState
 from fencepost.model.controller.replication_control import ReplicationControl
 from fencepost.model.controller.result import ApiError, Evidence, Result, refused
+from fencepost.model.kernel.component import Component
 from fencepost.model.kernel.fencing_checks import fencing_check
+from fencepost.model.kernel.node import Node
 from fencepost.model.metadata.image import BrokerRegistration, MetadataImage
 from fencepost.model.metadata.records import (
     BrokerRegistrationChangeRecord,
@@ -51,16 +53,18 @@ SHUTDOWN_NOW = "SHUTDOWN_NOW"
 PRODUCER_ID_BLOCK_SIZE = 1000
 
 
-class ClusterControl:
+class ClusterControl(Component):
     """Handles broker requests against the optimistic image. Holds the heartbeat state of the active controller."""
 
     def __init__(
         self,
+        node: Node,
         config: KafkaConfig,
         image: MetadataImage,
         configuration: ConfigurationControl,
         replication: ReplicationControl,
     ) -> None:
+        self._node = node
         self._session_us = config.broker_session_timeout_us
         self._image = image
         self._configuration = configuration

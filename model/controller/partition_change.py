@@ -9,6 +9,7 @@ newer one (KAFKA-15109). Before metadata.version 3.6, which is not modelled, eve
 """
 
 from fencepost.model.metadata.image import PartitionRegistration
+from fencepost.model.metadata.leader_election import Election, LeaderElection
 from fencepost.model.metadata.records import NO_LEADER, NO_LEADER_CHANGE, PartitionChangeRecord
 
 PREFERRED = "preferred"
@@ -22,6 +23,7 @@ RECOVERING = "RECOVERING"
 class PartitionChangeBuilder:
     """The target state of one partition; it starts as the current state.
 
+    key: the id of the topic, and the index of the partition.
     acceptable: the brokers that may lead; used only for membership tests.
     min_isr: the effective min.insync.replicas, for eligible leader replicas.
     election: PREFERRED, ONLINE or UNCLEAN.
@@ -32,16 +34,18 @@ class PartitionChangeBuilder:
 
     def __init__(
         self,
-        topic_id: str,
-        index: int,
+        leaders: LeaderElection,
+        topic: str,
+        key: tuple[str, int],
         partition: PartitionRegistration,
         acceptable: frozenset[int],
         min_isr: int,
         elr_enabled: bool,
         election: str = ONLINE,
     ) -> None:
-        self._topic_id = topic_id
-        self._index = index
+        self._leaders = leaders
+        self._topic = topic
+        self._topic_id, self._index = key
         self._partition = partition
         self._acceptable = acceptable
         self._min_isr = min_isr
@@ -107,6 +111,8 @@ class PartitionChangeBuilder:
         """(leader or NO_LEADER_CHANGE, the ISR if the election dictates it, leader recovery state or None)."""
         before = self._partition
         leader, unclean = self._elect_preferred() if self.election == PREFERRED else self._elect_any()
+        if leader != before.leader or leader == NO_LEADER:
+            leader, unclean = self._choose(leader, unclean)
         if leader == before.leader:
             return NO_LEADER_CHANGE, None, None
         if unclean:
@@ -115,6 +121,23 @@ class PartitionChangeBuilder:
             self.target_isr = (leader,)
             self._target_elr = tuple(replica for replica in self._target_elr if replica != leader)
         return leader, None, None
+
+    def _choose(self, first: int, is_unclean: bool) -> tuple[int, bool]:
+        """Let `LeaderElection` decide. Return the leader, and whether its election is unclean.
+
+        first, is_unclean: the same by Kafka's rules.
+        """
+        current, replicas = self._partition.leader, self.target_replicas
+        live = tuple(replica for replica in replicas if replica in self._acceptable)
+        others = [] if self.election == PREFERRED else list(filter(self._is_valid_new_leader, live))
+        candidates = () if first == NO_LEADER else tuple(dict.fromkeys((first, *others)))
+        name = f"{self._topic}-{self._index}"
+        leader = self._leaders.elect(Election(name, current, replicas, self.target_isr, live, candidates))
+        if leader is None:
+            return current if self._is_valid_new_leader(current) else NO_LEADER, False
+        if leader == first:
+            return first, is_unclean
+        return leader, leader not in (*self.target_isr, *self._target_elr)
 
     def _elect_preferred(self) -> tuple[int, bool]:
         candidates = (self.target_replicas[0], self._partition.leader, *self.target_replicas[1:])

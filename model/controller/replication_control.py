@@ -20,9 +20,12 @@ from fencepost.model.controller.partition_change import (
     PartitionChangeBuilder,
 )
 from fencepost.model.controller.result import ApiError, Evidence, Result, refused
+from fencepost.model.kernel.component import Component
 from fencepost.model.kernel.composition import Composer
 from fencepost.model.kernel.fencing_checks import fencing_check
+from fencepost.model.kernel.node import Node
 from fencepost.model.metadata.image import MIGRATION_STATE, BrokerRegistration, MetadataImage, PartitionRegistration
+from fencepost.model.metadata.leader_election import LeaderElection
 from fencepost.model.metadata.records import MIGRATION, NO_LEADER, NO_LEADER_CHANGE, OfflineReplicasRecord
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.controller import (
@@ -37,10 +40,14 @@ NO_BROKER = -1
 PartitionKey = tuple[str, int]
 
 
-class ReplicationControl:
+class ReplicationControl(Component):
     """Reads the optimistic image. Every method returns records or a `Result`, and changes nothing."""
 
-    def __init__(self, image: MetadataImage, configuration: ConfigurationControl, composer: Composer) -> None:
+    def __init__(
+        self, node: Node, image: MetadataImage, configuration: ConfigurationControl, composer: Composer
+    ) -> None:
+        self._node = node
+        self._leaders = composer(LeaderElection)(node)
         self._image = image
         self._configuration = configuration
         self._composer = composer
@@ -184,6 +191,7 @@ class ReplicationControl:
 
     @fencing_check
     def is_stale_leader_epoch(self, request: AlterPartitionRequest, partition: PartitionRegistration) -> bool:
+        """Return whether the request comes from a leader that has been replaced."""
         return request.leader_epoch < partition.leader_epoch
 
     @fencing_check
@@ -342,7 +350,9 @@ class ReplicationControl:
         for index, partition in enumerate(self._image.topic_partitions(topic_id)):
             effective = min(minimum, len(partition.replicas))
             online = self._online(acceptable, (topic_id, index))
-            builder = self._composer(PartitionChangeBuilder)(topic_id, index, partition, online, effective, True)
+            builder = self._composer(PartitionChangeBuilder)(
+                self._leaders, topic, (topic_id, index), partition, online, effective, True
+            )
             record = builder.build() if partition.eligible_leader_replicas else None
             if record is not None:
                 records.append(record)
@@ -362,7 +372,7 @@ class ReplicationControl:
         elr_enabled = self._configuration.is_elr_enabled()
         min_isr = min(self._configuration.min_insync_replicas(topic), len(partition.replicas))
         builder = self._composer(PartitionChangeBuilder)(
-            key[0], key[1], partition, self._online(acceptable, key), min_isr, elr_enabled, election
+            self._leaders, topic, key, partition, self._online(acceptable, key), min_isr, elr_enabled, election
         )
         builder.is_migrating = self._image.scalars.get(MIGRATION_STATE) == MIGRATION
         return builder

@@ -75,8 +75,8 @@ class ControllerStateMachine:
         self._state = OptimisticState()
         self.image = self._state.image
         self.configuration = ConfigurationControl(config, self.image)
-        self.replication = composer(ReplicationControl)(self.image, self.configuration, composer)
-        self.cluster = composer(ClusterControl)(config, self.image, self.configuration, self.replication)
+        self.replication = composer(ReplicationControl)(node, self.image, self.configuration, composer)
+        self.cluster = composer(ClusterControl)(node, config, self.image, self.configuration, self.replication)
         self._tasks = PeriodicTasks(node, config, self.cluster, self.replication, self.image, self._task_is_due)
         self.queue = EventQueue(node)
         self._deferred: deque[Deferred] = deque()

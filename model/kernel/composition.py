@@ -1,4 +1,4 @@
-"""Mixes known bugs into the model's components.
+"""Mixes known bugs and plugins' changes into the model's components.
 
 A known bug is a subclass of a component that overrides as few of its methods as possible. The model never instantiates
 a component directly. It calls the run's composer, which adds the bugs that are switched on:
@@ -9,6 +9,7 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 from typing import Any, TypeVar
 
+from fencepost.model.kernel.changes import component_of, counted_overrides, overrides_of
 from fencepost.model.kernel.fencing_checks import counting_refusals
 from fencepost.model.kernel.patches import counting_acts, in_calling_order
 
@@ -22,6 +23,8 @@ class Composer:
     variants: component -> the subclass that replaces it in some mode. Patches of both classes apply.
     refusals: if set, it counts the refusals of the components' fencing checks.
     acts: if set, it counts how often each patch acts.
+    changes: the plugins' subclasses. Their methods go before those of the patches, also in subclasses of a component.
+    calls: counts how often each method of a change runs.
     Raises ValueError if two patches of one component contradict each other.
     """
 
@@ -31,7 +34,11 @@ class Composer:
         variants: Mapping[type, type] | None = None,
         refusals: Counter[str] | None = None,
         acts: Counter[type] | None = None,
+        changes: Sequence[type] = (),
+        calls: dict[str, int] | None = None,
     ) -> None:
+        self._changes = changes
+        self.calls = {} if calls is None else calls
         self._patches = tuple(dict.fromkeys(patches))
         self._acts = acts
         self._variants = variants or {}
@@ -50,26 +57,33 @@ class Composer:
 
     def with_variants(self, variants: Mapping[type, type]) -> "Composer":
         """Return a composer with the same patches and these variants too."""
-        return Composer(self._patches, {**self._variants, **variants}, self._refusals, self._acts)
+        return Composer(
+            self._patches, {**self._variants, **variants}, self._refusals, self._acts, self._changes, self.calls
+        )
 
     def counting(self, refusals: Counter[str] | None, acts: Counter[type] | None = None) -> "Composer":
         """Return a composer with the same patches and variants, which counts refusals or acts."""
-        return Composer(self._patches, self._variants, refusals, acts)
+        return Composer(self._patches, self._variants, refusals, acts, self._changes, self.calls)
+
+    def with_changes(self, changes: Sequence[type], calls: dict[str, int]) -> "Composer":
+        """Return a composer that also mixes in these changes, and counts their calls from 0 in `calls`."""
+        calls |= {f"{change.__name__}.{name}": 0 for change in changes for name in overrides_of(change)}
+        return Composer(self._patches, self._variants, self._refusals, self._acts, changes, calls)
 
     def _compose(self, base: type) -> type:
         variant = self._variants.get(base, base)
-        patches = [patch for patch in self._patches if _component(patch) in (base, variant)]
-        if not patches:
+        patches = [patch for patch in self._patches if component_of(patch) in (base, variant)]
+        changes = [change for change in self._changes if component_of(change) in variant.__mro__]
+        if not patches and not changes:
             return variant
         patches = in_calling_order(patches)
         if self._acts is not None:
             patches = [counting_acts(patch, self._acts) for patch in patches]
-        if variant is not base:
+        patches[:0] = [
+            type(change.__name__, (change,), counted_overrides(change, self.calls))
+            for change in in_calling_order(changes)
+        ]
+        if variant is not base or changes:
             patches.append(variant)
         namespace: dict[str, Any] = {"__doc__": f"{base.__name__} with {', '.join(p.__name__ for p in patches)}."}
         return type(base.__name__, tuple(patches), namespace)
-
-
-def _component(patch: type) -> type:
-    """Return the component that a patch breaks: its first base class that is not a patch."""
-    return next(one for one in patch.__mro__[1:] if not one.__module__.startswith("fencepost.model.bugs."))

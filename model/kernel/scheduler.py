@@ -89,6 +89,11 @@ class Scheduler:
                 entry[SEQUENCE] = behind + Fraction(entry[SEQUENCE], entry[SEQUENCE] + 1)
         heapify(self.heap)
 
+    def move(self, entry: Timer, time_us: int) -> None:
+        """Give a pending entry of the heap another time, as if it had been scheduled for that from the start."""
+        entry[TIME_US] = time_us
+        heapify(self.heap)
+
     @property
     def next_us(self) -> int:
         """A time before which no callback is due."""

@@ -138,7 +138,7 @@ class MigratingController(QuorumController):
         image.load(self.image.entries(), self.image.next_offset, self.image.epoch)
         for record in records:
             image.apply(record, image.next_offset)
-        replication = ReplicationControl(image, ConfigurationControl(self._config, image), self._composer)
+        replication = ReplicationControl(self._node, image, ConfigurationControl(self._config, image), self._composer)
         members = {member for partition in image.partitions.values() for member in partition.isr}
         changes: list[Any] = []
         for broker_id in sorted(members):

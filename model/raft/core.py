@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from typing import Any, NamedTuple
 
 from fencepost.model.configuration.modelled import KafkaConfig
+from fencepost.model.kernel.component import Component
 from fencepost.model.kernel.fencing_checks import fencing_check
 from fencepost.model.kernel.node import Node
 from fencepost.model.protocol import errors
@@ -52,7 +53,7 @@ class Role:
     voted_id: int | None
 
 
-class ReplicaCore:
+class ReplicaCore(Component):
     """The state that all roles share, and the transitions between states.
 
     voter_set: the latest voter set in the log, committed or not. If the log has none, the voters from the configuration
@@ -71,6 +72,7 @@ class ReplicaCore:
         "_has_fetched",
         "_initial_voters",
         "_listeners",
+        "_node",
         "_random",
         "_records_log_events",
         "_shutting_down",
@@ -105,7 +107,7 @@ class ReplicaCore:
     def __init__(
         self, node: Node, config: KafkaConfig, voters: tuple[int, ...], membership: Membership | None = None
     ) -> None:
-        self.node = node
+        self.node = self._node = node
         self.config = config
         self.node_id = node.node_id
         self.membership = membership

@@ -20,6 +20,7 @@ from fencepost.model.broker.receipts import observe_deletion
 from fencepost.model.broker.replica_manager import ReplicaManager
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.controller.late_requests import NewestConnections
+from fencepost.model.kernel.component import Component
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.fencing_checks import fencing_check
 from fencepost.model.kernel.node import Node
@@ -39,7 +40,7 @@ _NAMES = {
 }
 
 
-class ControlRequests:
+class ControlRequests(Component):
     """The receiving side of the controller's channel.
 
     controller_epoch: the highest epoch that this process has accepted, or read from ZooKeeper at start-up.

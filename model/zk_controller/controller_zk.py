@@ -11,6 +11,7 @@ from collections.abc import Callable, Iterable, Sequence
 from typing import Any, NamedTuple
 
 from fencepost.model.configuration.modelled import KafkaConfig
+from fencepost.model.kernel.component import Component
 from fencepost.model.kernel.node import Node
 from fencepost.model.protocol import zookeeper as zk
 from fencepost.model.protocol.zk_controller import TopicPartition
@@ -36,7 +37,7 @@ class StateWrite(NamedTuple):
     state: LeaderAndIsr
 
 
-class ControllerZk:
+class ControllerZk(Component):
     """Runs on the controller's thread. Each result callback runs before the steps that were planned after the call."""
 
     def __init__(

@@ -10,7 +10,7 @@ from collections.abc import Callable
 from fencepost.model.protocol.zk_controller import TopicPartition
 from fencepost.model.zk_controller.context import RECOVERING, ControllerContext, LeaderAndIsr
 
-Election = Callable[[ControllerContext, TopicPartition, LeaderAndIsr], LeaderAndIsr | None]
+ElectionStrategy = Callable[[ControllerContext, TopicPartition, LeaderAndIsr], LeaderAndIsr | None]
 
 
 def elect_offline(

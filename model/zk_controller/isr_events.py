@@ -9,6 +9,7 @@ Unlike Kafka, the model also refuses to add a broker that is no replica (ZK-INTE
 
 from functools import partial
 
+from fencepost.model.kernel.component import Component
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.fencing_checks import fencing_check
 from fencepost.model.protocol import errors
@@ -29,9 +30,10 @@ from fencepost.model.zk_controller.parts import ControllerParts
 PRODUCER_ID_BLOCK_SIZE = 1000
 
 
-class IsrEvents:
+class IsrEvents(Component):
     def __init__(self, parts: ControllerParts) -> None:
         self._parts = parts
+        self._node = parts.node
         self._context = parts.context
 
     # --- AlterPartition ----------------------------------------------------------------------------------------------
@@ -104,6 +106,7 @@ class IsrEvents:
 
     @fencing_check
     def is_stale_leader_epoch(self, request: AlterPartitionRequest, current: LeaderAndIsr) -> bool:
+        """Return whether the request comes from a leader that has been replaced."""
         return request.leader_epoch < current.leader_epoch
 
     def is_already_made(self, request: AlterPartitionRequest, current: LeaderAndIsr) -> bool:

@@ -11,6 +11,7 @@ from functools import partial
 
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.kernel.fencing_checks import fencing_check
+from fencepost.model.metadata.leader_election import Election, LeaderElection
 from fencepost.model.protocol import zookeeper as zk
 from fencepost.model.protocol.zk_controller import TopicPartition
 from fencepost.model.zk_controller import znodes
@@ -20,11 +21,17 @@ from fencepost.model.zk_controller.context import (
     OFFLINE_PARTITION,
     ONLINE_PARTITION,
     RECOVERED,
+    RECOVERING,
     ControllerContext,
     LeaderAndIsr,
 )
 from fencepost.model.zk_controller.controller_zk import CONFLICT, WRITTEN, ControllerZk, StateWrite
-from fencepost.model.zk_controller.election import Election, elect_offline
+from fencepost.model.zk_controller.election import (
+    ElectionStrategy,
+    elect_for_reassignment,
+    elect_offline,
+    elect_preferred,
+)
 from fencepost.model.zk_controller.event_manager import ControllerEventManager
 from fencepost.model.zk_controller.kafka_zk_client import ZkOutcome
 from fencepost.model.zk_controller.request_batch import ControllerBrokerRequestBatch
@@ -53,7 +60,9 @@ class PartitionStateMachine:
         store: ControllerZk,
         events: ControllerEventManager,
         batch: ControllerBrokerRequestBatch,
+        leaders: LeaderElection,
     ) -> None:
+        self._leaders = leaders
         self._config = config
         self._context = context
         self._zk = store
@@ -88,7 +97,7 @@ class PartitionStateMachine:
         self,
         partitions: Sequence[TopicPartition],
         target: str,
-        election: Election | None = None,
+        election: ElectionStrategy | None = None,
         elected: Elected | None = None,
         unclean: bool = False,
     ) -> None:
@@ -103,7 +112,7 @@ class PartitionStateMachine:
         self,
         partitions: Sequence[TopicPartition],
         target: str,
-        election: Election | None,
+        election: ElectionStrategy | None,
         elected: Elected,
         unclean: bool,
     ) -> None:
@@ -151,7 +160,7 @@ class PartitionStateMachine:
     def _elect(
         self,
         partitions: list[TopicPartition],
-        election: Election,
+        election: ElectionStrategy,
         elected: Elected,
         unclean: bool,
     ) -> None:
@@ -160,7 +169,7 @@ class PartitionStateMachine:
     def _on_states_read(
         self,
         states: dict[TopicPartition, LeaderAndIsr | None],
-        election: Election,
+        election: ElectionStrategy,
         elected: Elected,
         unclean: bool,
     ) -> None:
@@ -207,7 +216,7 @@ class PartitionStateMachine:
     def _choose(
         self,
         states: dict[TopicPartition, LeaderAndIsr],
-        election: Election,
+        election: ElectionStrategy,
         elected: Elected,
         unclean: bool,
         allowed: dict[str, bool],
@@ -217,15 +226,36 @@ class PartitionStateMachine:
             choose: Callable[..., LeaderAndIsr | None] = election
             if election is elect_offline:
                 choose = partial(elect_offline, unclean=unclean or allowed.get(partition[0], False))
-            after = choose(self._context, partition, state)
+            after = self._decided(partition, state, election, choose(self._context, partition, state))
             if after is not None:
                 updates[partition] = after
         self._zk.write_states(updates, self._on_elected, election, elected, unclean)
 
+    def _decided(
+        self, partition: TopicPartition, state: LeaderAndIsr, strategy: ElectionStrategy, usual: LeaderAndIsr | None
+    ) -> LeaderAndIsr | None:
+        """Let `LeaderElection` decide, and return the new state. `usual` is the one that Kafka's strategy gives."""
+        assignment = self._context.assignment(partition)
+        live = tuple(replica for replica in assignment.replicas if self._context.is_online(replica, partition))
+        allowed = assignment.target if strategy is elect_for_reassignment else live
+        others = (
+            []
+            if strategy is elect_preferred
+            else [replica for replica in live if replica in state.isr and replica in allowed]
+        )
+        candidates = () if usual is None else tuple(dict.fromkeys((usual.leader, *others)))
+        name = f"{partition[0]}-{partition[1]}"
+        leader = self._leaders.elect(Election(name, state.leader, assignment.replicas, state.isr, live, candidates))
+        if leader is None:
+            return None
+        if leader not in state.isr:
+            return state.with_leader(leader, (leader,), RECOVERING)
+        return state.with_leader(leader, usual.isr if usual is not None and leader in usual.isr else state.isr)
+
     def _on_elected(
         self,
         writes: list[StateWrite],
-        election: Election,
+        election: ElectionStrategy,
         elected: Elected,
         unclean: bool,
     ) -> None:

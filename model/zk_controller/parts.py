@@ -6,6 +6,7 @@ from typing import Any
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.kernel.composition import Composer
 from fencepost.model.kernel.node import Node
+from fencepost.model.metadata.leader_election import LeaderElection
 from fencepost.model.protocol.zk_controller import TopicPartition
 from fencepost.model.zk_controller.channel_manager import ControllerChannelManager
 from fencepost.model.zk_controller.context import ControllerContext
@@ -46,7 +47,9 @@ class ControllerParts:
         self.zk = composer(ControllerZk)(node, config, client, self.events, self.context)
         self.channels = composer(ControllerChannelManager)(node, config, on_answer)
         self.batch = composer(ControllerBrokerRequestBatch)(node, self.context, self.channels)
-        self.partitions = composer(PartitionStateMachine)(config, self.context, self.zk, self.events, self.batch)
+        self.partitions = composer(PartitionStateMachine)(
+            config, self.context, self.zk, self.events, self.batch, composer(LeaderElection)(node)
+        )
         self.replicas = composer(ReplicaStateMachine)(self.context, self.zk, self.events, self.batch)
         self.deletion = composer(TopicDeletionManager)(
             node, self.context, client, self.zk, self.events, self.batch, self.partitions, self.replicas

@@ -9,6 +9,7 @@ reports that it is leading.
 from collections.abc import Callable
 
 from fencepost.model.configuration.modelled import ZooKeeperConfig
+from fencepost.model.kernel.component import Component
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.node import Node
 from fencepost.model.kernel.scheduler import Timer, cancel
@@ -18,7 +19,7 @@ from fencepost.model.zookeeper.zab import ELECTION_CHANNEL, FOLLOWING, LEADING, 
 Heard = tuple[Vote, int, str]
 
 
-class FastLeaderElection:
+class FastLeaderElection(Component):
     """One server's side of the elections. It calls `elected(leader id)` once for each `look`.
 
     vote: this server's current vote, or the vote for its leader.

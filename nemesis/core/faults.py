@@ -90,6 +90,7 @@ class Fault:
     asked: inject the fault even if it destroys the last copy of committed data; None if not given.
     beyond: like `asked`, and afterwards only the rules that must survive such a loss are checked.
     remains: the fault has no duration and lasts to the end of the run.
+    part_of: the plugin's fault that it belongs to, and which occurrence of that, such as "double_crash/2".
 
     The short forms of schedule files work too: `Fault("kill", at="1s", duration="500ms", target="leader orders-0")`,
     and a dict as `at_point`. Raises InputError if one cannot be read, or if a required duration is missing.
@@ -140,6 +141,7 @@ class Fault:
     call: int | None = None
     untried: bool | None = None
     sticky: bool | None = None
+    part_of: str | None = None
 
     def __post_init__(
         self,
@@ -157,7 +159,7 @@ class Fault:
         written |= {
             name: value
             for name in ("target", "other", *TRIGGER_FIELDS)
-            if isinstance(value := getattr(self, name), dict if name in TRIGGER_FIELDS else str)
+            if isinstance(value := getattr(self, name), dict if name in TRIGGER_FIELDS else str) or callable(value)
         }
         where = f"Fault({self.kind!r})"
         for name, value in (stored_form(written, where) if written else {}).items():
@@ -179,6 +181,11 @@ class Fault:
     def is_generated(self) -> bool:
         """Whether Fencepost has chosen it, and not the user. Only such a fault has a random stream of its own."""
         return self.draws is not None
+
+    @property
+    def plugin_fault(self) -> str:
+        """The name of the plugin's fault that this fault is a part of. Empty if there is none."""
+        return (self.part_of or "").partition("/")[0]
 
     @property
     def is_required(self) -> bool:
@@ -237,6 +244,8 @@ class Fault:
             value = getattr(self, name)
             if value is not None:
                 data[name] = dict(value) if isinstance(value, Mapping) else value
+        if self.part_of is not None:
+            data["part_of"] = self.part_of
         if self.draws is not None:
             data["draws"] = self.draws
         if self.asked is not NOT_GIVEN:
@@ -249,6 +258,13 @@ class Fault:
 def at_time(fault: Fault, at_us: int) -> Fault:
     """Return the fault with this time in place of its own time or trigger."""
     return replace(fault, at_us=at_us, at_point=None)
+
+
+def later(fault: Fault, by_us: int) -> Fault:
+    """Return a copy of the fault that starts `by_us` later."""
+    if fault.at_point is not None:
+        return replace(fault, at_point=replace(fault.at_point, from_us=fault.at_point.from_us + by_us))
+    return replace(fault, at_us=fault.begin_us + by_us)
 
 
 def triggered(fault: Fault, trigger: Trigger) -> Fault:

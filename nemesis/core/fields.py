@@ -76,6 +76,7 @@ def _is_setting(value: Any) -> bool:
 DURATION = _microseconds("how long the fault lasts; 0 for an instant fault")
 AT = _microseconds("the time of the fault, from the start of the run")
 DRAWS = Field("a whole number", lambda value: _whole(value, 0), "the random stream for its choices")
+PART_OF = Field("a text", lambda value: isinstance(value, str | None), "the fault of a plugin that it belongs to")
 FORCED = Field("true or false", lambda value: isinstance(value, bool), "inject it even if it destroys data")
 CATASTROPHIC = Field("true or false", lambda value: isinstance(value, bool), "it may destroy durable data")
 #: Example delays: short, a fraction of a timeout, and about one timeout.

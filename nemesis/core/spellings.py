@@ -37,6 +37,8 @@ def stored_form(data: Any, where: str) -> Any:
             if isinstance(trigger.get("on"), str):
                 trigger["on"] = _target(trigger["on"], f"{where}: {name}: on")
     for name in ("target", "other"):
+        if callable(fault.get(name)):
+            fault[name] = f"plugin {getattr(fault[name], '__name__', '')}"
         if isinstance(fault.get(name), str):
             fault[name] = _target(fault[name], f"{where}: {name}")
     return fault

@@ -8,7 +8,7 @@ with the highest id.
 """
 
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple, Protocol
 
@@ -38,6 +38,7 @@ ROLES = {
     "peer": "the other end of that point's message",
     "previous": "the node that the last fault with a target hit",
     "struck": "the node that the named fault hit",
+    "plugin": "a node that this function of a plugin returns",
 }
 #: The additional field that some roles require.
 ROLE_NEEDS = {
@@ -47,6 +48,7 @@ ROLE_NEEDS = {
     "node": "id",
     "struck": "name",
     "rack": "rack",
+    "plugin": "function",
     "transaction-coordinator": "transactional_id",
 }
 #: The role `node` can have one of these as its `type`, so that "controller 1" never hits broker 1.
@@ -75,6 +77,7 @@ def check_target(data: Any) -> str | None:
             "id": "2",
             "name": "the name of a fault",
             "rack": "north",
+            "function": "shortest_log",
             "transactional_id": "txn-0",
         }[needed]
         return f'{role} needs {"an" if needed == "id" else "a"} {needed}, such as "{role} {example}"'
@@ -84,6 +87,7 @@ def check_target(data: Any) -> str | None:
         ("name", str, "the name of a fault"),
         ("but", str, "the name of a fault"),
         ("rack", str, "a rack's name"),
+        ("function", str, "the name of a plugin's target"),
         ("transactional_id", str, "a text"),
     ):
         if name in data and (not isinstance(data[name], kind) or isinstance(data[name], bool)):
@@ -154,12 +158,14 @@ class TargetBindings:
     here: the node that reached the point of the current fault. peer: the other end of that point's message.
     previous: the node that the last fault hit.
     named: the node that each named fault hit.
+    of_plugin: returns the nodes that a plugin's target of this name chooses now.
     """
 
     here: int | None = None
     peer: int | None = None
     previous: int | None = None
     named: dict[str, int] = field(default_factory=dict)
+    of_plugin: Callable[[str], list[int]] | None = None
 
 
 def candidates(target: Mapping[str, Any], cluster: Cluster, bindings: TargetBindings) -> list[int]:
@@ -173,6 +179,8 @@ def _fitting(target: Mapping[str, Any], cluster: Cluster, bindings: TargetBindin
     if role == "node":
         is_of_type = "type" not in target or target["id"] in _fitting({"role": target["type"]}, cluster, bindings)
         return [int(target["id"])] if is_of_type else []
+    if role == "plugin":
+        return [] if bindings.of_plugin is None else bindings.of_plugin(target["function"])
     if role == "rack":
         return sorted(node for node, rack in cluster.racks.items() if rack == target["rack"])
     if role in ("here", "peer", "previous", "struck"):

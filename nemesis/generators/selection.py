@@ -6,6 +6,7 @@
 - `core`: like `all`, but only with `core_kinds`, and no fault hits the warm-up or remains.
 - A list of kinds: episodes with each of those kinds. After one of the names above, it adds such episodes.
 - `beyond`, alone or in a list, adds faults that the protocol does not promise to survive.
+- `plugin:NAME` is a plugin's fault. The harness generates it, so it is skipped here.
 
 If the workload has transactions or sets how consumers rebalance, some general seeds hit only those coordinators and
 their clients. Some general seeds fall quiet before the heal: no later fault repairs what the last episode has left.
@@ -32,6 +33,7 @@ from fencepost.nemesis.schedule.reading import kinds_of, unknown_kind, without_d
 from fencepost.nemesis.sequences.catastrophic import CATASTROPHIC, CATASTROPHIC_KINDS, generate_catastrophic
 
 CORE, ALL, GENERAL = "core", "all", "general"
+PLUGIN_PREFIX = "plugin:"
 #: The selections that are not a list of kinds.
 MIXES = (CORE, ALL, GENERAL)
 CORE_KINDS = (
@@ -61,6 +63,8 @@ def core_kinds(mode: Mode) -> tuple[str, ...]:
 
 def selected_kinds(selection: str, mode: Mode) -> tuple[str, ...]:
     """Return the kinds that a value of `--faults` allows. Raises FaultError for an unknown kind or the wrong mode."""
+    if all(name.startswith(PLUGIN_PREFIX) for name in selection.split(",")):
+        return ()
     selection, is_catastrophic = _without_catastrophic(selection)
     if is_catastrophic:
         if mode == "migration":
@@ -93,10 +97,10 @@ def named_kinds(selection: str) -> list[str]:
 
 
 def _without_catastrophic(selection: str) -> tuple[str, bool]:
-    """Return the selection without `beyond`, and whether it had `beyond`."""
-    names = selection.split(",")
+    """Return the selection without `beyond` and the plugins' faults, and whether it had `beyond`."""
+    names = [name for name in selection.split(",") if not name.startswith(PLUGIN_PREFIX)]
     others = [name for name in names if name.strip() != CATASTROPHIC]
-    return (",".join(others), True) if len(others) < len(names) else (selection, False)
+    return ",".join(others), len(others) < len(names)
 
 
 def _with_more(selection: str) -> tuple[str, str]:
@@ -180,7 +184,8 @@ def episodes_of_missing(
 
 def further_kinds(timing: FaultTiming, selection: str) -> tuple[str, ...]:
     """Return the kinds that a search may add to a schedule that was generated from this selection."""
-    return _kinds(timing, _without_catastrophic(selection)[0] or ",".join(CATASTROPHIC_KINDS))
+    others, is_catastrophic = _without_catastrophic(selection)
+    return _kinds(timing, others or (",".join(CATASTROPHIC_KINDS) if is_catastrophic else CORE))
 
 
 def _kinds(timing: FaultTiming, selection: str) -> tuple[str, ...]:

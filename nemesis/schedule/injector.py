@@ -24,14 +24,23 @@ _RETRY_US = 100_000
 
 
 class Injector:
-    """Runs one schedule. `rng(index)` returns the random stream of the fault with that index."""
+    """Runs one schedule. `rng(index)` returns the random stream of the fault with that index.
 
-    def __init__(self, cluster: Cluster, faults: Sequence[Fault], rng: Callable[[int], RandomSource]) -> None:
+    plugin_targets: returns the nodes that a plugin's target of this name chooses now.
+    """
+
+    def __init__(
+        self,
+        cluster: Cluster,
+        faults: Sequence[Fault],
+        rng: Callable[[int], RandomSource],
+        plugin_targets: Callable[[str], list[int]] | None = None,
+    ) -> None:
         self._cluster = cluster
         self._faults = list(faults)
         self._rng = rng
         self._healed = False
-        self._bindings = TargetBindings()
+        self._bindings = TargetBindings(of_plugin=plugin_targets)
         self._triggers = Triggers(cluster, self._bindings)
         #: The injections still to be undone, by the fault's index. A fault on a rack can have several.
         self._active: dict[int, list[Injection]] = {}
@@ -40,6 +49,8 @@ class Injector:
         #: The indexes of the faults whose time or point has come, and when that was.
         self.fired: list[int] = []
         self.fired_us: dict[int, int] = {}
+        #: The cluster's timer for the end of each fault that has begun.
+        self.end_timers: dict[int, Any] = {}
         #: The number of faults that keep a node in a condition, by (condition, node).
         self._holds: dict[tuple[str, int], int] = {}
 
@@ -174,7 +185,7 @@ class Injector:
             if injection.is_injected and kind.lasts:
                 self._active.setdefault(index, []).append(injection)
         if index in self._active and not fault.remains:
-            self._cluster.schedule(fault.duration_us, self._undo, index)
+            self.end_timers[index] = self._cluster.schedule(fault.duration_us, self._undo, index)
             if fault.until is not None:
                 self._triggers.wait(fault.until, self._end_early, index)
         if fault.name is not None:

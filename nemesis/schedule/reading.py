@@ -11,12 +11,12 @@ from fencepost.nemesis.core.aliases import KIND_ALIASES
 from fencepost.nemesis.core.cluster import supports_mode
 from fencepost.nemesis.core.events import FAULT_BEGAN, FAULT_ENDED
 from fencepost.nemesis.core.faults import NOT_GIVEN, Fault, Trigger, trigger_from_data
-from fencepost.nemesis.core.fields import AT, CATASTROPHIC, DRAWS, DURATION, FIELDS, FORCED, FaultError
+from fencepost.nemesis.core.fields import AT, CATASTROPHIC, DRAWS, DURATION, FIELDS, FORCED, PART_OF, FaultError
 from fencepost.nemesis.core.spellings import stored_form
 from fencepost.nemesis.core.targets import check_target
 from fencepost.nemesis.kinds import KINDS
 
-_COMMON = ("kind", "name", "at_us", "at_point", "duration_us", "until", "target", "draws", "asked", "beyond")
+_COMMON = ("kind", "name", "at_us", "at_point", "duration_us", "until", "target", "draws", "asked", "beyond", "part_of")
 
 
 def kinds_of(mode: Mode) -> tuple[str, ...]:
@@ -82,6 +82,7 @@ def fault_from_data(data: Any, where: str) -> Fault:
         asked=FORCED.read(data["asked"], "asked", where) if "asked" in data else NOT_GIVEN,
         beyond=CATASTROPHIC.read(data.get("beyond", False), "beyond", where),
         until=trigger_from_data(data["until"], where, "until") if "until" in data else None,
+        part_of=PART_OF.read(data.get("part_of"), "part_of", where),
         **_own_fields(data, where),
     )
     refusal = KINDS[fault.kind].trigger_refusal(fault.at_point)

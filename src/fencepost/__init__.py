@@ -27,7 +27,7 @@ from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
     from fencepost.checkers.core.verdict import Verdict
-    from fencepost.harness.results.debugger.cluster_state import ClusterState, PartitionState
+    from fencepost.harness.simulation.cluster_state import ClusterState, PartitionState
     from fencepost.harness.results.debugger.stored_run import StoredRun, open_run
     from fencepost.harness.results.history_check import HistoryResult, check_history
     from fencepost.harness.results.runs.result import RunResult
@@ -71,11 +71,11 @@ _HOMES = {
     "Verdict": "checkers.core.verdict",
     "Check": "histories.user_rule",
     "user_rule": "histories.user_rule",
-    "ClusterState": "harness.results.debugger.cluster_state",
+    "ClusterState": "harness.simulation.cluster_state",
     "Event": "histories.event",
     "FencepostError": "histories.errors",
     "History": "histories.history",
-    "PartitionState": "harness.results.debugger.cluster_state",
+    "PartitionState": "harness.simulation.cluster_state",
     "RunResult": "harness.results.runs.result",
     "RunSpec": "harness.simulation.spec",
     "Shape": "model.configuration.shape",

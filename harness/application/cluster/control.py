@@ -15,12 +15,12 @@ from typing import Any, Protocol
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.harness.application.cluster.cluster_status import brokers_of, groups_of, partitions_of
 from fencepost.harness.application.cluster.control_port import Routes
-from fencepost.harness.application.deployment.arguments import SYNTAX
 from fencepost.harness.application.deployment.diagnostics import Diagnostics
 from fencepost.harness.application.deployment.scenarios import SCENARIOS
 from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.histories.errors import InputError
+from fencepost.nemesis.core.fault_lines import SYNTAX
 
 _MOST_FAULTS, _MOST_GAPS = 100, 100
 

@@ -9,12 +9,10 @@ the key, a header or a field. With `--expect baseline` or `final`, the output is
 faults instead. A feed is input that Fencepost writes while the application runs.
 """
 
-import re
 import secrets
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
-from typing import Any
 
 from fencepost.checkers.kafka.application.rules import ALLOWANCES
 from fencepost.harness.application.deployment.description import Deployment, Expectations, Pipeline
@@ -25,7 +23,6 @@ from fencepost.harness.wire.payloads.coding import normalized
 from fencepost.harness.wire.payloads.ids import read_place
 from fencepost.harness.wire.spec import WIRE_PROPERTIES, Topic, WireSpec, wire_spec
 from fencepost.histories.errors import InputError
-from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.modes import Mode
 from fencepost.histories.text import flags
 from fencepost.histories.text.durations import read_duration
@@ -36,9 +33,6 @@ from fencepost.model.configuration.known import RELEASES
 from fencepost.model.configuration.properties_file import PropertyError, read_properties_file
 from fencepost.nemesis.core.targets import is_topic
 
-SYNTAX = "KIND [TARGET] [FIELD=VALUE ...] [for DURATION]"
-#: The duration of a fault that lasts until it is healed.
-_UNTIL_HEALED = "24h"
 #: A file has no ACLs, so its authorizer would refuse all clients.
 _AUTHORIZATION = ("authorizer.class.name", "super.users", "allow.everyone.if.no.acl.found")
 _LONGEST_S = 365 * 86_400
@@ -218,43 +212,3 @@ def _check_requests(expected: Expectations) -> None:
         raise InputError(
             'a feed with url needs exactly one pipeline without input topics, such as pipeline = ":orders"'
         )
-
-
-def typed_fault(line: str) -> dict[str, Any]:
-    """Read a line such as `kill leader orders-0 for 5s` as a fault of a schedule file that begins at once."""
-    kind, *words = line.split() or [""]
-    if not kind:
-        raise InputError(f"a fault is written {SYNTAX}")
-    fault: dict[str, Any] = {"kind": kind, "at": "0s"}
-    if words[-2:-1] == ["for"]:
-        *words, _, fault["duration"] = words
-    elif not has_trait(kind, Trait.INSTANT):
-        fault["duration"] = _UNTIL_HEALED
-    if has_trait(kind, Trait.MEETS_REQUESTS):
-        words = _named_words(words)
-    if has_trait(kind, Trait.MEETS_CALLS):  # `db on TARGET`
-        if words and words[0] != "on" and "=" not in words[0]:
-            fault["dependency"] = words.pop(0)
-        words = [word for word in words if word != "on"]
-    if target := [word for word in words if "=" not in word]:
-        fault["target"] = f"node {target[-1]}" if re.fullmatch(r"(broker )?\d+", " ".join(target)) else " ".join(target)
-    for name, _, value in (word.partition("=") for word in words if "=" in word):
-        fault[name] = _value(name, value)
-    return fault
-
-
-def _named_words(words: list[str]) -> list[str]:
-    """Turn `Produce with ERROR on TARGET` into `request=Produce error=ERROR TARGET`."""
-    line = re.sub(r"^(\w+) with (\w+)", r"request=\1 error=\2", " ".join(words))
-    line = re.sub(r"^([A-Z]\w*)(?= |$)", r"request=\1", line)
-    return [word for word in line.split() if word != "on"]
-
-
-def _value(name: str, text: str) -> Any:
-    if name == "replicas" and re.fullmatch(r"\d{1,9}(,\d{1,9})*", text):
-        return list(map(int, text.split(",")))
-    if name == "other" and text.isdecimal():
-        return f"node {text}"
-    if re.fullmatch(r"-?\d{1,18}", text) and name != "topic":
-        return int(text)
-    return {"true": True, "false": False}.get(text, text)

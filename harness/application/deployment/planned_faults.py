@@ -3,10 +3,10 @@
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from fencepost.harness.application.deployment.arguments import typed_fault
 from fencepost.harness.application.deployment.scenarios import SCENARIOS, Occurrence, PlannedFault, ScenarioAim
 from fencepost.histories.errors import InputError
 from fencepost.histories.text.suggestions import did_you_mean
+from fencepost.nemesis.core.fault_lines import typed_fault
 from fencepost.nemesis.core.faults import Fault, at_time
 from fencepost.nemesis.kinds import KINDS
 from fencepost.nemesis.schedule.reading import parse_fault

@@ -48,7 +48,7 @@ from fencepost.nemesis.generators.selection import ALL
 
 #: The options to repeat in the command that reruns a seed. Mode, bugs and faults come from the spec.
 _RUN_OPTIONS = (
-    "user_rules",
+    "plugins",
     *(option.name for option in shared.SIMULATED_CLUSTER if option.name != "mode"),
     *("duration", "schedule", "no_excuses", "workload_kind", "transaction_version", "as_released"),
 )

@@ -75,7 +75,7 @@ class CheckOptions(VerdictOptions):
 @Option("--engine", Choice(["auto", "pure", "compiled"]), "The search engine.", "auto")
 @Option("--explain", FLAG, "Print the full counterexample.")
 @Option("--report", PATH, "Write an HTML page that shows the history and its violations.")
-@shared.USER_RULES.here("For a stored run.")
+@shared.PLUGIN.here("For a stored run.")
 @declared(shared.STRICT.here("For a stored run."), shared.JUNIT, shared.VERBOSE, shared.JSON)
 @reads(CheckOptions)
 def check(options: CheckOptions) -> int:
@@ -92,7 +92,7 @@ def check(options: CheckOptions) -> int:
     may be EDN, JSON Lines, Porcupine's JSON, a Jepsen log, or a file of Plume, PolySI, dbcop or S2. It may be gzipped.
     """
     if options.models or options.model is not None:
-        refuse(["user_rules"], "cannot be used with --model or --models; it is for runs of Fencepost")
+        refuse(["plugins"], "cannot be used with --model or --models; it is for runs of Fencepost")
     if options.models:
         if options.junit is not None:
             raise InputError("--junit: cannot be used with --models, which checks nothing")
@@ -129,7 +129,7 @@ def _recheck(history: Path, options: CheckOptions) -> int:
             "against, such as --model register (`fencepost check --models` lists them all)"
         )
     with ProgressDisplay(on_start=lambda: remove_junit(options.junit)) as watch:
-        data = recheck.recheck(history, False if options.no_excuses else None, watch, options.user_rules)
+        data = recheck.recheck(history, False if options.no_excuses else None, watch, options.plugins)
         if options.report is not None:
             watch.begin(f"writing the report of {history}")
             write_report(read_with_results(history, data), options.report)

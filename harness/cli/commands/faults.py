@@ -80,7 +80,14 @@ def _event(kind: object) -> str:
 def _targets() -> list[dict[str, Any]]:
     from fencepost.nemesis.core.targets import ROLE_NEEDS, ROLES
 
-    examples = {"partition": "PARTITION", "id": "ID", "name": "FAULT", "rack": "NAME", "transactional_id": "ID"}
+    examples = {
+        "partition": "PARTITION",
+        "id": "ID",
+        "name": "FAULT",
+        "function": "NAME",
+        "rack": "NAME",
+        "transactional_id": "ID",
+    }
     return [
         {
             "name": f"{role} {examples[ROLE_NEEDS[role]]}" if role in ROLE_NEEDS else role,

@@ -25,7 +25,7 @@ from fencepost.histories.text.durations import read_duration
 
 if TYPE_CHECKING:
     from fencepost.harness.cli.run_spec import RunOptions
-    from fencepost.histories.user_rule import UserRule
+    from fencepost.harness.simulation.plugins.plugin import Plugin
 
 
 _RUN_APPLICATION = Option(
@@ -174,17 +174,17 @@ class DebugOptions(VerdictOptions):
 @click.command(short_help="Step through a stored run, forwards and back.")
 @shared.RUN_DIR
 @shared.STORE_OF_RUN
-@shared.USER_RULES.here("For `what-if`.")
+@shared.PLUGIN.here("For `what-if`.")
 @reads(DebugOptions)
 def debug(options: DebugOptions) -> int:
     """Step forwards and back through a stored run (default: the latest).
 
     Commands are read from the terminal or from a pipe: `echo why | fencepost debug`. The command `help` lists them.
     """
-    return open_session(chosen_run(options.run_dir, options.store), options.user_rules)
+    return open_session(chosen_run(options.run_dir, options.store), options.plugins)
 
 
-def open_session(run_dir: Path, user_rules: "tuple[UserRule, ...]" = ()) -> int:
+def open_session(run_dir: Path, plugins: "tuple[Plugin, ...]" = ()) -> int:
     """Open the debugger on a stored run. Return the exit code."""
     from fencepost.harness.results.debugger.session import Session
     from fencepost.harness.results.debugger.stored_run import open_run
@@ -194,7 +194,7 @@ def open_session(run_dir: Path, user_rules: "tuple[UserRule, ...]" = ()) -> int:
 
     with ProgressDisplay() as watch:
         run = open_run(run_dir, watch)
-    run.spec = run.spec.with_user_rules(user_rules)
+    run.spec = run.spec.with_plugins(plugins)
     session = Session(run, Printer(), ProgressDisplay)
     session.begin()
     return run_session(session)
@@ -240,7 +240,7 @@ class ShrinkOptions(Options):
     budget: int
     jobs: int
     store: Path | None = None
-    user_rules: "tuple[UserRule, ...]"
+    plugins: "tuple[Plugin, ...]"
     runs_application: bool
     verbose: bool
     as_json: bool
@@ -252,7 +252,7 @@ class ShrinkOptions(Options):
 @shared.BUDGET.here("When it is reached, the result is the smallest run so far.", default="2m")
 @shared.JOBS
 @shared.STORE_OF_RUN.here(unset="beside the run", default=None)
-@declared(shared.USER_RULES, _RUN_APPLICATION, shared.VERBOSE, shared.JSON)
+@declared(shared.PLUGIN, _RUN_APPLICATION, shared.VERBOSE, shared.JSON)
 @reads(ShrinkOptions)
 def shrink(options: ShrinkOptions) -> int:
     """Find the smallest run that still breaks the rule: fewer faults, operations, nodes, less time."""
@@ -272,7 +272,7 @@ def shrink(options: ShrinkOptions) -> int:
     if is_virtual(run_dir):
         from fencepost.harness.cli.commands.virtual_runs import shrink_application
 
-        shared.refuse(["user_rules"], "the run of an application cannot be shrunk with your own rules")
+        shared.refuse(["plugins"], "the run of an application cannot be shrunk with your own rules")
         return shrink_application(
             run_dir, store, options.rule, options.budget, options.as_json, options.runs_application, options.verbose
         )
@@ -285,7 +285,7 @@ def shrink(options: ShrinkOptions) -> int:
             options.budget / 1_000_000,
             shrink_output.progress_callback(watch),
             options.jobs,
-            options.user_rules,
+            options.plugins,
         )
     if options.as_json:
         output.print_json(shrunk.to_data())

@@ -11,7 +11,7 @@ if too many were set aside.
 """
 
 import sys
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from io import StringIO
 from typing import Any
@@ -23,17 +23,20 @@ from hypothesis.errors import HypothesisException
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.gaps import GapKind
 from fencepost.checkers.core.notes import Note, NoteKind
+from fencepost.checkers.core.plugin_claims import change_words, plugin_gaps
 from fencepost.checkers.core.series import OF_GENERATED_EXAMPLES, is_by_chance
 from fencepost.checkers.core.verdict import VALID, Verdict
 from fencepost.checkers.kafka.run.requested_faults import NO_FAULT_INJECTED, injected_faults
 from fencepost.harness.property.cluster.failed_runs import is_shown, store_failed_run
 from fencepost.harness.property.cluster.given_faults import Faults
 from fencepost.harness.property.cluster.marker import OPTIONS
-from fencepost.harness.property.cluster.run_spec import spec_of_run
-from fencepost.harness.property.context import context
-from fencepost.harness.property.defaults import ClusterSettings
+from fencepost.harness.property.cluster.run_spec import expect_workload, spec_of_run
+from fencepost.harness.property.cluster.steps import ClusterSteps
+from fencepost.harness.property.context import OpenedCluster, context
+from fencepost.harness.property.defaults import TOPICS, ClusterSettings
 from fencepost.harness.property.examples import defer, desire, note_run, note_tested, warn_of
 from fencepost.harness.property.strategies.clusters import GeneratedFaults
+from fencepost.harness.property.strategies.operations import check_topics
 from fencepost.harness.property.untraced import untraced
 from fencepost.harness.results.analysis.skips import skip_line, skipped_faults
 from fencepost.harness.results.runs.result import RunResult
@@ -297,7 +300,7 @@ class ClusterUnderTest:
         faults: `Fault`s, or dicts as in schedule files; None generates them from the seed. The verdict is `unknown` if
         a hand-written fault cannot be injected.
         workload: the clients' operations, as in schedule files; topic creation and final reads are added. None
-        generates them, and so do "plain" and "transactions", as `--workload` does.
+        generates them, and so does a name of `--workload`, such as "transactions" or a plugin's workload.
         seed, shape: override the marker's values.
         properties: are merged with the marker's by name. None as a value unsets one.
         Each of the run's notes is a FencepostWarning. Raises InputError for invalid input, such as a fault that
@@ -307,11 +310,71 @@ class ClusterUnderTest:
         if seed is not None:
             spec = replace(spec, seed=seed)
         test = context.test if seed is None else f"{context.test} seed{seed}"
-        done = run_for_test(spec, test, isinstance(faults, GeneratedFaults))
-        warn_of(done.notes)
-        if done.verdict != VALID:
-            context.unread.add(done, done._words)
-        return done
+        return _handed_to_test(run_for_test(spec, test, isinstance(faults, GeneratedFaults)))
+
+    def start(self, topics: Sequence[str] = TOPICS) -> "SteppedCluster":
+        """Start a cluster that the test drives step by step. Its `finish()` returns the checked run.
+
+        topics: each gets two partitions.
+        """
+        return SteppedCluster(self.settings, topics)
+
+
+class SteppedCluster(ClusterSteps):
+    """One simulated cluster that a test drives step by step. `cluster.start()` returns it, one second after its start.
+
+    Each step takes 10 ms of virtual time. If the test does not call `finish`, the run is checked at the test's end.
+    """
+
+    def __init__(self, settings: ClusterSettings, topics: Sequence[str]) -> None:
+        check_topics(topics)
+        self._base, self.topics = settings.spec, tuple(topics)
+        self._begin_steps("duration" in settings.given, skips_faults=False)
+        self._test = context.test
+        self._finished: ClusterRun | None = None
+        context.watch(OpenedCluster(self._why_failed))
+        context.on_failure.append(self._explain)
+        if currently_in_test_context():
+            after_example(lambda: context.explain_failure(sys.exception()))
+
+    def finish(self) -> ClusterRun:
+        """End all faults, let the cluster recover, and check the whole run. No step can follow."""
+        if self._finished is None:
+            expect_workload(self._spec(self._heal_us), _test_name())
+            self._finished = _handed_to_test(self._run())
+        return self._finished
+
+    def _run(self) -> ClusterRun:
+        run = run_for_test(self._spec(self._heal_us), self._test)
+        self._warn_if_seen_otherwise(run._result.events)
+        return run
+
+    def _pass(self, time_us: int) -> None:
+        if self._finished is not None:
+            raise InputError(f"{_test_name()}: the cluster has finished, and takes no more steps; start another one")
+        super()._pass(time_us)
+
+    def _explain(self, error: BaseException) -> None:
+        """Add the replay command to an error of the test. After `finish`, the run does that."""
+        if self._finished is None and is_shown() and isinstance(error, AssertionError | pytest.fail.Exception):
+            self._run()._explain(error)
+
+    def _why_failed(self) -> str | None:
+        """Check a cluster that the test has not finished. Return the message of its failure, or None."""
+        if self._finished is None:
+            try:
+                self.finish().assert_valid()
+            except ClusterFailure as error:
+                return f"{error}\nCall finish().assert_valid() to check it in the test."
+        return None
+
+
+def _handed_to_test(run: ClusterRun) -> ClusterRun:
+    """Warn of a run's notes. If it is not valid, fail the test unless that looks at the verdict."""
+    warn_of(run.notes)
+    if run.verdict != VALID:
+        context.unread.add(run, run._words)
+    return run
 
 
 def _test_name() -> str:
@@ -321,8 +384,15 @@ def _test_name() -> str:
 
 def run_for_test(spec: RunSpec, test: str, expects_faults: bool = False, by_chance: bool = False) -> ClusterRun:
     """Run a spec with Hypothesis' line tracing turned off."""
+    # Other examples may reach a plugin's changes. The pytest plugin fails the test at its end if none has.
+    has_other_examples = currently_in_test_context() and context.examples is not None
     with untraced():
-        result = run(spec)
+        result = run(spec, is_one_of_many=bool(spec.plugins) and (has_other_examples or _has_tested_changes(spec)))
+    for subject, gap in plugin_gaps(result.claims).items():
+        if gap is None:
+            context.unmatched[subject] = None
+        elif result.header.is_one_of_many:
+            context.unmatched.setdefault(subject, f"UNKNOWN: {gap.message}")
     note_run(result.verdict, result.claims)
     for claim in result.claims:
         if claim.kind == ClaimKind.USER_RULE:
@@ -331,6 +401,16 @@ def run_for_test(spec: RunSpec, test: str, expects_faults: bool = False, by_chan
             else:
                 note_tested(claim.id)
     return ClusterRun(result, test, expects_faults, by_chance)
+
+
+def _has_tested_changes(spec: RunSpec) -> bool:
+    """Return whether the spec has changes, and each has run in an earlier run of this test."""
+    subjects = [change_words(change) for plugin in spec.plugins for change in plugin.changes]
+    return (
+        context.examples is not None
+        and bool(subjects)
+        and all(context.unmatched.get(subject, "") is None for subject in subjects)
+    )
 
 
 def _short(text: str) -> str:

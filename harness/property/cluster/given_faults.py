@@ -6,10 +6,13 @@ A fault that Hypothesis has generated may choose its target at random. It gets t
 
 from collections.abc import Iterable, Mapping
 from dataclasses import replace
+from functools import partial
 from typing import Any
 
 from fencepost.harness.property.examples import warn
 from fencepost.harness.property.strategies.faults import GeneratedTarget
+from fencepost.harness.simulation.plugin_use import check_plugins
+from fencepost.harness.simulation.plugins.faults import as_written, expanded
 from fencepost.harness.simulation.schedules.schedule_file import (
     asked,
     check_field_names,
@@ -17,24 +20,24 @@ from fencepost.harness.simulation.schedules.schedule_file import (
     own_fields,
     read_schedule,
 )
-from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.spec import RunSpec, plugin_info
 from fencepost.harness.simulation.spec_validation import check_spec
 from fencepost.histories.errors import InputError
-from fencepost.histories.modes import Mode
 from fencepost.histories.text.flags import Interface, spelled_for
-from fencepost.nemesis.core.faults import Fault
+from fencepost.nemesis.core.faults import Fault, as_requested
+from fencepost.nemesis.schedule.reading import parse_fault, references
 
 #: A list of faults, or the object of a schedule file.
 Faults = Iterable[Fault | Mapping[str, Any]] | Mapping[str, Any]
 
 
-def read_faults(faults: Faults, mode: Mode, where: str) -> list[dict[str, Any]]:
+def read_faults(faults: Faults, spec: RunSpec, where: str) -> list[dict[str, Any]]:
     """Return the faults in the format of a spec. Hand-written ones are marked `asked`: they must be injected.
 
     Raises InputError for a fault that cannot be read.
     """
     if isinstance(faults, Mapping) and isinstance(faults.get("faults"), list):
-        mode_for(dict(faults), mode, where)  # raises InputError if the file is for another mode
+        mode_for(dict(faults), spec.mode, where)  # raises InputError if the file is for another mode
         check_field_names(dict(faults), where)
         for name in own_fields(dict(faults)):
             place = "cluster.run" if name == "workload" else "the marker"
@@ -43,7 +46,24 @@ def read_faults(faults: Faults, mode: Mode, where: str) -> list[dict[str, Any]]:
     if isinstance(faults, Mapping | str) or not isinstance(faults, Iterable):
         raise InputError(f"{where}: faults must be a list, such as [Fault(...)], not {faults!r:.60}")
     schedule: list[dict[str, Any]] = read_schedule([_plain(*placed) for placed in enumerate(faults)], where)
-    return asked(schedule, where)
+    return asked(expanded(schedule, spec.plugins, partial(plugin_info, spec), where), where)
+
+
+def read_step_faults(fault: Fault | Mapping[str, Any] | str, earlier: RunSpec, where: str) -> list[Fault]:
+    """Return the fault of one step, or the parts of a plugin's fault. Raises InputError if it could never be injected.
+
+    earlier: the spec of the steps so far.
+    """
+    first = len(earlier.faults or ())
+    written = expanded([as_written(_plain(0, fault))], earlier.plugins, partial(plugin_info, earlier), where, first)
+    parts = [as_requested(parse_fault(part, f"{where}: fault {first}")) for part in written]
+    check_plugins(earlier.plugins, parts)
+    refers_back = any(references(part) or part.target.get("role") == "previous" for part in parts)
+    if refers_back or any(part.name for part in parts):
+        check_spec(earlier.with_schedule([*earlier.schedule, *parts]), where)
+    if not refers_back:
+        check_written(earlier.with_schedule(parts), where)
+    return parts
 
 
 def check_written(spec: RunSpec, where: str) -> None:

@@ -49,7 +49,7 @@ def settings_of(machine: object, base: type) -> dict[str, Any]:
 def _attributes(machine: object, names: Iterable[str]) -> dict[str, Any]:
     """A rule may have the name of a setting."""
     values = {name: getattr(machine, name) for name in names if name in OPTIONS or name == "seed"}
-    given = {name: value for name, value in values.items() if not callable(value) or name == "user_rules"}
+    given = {name: value for name, value in values.items() if not callable(value) or name in ("plugin", "user_rules")}
     if "seed" in given:
         if "seeds" in given:
             raise InputError(f"{type(machine).__name__}: it has both seed and seeds; remove seeds")

@@ -11,9 +11,12 @@ from fencepost.harness.property.context import context
 from fencepost.harness.property.defaults import DURATION, QUORUMS, SHAPE
 from fencepost.harness.property.examples import warn
 from fencepost.harness.property.overrides import as_tuple
-from fencepost.harness.results.runs.rule_files import load_rules
+from fencepost.harness.results.runs.rule_files import rules_of
 from fencepost.harness.simulation.as_released import as_released
-from fencepost.harness.simulation.spec import WORKLOADS, RunSpec, config_of
+from fencepost.harness.simulation.own_workload import with_own_operations
+from fencepost.harness.simulation.plugin_use import private_notes
+from fencepost.harness.simulation.plugins.plugin import Plugin, load_plugins
+from fencepost.harness.simulation.spec import RunSpec, config_of
 from fencepost.harness.simulation.spec_checks import check_shape
 from fencepost.harness.simulation.spec_validation import check_spec
 from fencepost.histories.errors import FencepostError, InputError
@@ -48,6 +51,7 @@ class _Arguments:
     strict: bool = False
     user_rules: UserRule | str | Path | Sequence[UserRule | str | Path] = ()
     as_released: bool = False
+    plugin: str | Path | Sequence[str | Path] = ()
 
 
 #: The marker's arguments and their defaults. `ClusterMachine` has them as attributes.
@@ -109,7 +113,6 @@ def _check(given: _Arguments, where: str) -> None:
     choices = {
         "mode": (given.mode, MODES),
         "profile": (given.profile, tuple(PROFILES)),
-        "workload": (given.workload, WORKLOADS),
     }
     for name, (value, names) in choices.items():
         if value not in names:
@@ -136,13 +139,23 @@ def _check(given: _Arguments, where: str) -> None:
         )
 
 
-def _user_rules(given: _Arguments, where: str) -> tuple[UserRule, ...]:
-    sources: list[UserRule | Path] = []
+def _users_code(given: _Arguments, where: str) -> tuple[tuple[Plugin, ...], tuple[UserRule, ...]]:
+    """Return the marker's plugins, and all its rules. A file among `user_rules` is a plugin too."""
     for source in as_tuple(given.user_rules):
         if not isinstance(source, UserRule | str | Path):
             raise InputError(f"{where}: user_rules: {source!r:.60} must have @fencepost.user_rule, or be a file's path")
-        sources.append(source if isinstance(source, UserRule) else Path(os.path.relpath(context.found(source))))
-    return load_rules(sources, f"{where}: user_rules")
+    sources = (*as_tuple(given.user_rules), *as_tuple(given.plugin))
+    files = [_near_test(source) for source in sources if not isinstance(source, UserRule)]
+    where = f"{where}: {'plugin' if given.plugin else 'user_rules'}"
+    plugins = load_plugins(files, where)
+    for note in private_notes(plugins):
+        warn(note)
+    return plugins, rules_of(plugins, where, [source for source in sources if isinstance(source, UserRule)])
+
+
+def _near_test(file: object) -> object:
+    """Return the path of a file in the test's folder or above it. Anything else is left for its reader to refuse."""
+    return os.path.relpath(context.found(file)) if isinstance(file, str | Path) else file
 
 
 def _spec(given: _Arguments, seed: int, where: str) -> RunSpec:
@@ -157,6 +170,8 @@ def _spec(given: _Arguments, seed: int, where: str) -> RunSpec:
         )
     properties = read_properties(given.properties, where, {})
     topic_config = _modelled(read_topic_properties(_named(given.topic_config, where)), where)
+    plugins, user_rules = _users_code(given, where)
+    is_file = str(given.workload).endswith(".json")
     spec = RunSpec(
         seed,
         mode,
@@ -167,13 +182,14 @@ def _spec(given: _Arguments, seed: int, where: str) -> RunSpec:
         topic_config,
         bugs=bugs,
         excuses=not given.strict,
-        workload_kind=given.workload,
-        user_rules=_user_rules(given, where),
+        workload_kind=str(_near_test(given.workload) if is_file else given.workload),
+        user_rules=user_rules,
+        plugins=plugins,
     )
     check_shape(shape, where)
     with _located(where):
         spec = spec.with_release(given.kafka_version, "kafka_version")
-        config_of(spec)  # `check_spec` would raise its errors without `where`
+        config_of(with_own_operations(spec))  # `check_spec` would raise its errors without `where`
         spec = as_released(spec) if given.as_released else spec
         composer_with(bugs, mode, spec.flaws or ())
     check_spec(spec, where)

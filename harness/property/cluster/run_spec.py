@@ -15,11 +15,13 @@ from fencepost.harness.property.strategies.campaign_runs import CampaignRun, cam
 from fencepost.harness.property.strategies.clusters import GeneratedFaults, spec_for
 from fencepost.harness.property.strategies.operations import framed
 from fencepost.harness.simulation.operations.reading import read_written
+from fencepost.harness.simulation.plugin_use import is_unused, unused_parts
 from fencepost.harness.simulation.spec import (
     SHARE,
     TIERED,
     TRANSACTIONS,
     RunSpec,
+    names_own_workload,
     uses_share_groups,
     uses_tiered_topics,
     uses_transactions,
@@ -58,9 +60,7 @@ def spec_of_run(
 ) -> RunSpec:
     """Return the spec with these faults and operations; None generates them from the seed. Raises InputError."""
     settings = _with_arguments(marked, shape, properties, where)
-    spec = (
-        settings.spec if faults is None else replace(settings.spec, faults=read_faults(faults, marked.spec.mode, where))
-    )
+    spec = settings.spec if faults is None else replace(settings.spec, faults=read_faults(faults, settings.spec, where))
     cluster = faults.cluster if isinstance(faults, GeneratedFaults) else context.generated
     if isinstance(workload, Iterable) and not isinstance(workload, str | Mapping):
         workload = list(workload)
@@ -92,6 +92,9 @@ def _with_workload(spec: RunSpec, workload: Workload | None, topics: Sequence[st
     whole = spec if spec.workload is None else replace(spec, workload=framed(spec.workload, spec, topics))
     check_written(whole, where)
     expect_workload(spec, where)
+    for plugin in spec.plugins:
+        if is_unused(spec, plugin):
+            warn(f"{where}: {unused_parts(spec, plugin)[0]}")
     return whole
 
 
@@ -142,6 +145,8 @@ def expect_workload(spec: RunSpec, where: str) -> None:
     Under Hypothesis, the example is set aside.
     """
     kind = spec.workload_kind
+    if names_own_workload(spec) and spec.workload is not None:
+        raise InputError(f'{where}: the test has workload="{kind}", and operations of its own; remove one of them')
     signs = {
         TRANSACTIONS: ("txn", uses_transactions),
         SHARE: ("share-poll", uses_share_groups),

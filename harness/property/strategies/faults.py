@@ -209,13 +209,6 @@ def _kinds(kinds: Sequence[str] | None, mode: Mode) -> tuple[str, ...]:
     return tuple(kinds)
 
 
-def later(fault: Fault, by_us: int) -> Fault:
-    """Return a copy of the fault that starts `by_us` later."""
-    if fault.at_point is not None:
-        return replace(fault, at_point=replace(fault.at_point, from_us=fault.at_point.from_us + by_us))
-    return replace(fault, at_us=fault.begin_us + by_us)
-
-
 @cache
 def _variants(mode: Mode, kinds: tuple[str, ...], points: tuple[str, ...]) -> list[_Variant]:
     """List the variants to sample from, the simplest first. Repetitions make a variant more likely."""

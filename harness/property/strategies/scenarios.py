@@ -15,13 +15,13 @@ from fencepost.harness.property.context import context
 from fencepost.harness.property.defaults import BEGIN_US, TOPICS, ClusterSettings, GeneratedCluster
 from fencepost.harness.property.strategies.campaign_runs import campaign_run, kept_faults, kept_operations
 from fencepost.harness.property.strategies.clusters import GeneratedFaults, announce, draw_cluster, marked_spec
-from fencepost.harness.property.strategies.faults import FAILOVER_SHARE, failovers, fault_at, later, numbered, timing_of
+from fencepost.harness.property.strategies.faults import FAILOVER_SHARE, failovers, fault_at, numbered, timing_of
 from fencepost.harness.property.strategies.operations import USUAL, ClientOperation, bursts, operation_at, steady_load
 from fencepost.harness.property.strategies.random_source import SEEDS, part_of
 from fencepost.harness.runtime.frameworks.of_hypothesis import draw_chance
 from fencepost.histories.modes import Mode
 from fencepost.model.kernel.randomness import Stream
-from fencepost.nemesis.core.faults import Fault, sorted_by_time
+from fencepost.nemesis.core.faults import Fault, later, sorted_by_time
 
 #: (whether the step is a fault, its delay after the previous step)
 _BEGINNINGS = [(is_fault, pause_us) for pause_us in (10_000, 0, 30_000, 100_000, 300_000) for is_fault in (False, True)]

@@ -12,7 +12,6 @@ from typing import Any
 from fencepost.harness.results.analysis.causes.trace import Message
 from fencepost.harness.results.analysis.history_index import fields_of
 from fencepost.harness.results.analysis.sentences import brief, event_sentence, plain_message
-from fencepost.harness.results.debugger.cluster_state import ClusterState
 from fencepost.harness.results.debugger.handlers import handlers_of
 from fencepost.harness.results.debugger.positions import Position, Positions, has_words
 from fencepost.harness.results.debugger.stored_run import StoredRun
@@ -25,6 +24,7 @@ from fencepost.harness.results.violations.explanation import Step
 from fencepost.harness.results.violations.reported import ReportedViolation
 from fencepost.harness.runtime.text.printer import Printer
 from fencepost.harness.runtime.text.words import NodeNames
+from fencepost.harness.simulation.cluster_state import ClusterState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import FAULT, Event

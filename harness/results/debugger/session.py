@@ -12,7 +12,6 @@ from typing import NamedTuple
 
 from fencepost.harness.results.analysis.sentences import event_sentence
 from fencepost.harness.results.debugger.answers import Answers
-from fencepost.harness.results.debugger.cluster_state import ClusterState
 from fencepost.harness.results.debugger.kafka_tools import TOOLS, group_ids, run_tool
 from fencepost.harness.results.debugger.positions import KINDS, MESSAGE, Position, Positions
 from fencepost.harness.results.debugger.stored_run import StoredRun
@@ -22,6 +21,7 @@ from fencepost.harness.results.debugger.what_if import with_setting, without_fau
 from fencepost.harness.results.violations.order import lowest_first
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.runtime.text.printer import Printer
+from fencepost.harness.simulation.cluster_state import ClusterState
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import Event
 from fencepost.histories.text.durations import seconds

@@ -15,7 +15,6 @@ from typing import Any
 from fencepost.checkers.core.verdict import UNKNOWN, Verdict, verdict_word
 from fencepost.harness.results.analysis.causes.trace import Trace
 from fencepost.harness.results.debugger.checkpoints import Checkpoints
-from fencepost.harness.results.debugger.cluster_state import ClusterState
 from fencepost.harness.results.runs.replay import (
     SAME,
     SINCE,
@@ -28,6 +27,7 @@ from fencepost.harness.results.runs.replay import (
 )
 from fencepost.harness.results.violations.reported import violations_in
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
+from fencepost.harness.simulation.cluster_state import ClusterState
 from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.errors import FencepostError, InputError

@@ -9,12 +9,12 @@ from typing import Any
 
 from fencepost.harness.results.analysis.causes.trace import Message
 from fencepost.harness.results.analysis.facts.tiers import stored_words
-from fencepost.harness.results.debugger.cluster_state import ClusterState, PartitionState
 from fencepost.harness.results.debugger.positions import Positions
 from fencepost.harness.results.debugger.transactions import coordinated, print_open_transactions, print_transactions
 from fencepost.harness.results.terminal.replay_output import facts
 from fencepost.harness.runtime.text.printer import Printer
 from fencepost.harness.runtime.text.words import NodeNames
+from fencepost.harness.simulation.cluster_state import ClusterState, PartitionState
 from fencepost.histories.offset_ranges import offsets_words
 from fencepost.histories.partition_names import key_of, split_partition
 from fencepost.histories.text.durations import seconds

@@ -29,6 +29,7 @@ _TARGETS = {
     "peer": "the other end of the message",
     "previous": "the node of the previous fault",
     "struck": "{name}",
+    "plugin": "the node that {function} chooses",
     "transaction-coordinator": "the transaction coordinator of {transactional_id}",
 }
 #: The same roles at a step of an application.
@@ -52,7 +53,8 @@ def scheduled_fault_words(fault: Fault, schedule: Sequence[Fault]) -> str:
         words += f" or until {fault.until.point}"
     given = [field for field in FIELDS if field != "remains" and getattr(fault, field) is not None]
     details = ", ".join(_field_words(field, getattr(fault, field), names) for field in given)
-    return f"{words} ({details})" if details else words
+    words += f" ({details})" if details else ""
+    return f"{words}, part of {fault.plugin_fault}" if fault.part_of else words
 
 
 def _node_of(fault: Fault) -> str:

@@ -98,6 +98,16 @@ def read_written(written: Any, where: str, clients: int | None = None) -> list[d
     return workload
 
 
+def read_workload(written: Any, where: str, clients: int | None = None) -> list[dict[str, Any]]:
+    """Return the operations in the form of `spec.json`. In a file, an operation without a time is due at 0.
+
+    clients: their number, if it is known. Raises InputError, which names the operation and the field.
+    """
+    if isinstance(written, list):
+        written = [{"at_us": 0, **one} if isinstance(one, dict) and "at" not in one else one for one in written]
+    return read_written(written, where, clients)
+
+
 def _placed(written: Any, where: str) -> Iterable[tuple[str, Any]]:
     """Return each operation with the prefix for its error messages, such as "my.json: operation 3"."""
     if not isinstance(written, Iterable) or isinstance(written, str | bytes | Mapping):

@@ -11,6 +11,7 @@ from typing import Any, Self
 
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.simulation.execution import Execution, make_cluster
+from fencepost.harness.simulation.plugins.plugin import changes_in
 from fencepost.harness.simulation.procedures.faults import fault_around_step
 from fencepost.harness.simulation.procedures.load import ProcedureLoad
 from fencepost.harness.simulation.spec import RunSpec, config_of
@@ -80,6 +81,7 @@ class ProcedureExecution(Execution):
 
     def _new_cluster(self, spec: RunSpec, config: EffectiveConfig, refusals: Counter[str] | None) -> SimulatedCluster:
         cluster, composer = make_cluster(spec, config, self.recorder), composer_with(spec.bugs, spec.mode)
+        composer = composer.with_changes(changes_in(spec.plugins), cluster.calls_of_changes)
         if isinstance(cluster, MigrationCluster):
             cluster.operator = None
         self._hosts = Hosts(cluster, spec.mode, self._procedure, composer, partial(config_of_node, spec))
@@ -95,7 +97,7 @@ class ProcedureExecution(Execution):
             self.recorder.subscribe(lambda _: watch.at(self._done_steps))
         return self
 
-    def run_until(self, time_us: int) -> None:
+    def _advance(self, time_us: int) -> None:
         cluster = self.cluster
         while cluster.now_us < time_us and not self.is_over:
             due_us = (self._polls + 1) * self._poll_us

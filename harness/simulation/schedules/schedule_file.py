@@ -17,12 +17,19 @@ These JSON fields show where the data comes from:
 """
 
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from typing import Any, NamedTuple, cast
 
 from fencepost.harness.simulation.json_fields import FieldReader, texts, whole
-from fencepost.harness.simulation.operations.reading import read_written
-from fencepost.harness.simulation.spec import MIN_DURATION_US, RunSpec, with_required_quorum
+from fencepost.harness.simulation.operations.reading import read_workload
+from fencepost.harness.simulation.plugins.faults import expanded
+from fencepost.harness.simulation.spec import (
+    MIN_DURATION_US,
+    RunSpec,
+    plugin_info,
+    with_required_quorum,
+)
 from fencepost.harness.simulation.spec_validation import check_faults
 from fencepost.harness.simulation.step_reading import is_procedure
 from fencepost.histories.errors import InputError
@@ -47,6 +54,8 @@ _OPTIONS = {
     "properties": "--broker-property",
     "topic_config": "--topic-config",
     "strict": "--strict",
+    "plugin": "--plugin",
+    "plugins": "--plugin",
 }
 _EXAMPLES = Path(__file__).with_name("examples")
 
@@ -73,10 +82,11 @@ class GivenSchedule(NamedTuple):
             raise InputError(f"{self.source}: {why}; take out {' and '.join(unused)}")
 
 
-def given_schedule(given: Path, takes_steps: bool = False) -> GivenSchedule:
+def given_schedule(given: Path, takes_steps: bool = False, spec: RunSpec | None = None) -> GivenSchedule:
     """Read the value of `--schedule`. A file wins over an example of the same name. Raises InputError.
 
     takes_steps: the command can run a procedure.
+    spec: has the plugins whose faults and targets the schedule may name.
     """
     known = examples() | (procedures() if takes_steps else {})
     if not given.exists() and str(given) not in known:
@@ -90,7 +100,12 @@ def given_schedule(given: Path, takes_steps: bool = False) -> GivenSchedule:
     check_field_names(data, source, takes_steps)
     if is_procedure(data):
         data.setdefault("faults", [])
+    if isinstance(data, dict) and "workload" in data and "faults" not in data:
+        raise InputError(f"{source}: it has no list `faults`; add one, or give the file to --workload to generate them")
     stored = read_schedule(data, source)
+    if spec is not None:
+        spec = replace(spec, mode=mode_for(data, None, source)) if own_mode(data) else spec
+        stored = expanded(stored, spec.plugins, partial(plugin_info, spec), source)
     if not is_spec(data):
         stored = asked(stored, source)
     return GivenSchedule(data, source, check_faults(stored, source), stored, not given.exists())
@@ -115,16 +130,6 @@ def read_schedule(data: Any, where: str) -> Any:
     if not isinstance(faults, list):
         return faults
     return [stored_form(fault, f"{where}: fault {index}") for index, fault in enumerate(faults)]
-
-
-def read_workload(written: Any, where: str, clients: int | None = None) -> list[dict[str, Any]]:
-    """Return the operations in the form of `spec.json`. In a file, an operation without a time is due at 0.
-
-    clients: their number, if it is known. Raises InputError, which names the operation and the field.
-    """
-    if isinstance(written, list):
-        written = [{"at_us": 0, **one} if isinstance(one, dict) and "at" not in one else one for one in written]
-    return read_written(written, where, clients)
 
 
 def check_field_names(data: Any, where: str, takes_steps: bool = False) -> None:

@@ -56,6 +56,7 @@ def with_stored_run(
         "excuses": given.excuses and stored.excuses,
         "duration_us": duration_us,
         "user_rules": stored.user_rules,
+        "plugins": stored.plugins,
         "procedure": stored.procedure,
         "flaws": stored.flaws,
         "doubted_flaws": stored.doubted_flaws,
@@ -117,4 +118,6 @@ def with_generated_faults(generating: RunSpec, faults: list[Fault], source: str)
 def _cluster(spec: RunSpec) -> RunSpec:
     """Return the spec with fixed values for all but the cluster and its clients, so that `==` compares only those."""
     blank = replace(spec, seed=0, duration_us=1, bugs=(), excuses=True, steady=False, sources={})
-    return replace(repaired(blank), workload=None, faults=None, workload_kind="", user_rules=(), procedure=None)
+    return replace(
+        repaired(blank), workload=None, faults=None, workload_kind="", user_rules=(), plugins=(), procedure=None
+    )

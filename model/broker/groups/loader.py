@@ -23,6 +23,7 @@ from fencepost.model.broker.groups.consumer_records import ConsumerKey
 from fencepost.model.broker.groups.partition import GroupPartition, KeyValue, ReplayError, Write
 from fencepost.model.broker.groups.state_rows import consumer_group_rows, coordinator_rows, instance_rows
 from fencepost.model.configuration.modelled import KafkaConfig
+from fencepost.model.kernel.component import Component
 from fencepost.model.kernel.node import Node
 from fencepost.model.kernel.scheduler import cancel
 from fencepost.model.metadata.image import MetadataImage
@@ -41,7 +42,7 @@ _PRODUCER_ERRORS = (errors.INVALID_PRODUCER_EPOCH, errors.INVALID_TXN_STATE)
 _ROLE_LOST = (errors.NOT_LEADER_OR_FOLLOWER, errors.UNKNOWN_TOPIC_OR_PARTITION)
 
 
-class GroupLoader:
+class GroupLoader(Component):
     """The partitions that one broker coordinates; a listener of the replica manager."""
 
     def __init__(self, node: Node, config: KafkaConfig, log: CoordinatorLog, image: MetadataImage) -> None:

@@ -14,9 +14,9 @@ from locations import ROOT
 from plugged_pytest import run_pytest
 
 from fencepost.harness.application.cluster.live_cluster import LiveCluster
-from fencepost.harness.application.deployment.arguments import typed_fault
 from fencepost.harness.application.results import load
 from fencepost.histories.errors import InputError
+from fencepost.nemesis.core.fault_lines import typed_fault
 
 confluent_kafka = pytest.importorskip("confluent_kafka")
 

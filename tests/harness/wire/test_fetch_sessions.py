@@ -9,7 +9,6 @@ from wire_exchanges.fetch_sessions import listing
 from wire_exchanges.records import produced
 from wire_messages import batch, request_frame, response_data
 
-from fencepost.harness.application.deployment.arguments import typed_fault
 from fencepost.harness.wire.broker.census import Sender, has_fetch_sessions
 from fencepost.harness.wire.broker.fetch_sessions import NOT_FOUND, SESSION_ERRORS, WRONG_EPOCH
 from fencepost.harness.wire.error_cases import possible_cases
@@ -18,6 +17,7 @@ from fencepost.harness.wire.generated_faults import protocol_faults
 from fencepost.harness.wire.spec import Topic, wire_spec
 from fencepost.histories.recorder import digest
 from fencepost.model.kernel.randomness import Stream
+from fencepost.nemesis.core.fault_lines import typed_fault
 from fencepost.nemesis.core.faults import Fault
 
 ORDERS = ("orders", None)

@@ -17,7 +17,6 @@ from wire_messages import batch, framed, request_frame
 from wire_peer import SimulatedPeer
 
 from fencepost.checkers.kafka.run.requested_faults import injected_faults
-from fencepost.harness.application.deployment.arguments import typed_fault
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.harness.wire.generated_faults import protocol_faults
 from fencepost.harness.wire.recording import read_recording, write_recording
@@ -25,6 +24,7 @@ from fencepost.harness.wire.spec import Topic, wire_spec
 from fencepost.histories.recorder import digest
 from fencepost.model.configuration.values import STANDARD_AUTHORIZER
 from fencepost.model.kernel.randomness import Stream
+from fencepost.nemesis.core.fault_lines import typed_fault
 from fencepost.nemesis.core.faults import Fault
 
 PASSWORD = USERS["alice"]

@@ -13,7 +13,6 @@ from wire_peer import SimulatedPeer
 from fencepost.checkers.kafka.run.requested_faults import injected_faults
 from fencepost.checkers.suite.checker_set import run_checkers
 from fencepost.checkers.suite.conclusion import conclude
-from fencepost.harness.application.deployment.arguments import typed_fault
 from fencepost.harness.application.deployment.planned_faults import planned_faults
 from fencepost.harness.results.debugger.checkpoints import deep_recursion
 from fencepost.harness.simulation.execution import Execution
@@ -27,6 +26,7 @@ from fencepost.harness.wire.spec import Topic, wire_spec
 from fencepost.histories.errors import InputError
 from fencepost.histories.recorder import digest
 from fencepost.model.kernel.randomness import Stream
+from fencepost.nemesis.core.fault_lines import typed_fault
 from fencepost.nemesis.core.faults import Fault, as_requested, at_time
 from fencepost.nemesis.core.fields import FaultError
 from fencepost.nemesis.generators.selection import selected_kinds

@@ -16,11 +16,11 @@ from soak_cases import soak_after
 from wire_cluster import assert_valid
 
 from fencepost.checkers.kafka.run.requested_faults import injected_faults
-from fencepost.harness.application.deployment.arguments import typed_fault
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.harness.wire.server import WireServer
 from fencepost.harness.wire.spec import Topic, wire_spec
 from fencepost.histories.recorder import digest
+from fencepost.nemesis.core.fault_lines import typed_fault
 
 #: (key, value, headers, timestamp)
 Sent = tuple[bytes, bytes | None, list[tuple[str, bytes]], int]

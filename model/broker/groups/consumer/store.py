@@ -14,6 +14,7 @@ from fencepost.model.broker.groups.consumer_state import ConsumerGroup
 from fencepost.model.broker.groups.partition import GroupPartition, KeyValue, Write
 from fencepost.model.broker.groups.settings import GroupSettings
 from fencepost.model.configuration.modelled import KafkaConfig
+from fencepost.model.kernel.component import Component
 from fencepost.model.kernel.node import Node
 from fencepost.model.metadata.image import MetadataImage
 from fencepost.model.protocol.consumer_group import CLASSIC, CONSUMER
@@ -50,7 +51,7 @@ class GroupChange:
         self.undo: list[tuple[ConsumerKey, Any]] = []
 
 
-class ConsumerGroupStore:
+class ConsumerGroupStore(Component):
     """The base of `ConsumerGroups`. `image` is the broker's live image."""
 
     def __init__(self, node: Node, config: KafkaConfig, image: MetadataImage, log: ConsumerGroupLog) -> None:

@@ -3,14 +3,13 @@
 In KRaft mode, the committed metadata is the newest image that a running node has applied. In ZooKeeper mode, it is the
 ensemble's data tree. A broker acts on its own view, which may be older.
 
-The debugger replays a simulated run up to a time, and answers its commands from this read-only view of the nodes.
+The debugger, a plugin's targets, and tests that drive a cluster step by step all get this view.
 """
 
 from dataclasses import dataclass
 from functools import cached_property
-from typing import Any
+from typing import Any, Protocol
 
-from fencepost.harness.simulation.execution import Execution
 from fencepost.histories.errors import InputError
 from fencepost.histories.partition_names import split_partition
 from fencepost.histories.text.suggestions import did_you_mean
@@ -41,26 +40,37 @@ class PartitionState:
     on: dict[int, dict[str, Any]]
 
 
+class NoPartitionError(InputError):
+    """A topic-partition does not exist, or not yet."""
+
+
+class HasCluster(Protocol):
+    """A run in progress."""
+
+    @property
+    def cluster(self) -> SimulatedCluster: ...
+
+
 class ClusterState:
-    """The cluster of a stored run at `time_us`, in virtual microseconds. `StoredRun.at` returns it.
+    """The cluster at `time_us`, in virtual microseconds: of a stored run, of a running test, or for a plugin's target.
 
     cluster: the simulated cluster itself. Inspect it, but do not run it.
     """
 
-    def __init__(self, execution: Execution) -> None:
-        self.cluster: SimulatedCluster = execution.cluster
-        self.time_us = self.cluster.now_us
+    def __init__(self, execution: HasCluster) -> None:
+        self.cluster = self._cluster = execution.cluster
+        self.time_us = self._cluster.now_us
 
     @cached_property
     def nodes(self) -> dict[int, dict[str, Any]]:
         """The state of every server as plain data, by node id; the same as `fencepost replay --at TIME --json`."""
-        return {int(node_id): state for node_id, state in self.cluster.describe()["nodes"].items()}
+        return {int(node_id): state for node_id, state in self._cluster.describe()["nodes"].items()}
 
     @cached_property
     def controller(self) -> int | None:
         """The active controller, or None: in KRaft mode the one with the highest epoch, else the one in /controller."""
-        if isinstance(self.cluster, KRaftCluster):
-            running = {node.node_id: node.controller for node in self.cluster.nodes.values() if node.running}
+        if isinstance(self._cluster, KRaftCluster):
+            running = {node.node_id: node.controller for node in self._cluster.nodes.values() if node.running}
             epochs = {node: one.controller_epoch for node, one in running.items() if one is not None and one.is_active}
             return max(epochs, key=epochs.__getitem__, default=None)
         znode = self._tree.get(znodes.CONTROLLER)
@@ -69,7 +79,7 @@ class ClusterState:
     @cached_property
     def partitions(self) -> list[str]:
         """The sorted names of all topic-partitions."""
-        if isinstance(self.cluster, KRaftCluster):
+        if isinstance(self._cluster, KRaftCluster):
             image = self._image
             return sorted(f"{image.topic_names[topic_id]}-{index}" for topic_id, index in image.partitions)
         return sorted(
@@ -80,7 +90,7 @@ class ClusterState:
 
     def topic(self, name: str) -> tuple[str, dict[str, str]]:
         """Return the id and the config overrides of an existing topic, from the committed metadata."""
-        if isinstance(self.cluster, KRaftCluster):
+        if isinstance(self._cluster, KRaftCluster):
             return topic_in(self._image, name)
         topic, settings = (
             self._tree.get(path) for path in (znodes.topic_path(name), znodes.config_path("topic", name))
@@ -91,9 +101,9 @@ class ClusterState:
         """Return a topic-partition, such as "orders-0". Raises InputError if it does not exist at this time."""
         if name not in self.partitions:
             hint = did_you_mean(name, self.partitions) if self.partitions else "there is none"
-            raise InputError(f"{name!r:.60} is not a topic-partition at {self.time_us / 1_000_000:g} s; {hint}")
+            raise NoPartitionError(f"{name!r:.60} is not a topic-partition at {self.time_us / 1_000_000:g} s; {hint}")
         topic, index = split_partition(name)
-        if isinstance(self.cluster, KRaftCluster):
+        if isinstance(self._cluster, KRaftCluster):
             state = self._image.partitions[self._image.topics[topic], int(index)]
             leader, epochs = state.leader, (state.leader_epoch, state.partition_epoch)
             replicas, isr, eligible = state.replicas, state.isr, state.eligible_leader_replicas
@@ -108,10 +118,10 @@ class ClusterState:
 
     def _broker_views(self, name: str) -> dict[int, dict[str, Any]]:
         found = {}
-        for node_id, broker in self.cluster.running_brokers().items():
+        for node_id, broker in self._cluster.running_brokers().items():
             replica = broker.replica_manager.partitions.get(name)
             if replica is not None:
-                file = self.cluster.node(node_id).disk.log(replica.log.name)
+                file = self._cluster.node(node_id).disk.log(replica.log.name)
                 found[node_id] = {
                     **self.nodes[node_id]["broker"]["partitions"][name],
                     "synced_end_offset": file.synced_end_offset,
@@ -124,11 +134,11 @@ class ClusterState:
 
         A controller with pending batches has uncommitted records in its image, so it is the last choice.
         """
-        assert isinstance(self.cluster, KRaftCluster)
-        known = [(True, node.broker.loader.image) for node in self.cluster.nodes.values() if node.broker is not None]
+        assert isinstance(self._cluster, KRaftCluster)
+        known = [(True, node.broker.loader.image) for node in self._cluster.nodes.values() if node.broker is not None]
         known += [
             (node.controller.describe()["pending_batches"] == 0, node.controller.image)
-            for node in self.cluster.nodes.values()
+            for node in self._cluster.nodes.values()
             if node.controller is not None
         ]
         if not known:
@@ -142,7 +152,7 @@ class ClusterState:
         """The data tree of the ZooKeeper leader or, without a leader, of the most up-to-date server."""
         peers = [
             (server.is_leading, server.peer.tree.last_zxid, server.peer.tree)
-            for server in (self.cluster.servers[node_id] for node_id in self.cluster.zookeepers)
+            for server in (self._cluster.servers[node_id] for node_id in self._cluster.zookeepers)
             if server.peer is not None
         ]
         return max(peers, key=lambda peer: peer[:2], default=(False, 0, DataTree()))[2]

@@ -1,0 +1,144 @@
+"""Connects a spec's plugins to its run: generates their faults, asks their targets, and finds what is never used."""
+
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass, replace
+from functools import partial
+
+from fencepost.harness.simulation.plugins.faults import parts_of, python_name, selected_faults
+from fencepost.harness.simulation.plugins.plugin import Plugin, functions_in, plugin_options
+from fencepost.harness.simulation.spec import WORKLOADS, RunSpec, plugin_info
+from fencepost.harness.simulation.spec_validation import check_generated
+from fencepost.histories.errors import InputError, PluginError
+from fencepost.histories.header import Header
+from fencepost.histories.text.suggestions import did_you_mean
+from fencepost.model.cluster.simulated_cluster import SimulatedCluster
+from fencepost.model.kernel.randomness import Stream
+from fencepost.nemesis.core.fault_timing import FaultTiming
+from fencepost.nemesis.core.faults import Fault
+from fencepost.nemesis.core.targets import ROLES
+from fencepost.nemesis.generators.selection import MIXES
+from fencepost.nemesis.kinds import KINDS
+from fencepost.nemesis.schedule.validation import targets_of
+from fencepost.nemesis.sequences.catastrophic import CATASTROPHIC
+
+#: How often a generated schedule has each fault of a plugin: at least and at most.
+_OCCURRENCES = (2, 4)
+_TAKEN_NAMES = {"fault": (*KINDS, *MIXES, CATASTROPHIC), "target": tuple(ROLES), "workload": WORKLOADS}
+
+
+def generate_plugin_faults(spec: RunSpec, timing: FaultTiming) -> list[Fault]:
+    """Return a few occurrences of each selected fault, each in its own part of the fault phase. Raises InputError."""
+    faults: list[Fault] = []
+    for name in selected_faults(spec.draw_from, spec.plugins):
+        rng = Stream(spec.seed, f"plugin fault {name}")
+        occurrences = rng.between(*_OCCURRENCES)
+        share_us = (timing.end_us - timing.begin_us) // occurrences
+        for number in range(occurrences):
+            at_us = timing.begin_us + number * share_us + rng.below(share_us // 2 + 1)
+            parts = parts_of(spec.plugins, name, number, partial(plugin_info, spec), at_us)
+            check_generated(spec, parts, f"the plugin's fault {name}")
+            faults += parts
+    return faults
+
+
+def _target_names(faults: Iterable[Fault]) -> list[str]:
+    return [target["function"] for fault in faults for _, target in targets_of(fault) if "function" in target]
+
+
+def check_plugins(plugins: Sequence[Plugin], faults: Iterable[Fault]) -> None:
+    """Raise InputError if a plugin's function has one of Fencepost's names, or if no plugin has a fault's target."""
+    missing = [plugin for plugin in plugins if plugin.source is None]
+    functions = [key for plugin in plugins if plugin not in missing for key in plugin.contents.functions]
+    for kind, name in functions:
+        if name in map(python_name, _TAKEN_NAMES[kind]):
+            raise InputError(f"Fencepost has a {kind} {name} too; rename the one of your plugin")
+    known = functions_in(plugins, "target")
+    if unknown := [name for name in _target_names(faults) if name not in known]:
+        advice = did_you_mean(unknown[0], known) if known else "define it with @target in a plugin"
+        advice = f"add{plugin_options(missing)}" if missing else advice
+        raise InputError(f"no plugin that was given has the target {unknown[0]!r:.60}; {advice}")
+
+
+@dataclass(frozen=True, slots=True)
+class PluginTargets:
+    """Asks the plugins' targets for the nemesis."""
+
+    plugins: Sequence[Plugin]
+    cluster: SimulatedCluster
+
+    def __call__(self, name: str) -> list[int]:
+        """Return the nodes that the target of this name chooses now. Raises PluginError if it returns anything else."""
+        from fencepost.harness.simulation.cluster_state import NoPartitionError
+        from fencepost.harness.simulation.running_state import RunningState
+
+        try:
+            chosen = functions_in(self.plugins, "target")[name](RunningState(self))
+            nodes = list(chosen) if isinstance(chosen, Iterable) else [chosen]
+        except NoPartitionError:
+            return []
+        nodes = [node for node in nodes if node not in (None, -1)]  # -1 leads a partition without a leader
+        known = (*self.cluster.servers, *self.cluster.client_ids)
+        if any(type(node) is not int or node not in known for node in nodes):
+            raise PluginError(f"the target {name} returned {chosen!r:.60}; it must return ids of nodes, or None")
+        return sorted(set(nodes))
+
+
+def plugins_in_header(given: RunSpec, schedule: Sequence[Fault], calls: dict[str, int], is_one_of_many: bool) -> Header:
+    """Return the header fields from which the checkers see whether the plugins were tested.
+
+    given: the spec before its faults were generated.
+    calls: the running count of the changes' calls.
+    """
+    selected = selected_faults(given.draw_from, given.plugins) if given.faults is None else []
+    occurrences: dict[str, dict[str, list[int]]] = {name: {} for name in selected}
+    for index, fault in enumerate(schedule):
+        if fault.part_of:
+            occurrences.setdefault(fault.plugin_fault, {}).setdefault(fault.part_of, []).append(index)
+    return Header(
+        plugins=[plugin.to_data() for plugin in given.plugins],
+        calls_of_changes=calls,
+        plugin_faults={name: list(parts.values()) for name, parts in occurrences.items()},
+        is_one_of_many=is_one_of_many,
+    )
+
+
+def without_changes(spec: RunSpec) -> RunSpec:
+    """Return the spec on Fencepost's own model. The plugins keep their rules and targets."""
+    return replace(spec, plugins=tuple(replace(plugin, changes=()) for plugin in spec.plugins))
+
+
+def private_notes(plugins: Iterable[Plugin]) -> list[str]:
+    """Return a note on each override that is not among the stable decisions."""
+    return [
+        f"{plugin.file}: {method} overrides a private method, which a later version may change or remove"
+        for plugin in plugins
+        for method in plugin.contents.private_overrides
+    ]
+
+
+def unused_parts(spec: RunSpec, plugin: Plugin) -> list[str]:
+    """Return a sentence on each fault, workload and target of a plugin that the spec's runs will not have."""
+    is_generated = spec.faults is None and spec.procedure is None
+    faults = selected_faults(spec.draw_from, spec.plugins) if is_generated else []
+    used = {
+        "fault": [*faults, *(fault.plugin_fault for fault in spec.schedule)],
+        "workload": [python_name(spec.workload_kind)],
+        # Which targets a generated fault uses may differ from seed to seed.
+        "target": list(functions_in(spec.plugins, "target")) if faults else _target_names(spec.schedule),
+    }
+    advice = {
+        "fault": "name it in --faults, or in the schedule",
+        "workload": "choose it with --workload",
+        "target": "name it in a fault",
+    }
+    return [
+        f"{plugin.file}: the {kind} {name} is not used; {advice[kind]}"
+        for kind, name in plugin.contents.functions
+        if name not in used[kind]
+    ]
+
+
+def is_unused(spec: RunSpec, plugin: Plugin) -> bool:
+    """Return whether the spec's runs would be the same without the plugin."""
+    contents = plugin.contents
+    return not (contents.rules or contents.changes) and len(unused_parts(spec, plugin)) == len(contents.functions)

@@ -1,0 +1,9 @@
+"""Plugins: a user's Python files with rules, changes of the model, targets, faults and workloads.
+
+- `parts`: the decorators that a plugin uses. `decisions`: the methods of the model that stay stable for it.
+- `contents`: executes a file, and checks what it defines.
+- `plugin`: a file as a spec has it, and its name and digest as a stored run has them.
+- `faults`: turns a plugin's faults into ordinary ones.
+
+`simulation.plugin_use` connects these to a run, and `simulation.own_workload` has the workloads.
+"""

@@ -1,0 +1,74 @@
+"""The methods of the model that later versions keep for plugins, with the state that those may read."""
+
+from typing import NamedTuple
+
+from fencepost.model.broker.fetcher import ReplicaFetcher
+from fencepost.model.broker.groups.consumer.groups import ConsumerGroups
+from fencepost.model.broker.groups.coordinator import GroupCoordinator
+from fencepost.model.broker.partition import Partition
+from fencepost.model.controller.cluster_control import ClusterControl
+from fencepost.model.controller.replication_control import ReplicationControl
+from fencepost.model.metadata.leader_election import LeaderElection
+from fencepost.model.raft.replica import RaftReplica
+from fencepost.model.zk_broker.control_requests import ControlRequests
+from fencepost.model.zk_controller.controller_zk import ControllerZk
+from fencepost.model.zk_controller.isr_events import IsrEvents
+from fencepost.model.zookeeper.election import FastLeaderElection
+
+
+class Decisions(NamedTuple):
+    """The stable part of a component. Each field but the first has names with spaces between them.
+
+    role: what one instance is, and in which mode.
+    methods: those that a change may override.
+    members: the attributes that it may read, and the further methods that it may call.
+    """
+
+    role: str
+    methods: str
+    members: str = ""
+
+
+_ISR_CHECKS = "is_ineligible_member is_stale_broker_epoch is_stale_leader_epoch is_stale_partition_epoch"
+
+DECISIONS: dict[type, Decisions] = {
+    RaftReplica: Decisions(
+        "The vote in KRaft mode: one node's replica of the metadata log.",
+        "may_grant_vote may_grant_pre_vote is_up_to_date must_sync_vote is_committed_by_own_epoch is_stale_epoch",
+        "epoch leader_id voted_id voters high_watermark log.last_epoch log.end_offset",
+    ),
+    FastLeaderElection: Decisions(
+        "The vote in ZooKeeper mode: one ZooKeeper server's side of the elections.", "is_better_vote is_quorum", "vote"
+    ),
+    LeaderElection: Decisions("The choice of a partition's leader, on each controller of both modes.", "choose_leader"),
+    Partition: Decisions(
+        "The ISR, the high watermark and the fencing of one partition on one broker, in both modes.",
+        "is_in_sync is_eligible is_lagging metadata_replaces_isr counts_for_high_watermark has_enough_replicas "
+        "truncation_before_fetch epoch_error is_fenced",
+        "name topic role leader_id leader_epoch partition_epoch epoch_start_offset replicas isr maximal_isr followers "
+        "high_watermark log.start_offset log.end_offset log.end_offset_for_epoch(epoch) effective_min_isr() "
+        "maybe_advance_high_watermark() maybe_shrink_isr() truncate_to(end_offset)",
+    ),
+    ReplicaFetcher: Decisions("Truncation: one broker's fetches from one leader, in both modes.", "truncate"),
+    ReplicationControl: Decisions("A KRaft controller's checks of a new ISR.", _ISR_CHECKS),
+    IsrEvents: Decisions("The controller's checks of a new ISR in ZooKeeper mode.", _ISR_CHECKS),
+    ClusterControl: Decisions("A KRaft controller's fencing of brokers.", "is_stale_heartbeat"),
+    ControlRequests: Decisions(
+        "A broker's fencing of controllers in ZooKeeper mode.",
+        "is_stale_leader_and_isr is_stale_update_metadata is_stale_stop_replica is_stale_broker_epoch "
+        "is_stale_leader_epoch",
+    ),
+    ControllerZk: Decisions("The fencing of a controller's writes to ZooKeeper.", "must_check_controller_epoch"),
+    GroupCoordinator: Decisions(
+        "The commit of an offset: one broker's coordinator, in both modes. The last three are for classic groups.",
+        "commit_error is_fenced_instance is_unknown_member is_illegal_generation",
+    ),
+    ConsumerGroups: Decisions(
+        "The fencing of commits with `group.protocol=consumer`, in KRaft mode.", "is_stale_epoch"
+    ),
+}
+
+
+def stable_methods(change: type) -> list[str]:
+    """Return the decisions that a subclass of a component can override."""
+    return [name for base in change.__mro__ if base in DECISIONS for name in DECISIONS[base].methods.split()]
