@@ -2,5 +2,5 @@
 
 Users import from `fencepost.strategies` and `fencepost.testing`. pytest loads `pytest_plugin` by its entry point.
 
-pytest imports it before the plugin can opt out: PYTEST_DONT_REWRITE
+pytest imports this package before the plugin can turn the rewriting of assertions off: PYTEST_DONT_REWRITE
 """

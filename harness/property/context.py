@@ -31,16 +31,16 @@ class FencepostWarning(UserWarning):
 
 @dataclass(frozen=True, slots=True)
 class Desirable:
-    """A subject that some example of a test should test. If none does, the test gets a warning and does not fail."""
+    """Something that at least one Hypothesis example should exercise. If none does, the test only gets a warning."""
 
     subject: Hashable
 
 
 @dataclass(frozen=True, slots=True)
 class Examples:
-    """What the examples of a Hypothesis test have done for one subject.
+    """How many examples of a Hypothesis test have exercised one subject, such as the faults.
 
-    series: counts those that tested it and those that were set aside, and decides whether that is enough.
+    series: counts the examples that tested it and those that were set aside, and decides whether that is enough.
     reasons: why some were set aside.
     """
 
@@ -52,9 +52,9 @@ class Examples:
 class UnreadRuns:
     """The runs that are not valid, and that no test has looked at.
 
-    is_watched: the plugin will ask for them.
+    is_watched: the pytest plugin is loaded, and will fail the test for such a run.
     words: by the run's `id`, a function that describes it.
-    shared: those of a fixture that later tests get too.
+    shared: the ids of the runs of a fixture that later tests get too.
     """
 
     is_watched: bool = False
@@ -75,7 +75,7 @@ class UnreadRuns:
         self.shared.discard(id(run))
 
     def take(self) -> list[Callable[[], str]]:
-        """Remove and return those that no later test can get."""
+        """Remove the runs that no later test can look at, and return the functions that describe them."""
         return [self.words.pop(run) for run in list(self.words) if run not in self.shared]
 
 
@@ -84,7 +84,7 @@ class OpenedCluster:
     """A cluster that the plugin checks when the test or the fixture that made it has ended.
 
     why_failed: checks it unless its verdict was read, and returns the message of a failure.
-    is_running: whether clients can still connect; None for a state machine.
+    is_running: whether clients can still connect; None for a cluster that is driven by steps.
     test: the id of the test during which it was made.
     fixture: the name of the fixture that made it, if several tests can get that.
     is_held: that fixture has not ended.
@@ -100,11 +100,11 @@ class OpenedCluster:
 
     @property
     def is_live(self) -> bool:
-        """Whether it serves real clients."""
+        """Whether the cluster serves real clients."""
         return self.is_running is not None
 
     def release(self) -> None:
-        """Note that its fixture has ended."""
+        """Note that the fixture which made the cluster has ended."""
         self.is_held = False
 
 
@@ -118,16 +118,17 @@ class PytestContext:
     test: pytest's id of the running test.
     width: the terminal's columns that a failure message may use; None without a terminal.
     examples: the evidence of the running test's Hypothesis examples, by subject (see `property.examples`).
-    notes: those that all runs of these examples have had; None before the first run.
+    notes: the notes that all runs of these examples have had; None before the first run.
     summary: what the valid runs of the session have shown; None before the first run.
     item: the running test.
-    users: by marker, what has read it during the test, other than a fixture.
-    clusters: those that have yet to be checked.
+    users: by marker, the name of the state machine that has read the marker during the test.
+    clusters: the clusters that have yet to be checked.
     on_live: is called when the test opens a cluster for real clients.
     after_test: each is called after the teardown of the test's fixtures, the last first.
-    settings: those of the running test's `cluster`, for the strategies.
+    settings: the settings of the running test's `cluster`, for the strategies.
     generated: the cluster that a strategy has chosen for the running example.
-    unmatched: by a name that the test has looked up, the error if it has matched nothing in any example, or None.
+    unmatched: what some example must find, such as a partition or a call of a plugin's change. The value is the test's
+        error, or None once it was found.
     on_failure: each adds to the test's exception how to replay a run that the test has used.
     """
 
@@ -158,12 +159,12 @@ class PytestContext:
         self.on_failure.clear()
 
     def found(self, path: str | Path) -> Path:
-        """Resolve a path from the test's folder or one above it, so that it does not matter where pytest runs."""
+        """Find a file in the test's folder or one above it, so that it does not matter where pytest runs."""
         folders = () if self.item is None else self.item.path.parents
         return next((folder / path for folder in folders if (folder / path).is_file()), Path(path).absolute())
 
     def watch(self, cluster: OpenedCluster) -> None:
-        """Have the plugin check a cluster, if it is loaded."""
+        """Register a cluster, so that the pytest plugin checks it at the end. Without the plugin, nothing checks it."""
         if self.unread.is_watched:
             cluster.test = self.test
             self.clusters.append(cluster)

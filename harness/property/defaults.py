@@ -33,13 +33,13 @@ class ClusterSettings:
 
     @property
     def open_quorums(self) -> list[str]:
-        """The quorums of the mode whose sizes are not given."""
+        """The sizes that the test leaves open, of "controllers" and "zookeepers" as far as the mode has them."""
         return [name for name in QUORUMS[self.spec.mode] if name not in self.given]
 
 
 @dataclass(frozen=True, slots=True, repr=False)
 class GeneratedCluster:
-    """What a strategy has chosen for a run, or was given. The marker and the arguments of `cluster.run` override it.
+    """The cluster that a strategy has generated an example for. The marker and `cluster.run` can override it.
 
     quorum: the number of controllers, or of ZooKeeper servers.
     duration: the fault period. None lets it last until each fault has ended, and at least 4 s.

@@ -1,4 +1,4 @@
-"""The evidence of a whole Hypothesis test.
+"""Counts whether the examples of a Hypothesis test have tested anything, so that an empty test cannot pass.
 
 Hypothesis begins with the smallest example, which often tests nothing: no fault, or a single write. Such an example
 must not fail a correct system. A test in which every example is like that must fail.
@@ -32,7 +32,7 @@ _MORE_EXAMPLES = 10
 
 
 def _examples_of(subject: Hashable) -> Examples | None:
-    """Return the running Hypothesis test's account of a subject; None without such a test or without the plugin."""
+    """Return the running Hypothesis test's counts for a subject; None without such a test or without the plugin."""
     if context.examples is None or not currently_in_test_context():
         return None
     return context.examples.setdefault(subject, Examples(Series(OF_GENERATED_EXAMPLES, has_margin=True), Counter()))
@@ -84,7 +84,7 @@ def note_run(verdict: Verdict, claims: Sequence[Claim]) -> None:
 
 
 def warn_of(notes: Sequence[str]) -> None:
-    """Warn of the notes of a run. Under Hypothesis, the plugin warns at the end of those that every run had."""
+    """Turn a run's notes into warnings. A Hypothesis test gets only the notes that all its runs had, at its end."""
     if currently_in_test_context():
         context.notes = list(notes) if context.notes is None else shared_notes(context.notes, notes)
         return

@@ -1,4 +1,4 @@
-"""Refuses our fixtures with a release of a test library whose private parts have changed."""
+"""Fails a test if Fencepost's fixtures would rely on private parts of a library that its release has changed."""
 
 import pytest
 

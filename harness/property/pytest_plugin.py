@@ -30,7 +30,7 @@ _VIRTUAL_MARKER = (
 
 
 def pytest_addoption(parser: pytest.Parser, pluginmanager: pytest.PytestPluginManager) -> None:
-    """This is the first hook that pytest calls, so it also loads the rest of the plugin."""
+    """Add the command-line options. pytest calls this hook first, so it also loads the rest of the plugin."""
     group = parser.getgroup("fencepost", "fencepost: simulated Kafka clusters")
     group.addoption("--fencepost-seed", type=_seed, metavar="N", help="Run cluster tests with only this seed.")
     group.addoption(

@@ -67,7 +67,10 @@ class _TestCluster(VirtualCluster):
 
     @property
     def endings(self) -> dict[int, Ending]:
-        """By instance: its first failure that no restart makes up for, or else how its last start has ended."""
+        """Return how each instance of the coroutine has ended.
+
+        That is its first failure that no restart makes up for, or else the end of its last start.
+        """
         endings = {instance: list(map(pickle.loads, data)) for instance, data in sorted(self.observed.results.items())}
         return {
             instance: next((one for one in own if one.is_assertion or one.is_unhandled or one.outcome), own[-1])
@@ -126,7 +129,7 @@ class _TestTime(Time):
 
 @dataclass(frozen=True, slots=True)
 class CoroutineRun:
-    """A run that has passed.
+    """A run of `virtual_cluster` that has passed.
 
     value: what the coroutine of instance 0 has returned.
     """
@@ -153,7 +156,7 @@ class CoroutineRun:
 
 
 class CoroutineCluster:
-    """Each run has a new cluster, with the arguments of the test's marker `virtual_cluster`."""
+    """The object behind the fixture `virtual_cluster`. Each run has a new cluster, as the test's marker describes it."""
 
     def __init__(self, options: Mapping[str, Any], originals: Mapping[ModuleType, Mapping[str, Any]]) -> None:
         self._options, self._originals = options, originals
@@ -225,7 +228,10 @@ def _of_the_marker() -> Iterator[None]:
 
 
 def _for_coroutine(deployment: Deployment, until_caught_up: bool, restarts: int) -> Deployment:
-    """The coroutine takes the place of each command. FENCEPOST_SERVICE tells it which service it is."""
+    """Return the deployment with the test's coroutine in place of each service's command.
+
+    The variable FENCEPOST_SERVICE tells the coroutine which service it stands for.
+    """
     services = [
         replace(one, command=one.command._replace(words=["python"], restarts=restarts or one.command.restarts))
         for one in deployment.services
@@ -254,7 +260,10 @@ def _checked(plan: Plan, run: Run, time: _TestTime) -> CoroutineRun:
 
 
 def _passes(run: Run, result: ApplicationResult) -> bool:
-    """An example is set aside if no generated fault has begun, or a consumer got nothing. Too many fail the test."""
+    """Return whether the run is valid, or is a Hypothesis example that is set aside.
+
+    An example is set aside if no generated fault has begun, or a consumer got nothing. Too many fail the test.
+    """
     is_generated = bool(run.faults) and all(isinstance(fault, Fault) and fault.is_generated for fault in run.faults)
     has_no_fault = is_generated and not injected_faults(result.events)
     by_chance = [GapKind.NOTHING_RECEIVED, *([GapKind.NO_FAULT, GapKind.FAULT_MISSED] if has_no_fault else [])]
@@ -267,7 +276,7 @@ def _passes(run: Run, result: ApplicationResult) -> bool:
 
 
 def _words(plan: Plan, run: Run, time: _TestTime, result: ApplicationResult, notes: Sequence[str]) -> str:
-    """Store and repeat the run if the user will see it, and return its verdict."""
+    """Return the message of a failed run. If the user will see the message, store and repeat the run first."""
     lines = list(notes)
     if is_shown():
         directory = store_failed_application(result, plan.deployment.keeps_records, plan.deployment.store)

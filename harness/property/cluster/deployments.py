@@ -29,7 +29,7 @@ _ARGUMENTS = (*inspect.signature(LiveCluster).parameters, "config")
 
 @dataclass(frozen=True, slots=True)
 class RunArguments:
-    """The arguments of a marker that are no part of its deployment."""
+    """The marker's arguments that describe one run, such as its seed, and not the cluster or the programs."""
 
     config: str | Path | None = None
     seed: int = 1
@@ -55,7 +55,10 @@ def _found(config: object) -> Path:
 
 
 def _arguments_in(file: ConfigFile) -> dict[str, Any]:
-    """Return the file's settings as a marker's arguments. Refuse or warn of those that only the command has."""
+    """Return the settings of a `fencepost.toml` as a marker's arguments.
+
+    A setting that only `fencepost exec` supports gets an error or a warning.
+    """
     brokers = file.settings.get("server-properties", [])
     if len(brokers) > 1 or file.settings.keys() & {"cluster-file", "env-file"}:
         raise InputError(f"{file.path}: a fixture reads only one file about the cluster; give it as server-properties")

@@ -53,7 +53,7 @@ def store_failed_application(
 ) -> str | None:
     """Store the run of the current test's coroutine. Return its directory, or None if it cannot be stored.
 
-    own_store: that of the test's marker, if it has one.
+    own_store: the store that the test's marker names, if any.
     """
     store = Path(own_store or context.store)
     if context.folder != Path.cwd():
@@ -78,7 +78,10 @@ class _CurrentTest:
     digests: list[str] = field(default_factory=list)
 
     def number(self, test: str, digest: str) -> int:
-        """Return the run's number within its test, from 1. A new example starts again, unless both are final."""
+        """Return the run's number within its test, from 1.
+
+        The count restarts with each Hypothesis example, except between the final examples that the user sees.
+        """
         example = current_example()
         # A run that is stored just after its example has failed has no example.
         are_shown = all(either is None or is_final(either) for either in (example, self.example))

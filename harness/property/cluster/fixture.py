@@ -119,14 +119,17 @@ class ClusterRun:
         return list(dict.fromkeys(broken))
 
     def _look_at_part(self, shows_verdict: bool) -> None:
-        """Count the run as looked at if the part shows why it is not valid, or if an example is UNKNOWN by chance."""
+        """Note that the test has read the run's events or rules, and decide whether that counts as reading the verdict.
+
+        It counts if the part shows why the run is not valid, or if a Hypothesis example is UNKNOWN only by chance.
+        """
         self._watch_for_failure()
         is_by_luck = not self._rules and is_by_chance(self._result.gaps, (*OF_GENERATED_EXAMPLES, GapKind.FAULT_MISSED))
         if shows_verdict or (currently_in_test_context() and is_by_luck):
             context.unread.discard(self)
 
     def _watch_for_failure(self) -> None:
-        """If the test fails after it has used this run, its error gets the commands. A machine adds its own."""
+        """Arrange that a later failure of the test shows this run's replay command. A state machine does that itself."""
         if self.by_chance or not is_shown() or self._explain in context.on_failure:
             return
         context.on_failure.append(self._explain)
@@ -186,7 +189,7 @@ class ClusterRun:
         return True
 
     def _count(self, subject: str, untested: str | None) -> None:
-        """Count this example for a subject.
+        """Count whether this Hypothesis example has tested a subject: the faults, or the operations.
 
         untested: why it has not tested the subject, or None.
         """

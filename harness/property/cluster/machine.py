@@ -87,7 +87,9 @@ _FAULTS = _by_machine(lambda machine: fault_at(st.just(0), timing_of(machine._ba
 
 
 class ClusterMachine(ClusterSteps, RuleBasedStateMachine):
-    """Subclass it, add rules and invariants (see `hypothesis.stateful`), and let pytest collect its `TestCase`.
+    """A Hypothesis state machine that drives one simulated cluster.
+
+    Subclass it, add rules and invariants (see `hypothesis.stateful`), and let pytest collect its `TestCase`.
 
     mode, brokers, controllers, zookeepers, clients, bug, properties, topic_config, profile, workload, kafka_version:
         as for the `fencepost` marker. They override the module's marker; that of a test or a class overrides them.
@@ -141,7 +143,7 @@ class ClusterMachine(ClusterSteps, RuleBasedStateMachine):
             context.watch(OpenedCluster(self._why_failed))
 
     def _choose_quorum(self, settings: ClusterSettings) -> None:
-        """Half of the examples with generated faults have a quorum, unless its size is given."""
+        """Give half of the generated examples three controllers or ZooKeeper servers, unless their number is set."""
         if self._generates_faults and settings.open_quorums and draw_chance(0.5):
             self._base = spec_for(GeneratedCluster(QUORUM), settings)
             vars(self).update(dict.fromkeys(settings.open_quorums, QUORUM))

@@ -47,7 +47,7 @@ def settings_of(machine: object, base: type) -> dict[str, Any]:
 
 
 def _attributes(machine: object, names: Iterable[str]) -> dict[str, Any]:
-    """A rule may have the name of a setting."""
+    """Return the machine's attributes that are settings. A method is none, even if it has a setting's name."""
     values = {name: getattr(machine, name) for name in names if name in OPTIONS or name == "seed"}
     given = {name: value for name, value in values.items() if not callable(value) or name in ("plugin", "user_rules")}
     if "seed" in given:
@@ -70,7 +70,7 @@ def _arguments(marks: Iterable[pytest.Mark], machine: str) -> dict[str, Any]:
 
 
 def _refuse_those_of_test_case(machine: str) -> None:
-    """Hypothesis takes its own settings from the `TestCase`, which invites ours there."""
+    """Raise InputError for a setting on the machine's `TestCase`, where only Hypothesis' own settings have an effect."""
     if context.test.endswith("::runTest"):
         for name in SETTINGS:
             if hasattr(getattr(context.item, "cls", None), name):

@@ -33,7 +33,7 @@ from fencepost.model.configuration.shape import Shape
 
 @dataclass(frozen=True)
 class _Arguments:
-    """Those of the marker."""
+    """The arguments of `@pytest.mark.fencepost`, with their defaults."""
 
     mode: Mode = "kraft"
     seeds: int | Iterable[int] = 1
@@ -79,7 +79,7 @@ def specs_of(options: Mapping[str, Any], only_seed: int | None, where: str) -> l
 
 @contextmanager
 def _located(where: str) -> Iterator[None]:
-    """Put `where` before the errors of functions that do not take it."""
+    """Put `where` before the message of each FencepostError that the block raises."""
     try:
         yield
     except FencepostError as error:
@@ -89,7 +89,7 @@ def _located(where: str) -> Iterator[None]:
 def read_properties(properties: Mapping[str, Any], where: str, earlier: Mapping[str, str]) -> dict[str, str]:
     """Return the modelled broker properties, and warn about the others. Raises InputError for a bad name or value.
 
-    earlier: those that stay, unless `properties` has another value for them, or None.
+    earlier: the marker's properties. `properties` overrides them, and removes one with the value None.
     """
     if not isinstance(properties, Mapping):
         raise InputError(f"{where}: properties={properties!r:.60}: must be a dict of Kafka's names and their values")

@@ -39,7 +39,7 @@ Workload = Iterable[dict[str, Any]] | str
 def _with_arguments(
     settings: ClusterSettings, shape: Shape | None, properties: Mapping[str, Any] | None, where: str
 ) -> ClusterSettings:
-    """Return the marker's settings with those of one run. Raises InputError."""
+    """Return the marker's settings, overridden by the arguments of one `cluster.run`. Raises InputError."""
     if shape is not None:
         if not isinstance(shape, Shape):
             raise InputError(f"{where}: shape={shape!r:.60}: must be a fencepost.Shape")
@@ -130,7 +130,7 @@ def _as_part_of(run: CampaignRun, spec: RunSpec, workload: Workload | None) -> R
 
 
 def note_cluster(marked: RunSpec, spec: RunSpec) -> None:
-    """Have Hypothesis print what the marker needs to repeat an example whose values do not show its cluster."""
+    """Have Hypothesis print the marker that repeats this example, if a strategy has chosen another cluster."""
     changed = [name for name in SIZES if getattr(spec.shape, name) != getattr(marked.shape, name)]
     arguments = [f"{name}={getattr(spec.shape, name)}" for name in changed]
     if spec.duration_us != marked.duration_us:
@@ -140,7 +140,7 @@ def note_cluster(marked: RunSpec, spec: RunSpec) -> None:
 
 
 def expect_workload(spec: RunSpec, where: str) -> None:
-    """Raise InputError if the marker asks for a workload, and the test's operations have nothing of it.
+    """Raise InputError if the marker names a workload, such as transactions, that the test's operations lack.
 
     Under Hypothesis, the example is set aside.
     """

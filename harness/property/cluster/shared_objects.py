@@ -28,7 +28,10 @@ _after_example: _Steps = []
 
 
 class SharedObjects:
-    """A block in which a coroutine runs. Its end raises AssertionError if the test would miss a change."""
+    """A context manager that copies the changes of a forked coroutine back into the test's objects.
+
+    Its exit raises AssertionError if a change cannot be copied.
+    """
 
     def __init__(self, application: object) -> None:
         _undo(_before_run)
@@ -41,7 +44,7 @@ class SharedObjects:
         self._output = {1: bytearray(), 2: bytearray()}
 
     def follow(self, observed: Observed) -> None:
-        """Take the changes from this run, unless it only repeats a failed one."""
+        """Choose the run whose changes are copied back. The repetition of a failed run is ignored."""
         if self._observed is None:
             self._observed = observed
             if self._has_capsys or _is_redirected(sys.stdout) or _is_redirected(sys.stderr):
@@ -52,7 +55,7 @@ class SharedObjects:
         pass
 
     def __exit__(self, error_type: type[BaseException] | None, *_: object) -> None:
-        """A run that has failed has made its changes too, and the test may expect the failure."""
+        """Copy the changes back, also after a failed run, because the test may expect the failure."""
         __tracebackhide__ = True
         if self._observed is None:
             return

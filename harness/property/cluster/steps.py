@@ -347,7 +347,7 @@ class ClusterSteps:
         if first is not None:
             warn(
                 f"{type(self).__name__}: from {seconds(first.time_us)} on, the checked run differs from what the test "
-                "saw; if later steps need a dynamic quorum, tiered storage or a longer migration, set that in the marker"
+                "saw; if later steps need a dynamic quorum, tiered storage or a longer migration, tell the marker"
             )
 
 

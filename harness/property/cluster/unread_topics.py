@@ -38,7 +38,10 @@ class Unread(NamedTuple):
 
 
 def unread_topics(events: Sequence[Event]) -> Unread:
-    """Return a gap for each wanted topic that gave no record; only a note if it was empty and another was read."""
+    """Find the topics that a consumer asked for, and from which it got no record.
+
+    Each makes the run UNKNOWN. An empty topic only gets a note, if another topic was read.
+    """
     requests = [one for one in events if isinstance(one, AppRequest) and one.client_id != OWN_CLIENT_ID]
     read = {topic_of(one.key) for one in requests if isinstance(one, AppFetch)}
     written = {topic_of(one.key) for one in events if isinstance(one, AppProduce) and one.type == OK}

@@ -37,7 +37,7 @@ LIVE = pytest.StashKey["LiveCluster"]()
 
 @dataclass(frozen=True, slots=True)
 class _Seed:
-    """The seed of one test, and all that its function's markers ask for."""
+    """The parameter of a test that uses `cluster`: its seed, and the seeds that its markers ask for."""
 
     own: int
     planned: tuple[int, ...]
@@ -45,7 +45,7 @@ class _Seed:
 
 @dataclass(frozen=True, slots=True)
 class _Instance:
-    """A fixture of ours that is set up, and the `_origin` of its settings."""
+    """One of Fencepost's fixtures while it is set up, with the seed and markers that configured it."""
 
     definition: "pytest.FixtureDef[Any]"
     request: Any
@@ -90,13 +90,16 @@ def pytest_fixture_setup(fixturedef: "pytest.FixtureDef[Any]", request: Any) -> 
 
 
 def in_use(owner: object) -> list[str]:
-    """Return the markers of our fixtures that a test, or the test of a request, has got so far."""
+    """Return the marker's name for each of Fencepost's fixtures that a test has got so far.
+
+    owner: the test, or one of its fixture requests.
+    """
     active = of_pytest.active(owner).values()
     return [marker for marker, instance in _instances.items() if instance.definition in active]
 
 
 def settings_of_cluster(item: pytest.Item) -> "ClusterSettings | None":
-    """Return those of the test's `cluster`, if it has that fixture."""
+    """Return the settings of the test's `cluster` fixture, or None if the test does not have it."""
     return getattr(getattr(item, "funcargs", {}).get("fencepost_cluster"), "settings", None)
 
 

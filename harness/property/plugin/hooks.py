@@ -28,14 +28,14 @@ _SHARED_FAILURE = pytest.StashKey[bool]()
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    """Store the options."""
+    """Store the plugin's command-line options in `context`."""
     context.seed, context.store = config.getoption("fencepost_seed"), Path(config.getoption("fencepost_store"))
     context.folder, context.unread.is_watched = config.invocation_params.dir, True
 
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_runtest_setup(item: pytest.Item) -> None:
-    """Store the running test, because one `cluster` can serve many."""
+    """Store the running test in `context`, because one `cluster` fixture serves many tests."""
     context.test, context.item, context.users = item.nodeid, item, {}
     context.on_failure.clear()
     context.unmatched.clear()
@@ -46,7 +46,7 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
 
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_call(item: pytest.Item) -> Generator[None, None, None]:
-    """Fail a Hypothesis test whose examples all passed, if too few of them tested anything. Warn of lesser gaps.
+    """Run a test, and fail it if it has passed without evidence, as when too few of its examples tested anything.
 
     Check a run of `cluster`, and a `live_cluster` with faults, if the test has not asked for the verdict.
     """
@@ -78,7 +78,10 @@ def pytest_runtest_call(item: pytest.Item) -> Generator[None, None, None]:
 
 
 def _refuse_ignored_settings(item: pytest.Item) -> None:
-    """Only the end of a test shows which fixtures it has got by name, and which machines it has run."""
+    """Fail a test whose marker had no effect.
+
+    This runs at the end of the test, because a test can get fixtures by name and create state machines at any time.
+    """
     used = fixtures.in_use(item)
     for marker in used:
         if fixtures.is_outdated(item, marker):
@@ -102,10 +105,11 @@ def _is_used_by(item: pytest.Item, opened: OpenedCluster) -> bool:
 
 @pytest.hookimpl(wrapper=True)
 def pytest_fixture_setup(fixturedef: "pytest.FixtureDef[Any]") -> Generator[None, object, object]:
-    """Put off the checks of what a fixture of a wider scope has made, because any of its tests may read the verdict.
+    """Put off checking the runs and clusters of a class, module or session fixture until that fixture ends.
 
-    The clean-up steps, unread runs and clusters that appear during its setup are its own. Its finalizers hand them
-    back, and the teardown of that test then deals with them.
+    Any test that gets the fixture may still read their verdicts. So the clean-up steps, unread runs and clusters that
+    appear during the fixture's setup are held back. Its finalizers release them, and the teardown of its last test
+    checks them.
     """
     unread = context.unread
     earlier = set(unread.words)  # the ids of the unread runs so far

@@ -1,4 +1,4 @@
-"""The functions and classes of the modules that tests often patch, from before any `conftest.py` is loaded.
+"""Remembers the original functions of modules that tests often patch, before any `conftest.py` is loaded.
 
 A comparison with them shows what a test has patched, such as `time.time`. `virtual_cluster` lifts those patches while
 the simulation runs, which needs the real functions.
@@ -17,7 +17,7 @@ _MODULES = (
 
 
 def _callables(module: ModuleType) -> dict[str, Any]:
-    """pytest itself sets `threading.excepthook`."""
+    """Return a module's functions and classes by name, without `excepthook`, which pytest itself replaces."""
     return {name: value for name, value in vars(module).items() if callable(value) and name != "excepthook"}
 
 

@@ -21,7 +21,7 @@ PREFIX = "fencepost_"
 
 
 def marker_of(definition: "pytest.FixtureDef[Any]") -> str | None:
-    """Return the marker that configures a fixture, or None if it is not ours, whatever its name."""
+    """Return the name of the marker that configures a fixture, or None if the fixture is not Fencepost's."""
     if reach(definition, "func.__module__") != f"{__package__}.fixtures":
         return None
     name = definition.argname.removeprefix(PREFIX)
@@ -62,7 +62,7 @@ def sources(item: pytest.Item, marker: str) -> list[Any]:
 
 
 def arguments(given: Sequence[Any], marker: str, test: str) -> dict[str, Any]:
-    """Combine the settings of `sources`. Fails the test for those that have no meaning."""
+    """Combine markers and indirect parameters into a fixture's arguments. Fail the test if one is malformed."""
     from fencepost.harness.property.overrides import overridden
 
     options: dict[str, Any] = {}
@@ -90,12 +90,11 @@ def _arguments_of(mark: pytest.Mark, test: str) -> Mapping[str, Any]:
 
 
 def refuse_other_markers(item: pytest.Item, users: Mapping[str, str]) -> None:
-    """Refuse a marker whose pipelines or bug would be ignored.
+    """Fail a test that has the marker of a fixture which it does not use, because its arguments would be ignored.
 
-    users: by marker, what the test configures with it.
-
-    The marker of a class or a module may be meant for other tests, so it only gets a warning. One without arguments
-    loses nothing, and may be the project's own.
+    users: for each marker that has an effect, the name of the fixture or state machine that reads it.
+    The marker of a class or a module may be meant for other tests, so it only gets a warning. A marker without
+    arguments is accepted, because it may be the project's own.
     """
     if not users:
         return

@@ -15,7 +15,7 @@ def pytest_sessionstart() -> None:
 
 
 def pytest_sessionfinish(session: pytest.Session) -> None:
-    """A worker of pytest-xdist hands its part of the summary to the main process."""
+    """In a worker of pytest-xdist, hand the worker's part of the summary to the main process."""
     if context.summary is not None and hasattr(session.config, "workeroutput"):
         session.config.workeroutput[_FROM_WORKER] = context.summary.to_json()
 
@@ -31,7 +31,7 @@ def pytest_testnodedown(node: Any) -> None:
 
 
 def pytest_terminal_summary(terminalreporter: "pytest.TerminalReporter", exitstatus: int) -> None:
-    """A session without a valid run prints nothing."""
+    """Print what the session's valid runs have shown, if it has any."""
     if exitstatus == pytest.ExitCode.OK and context.summary is not None and context.summary.valid:
         terminalreporter.section("fencepost")
         terminalreporter.write(context.summary.words(context.width))

@@ -1,4 +1,4 @@
-"""A strategy for the faults of an application. Each begins at one of its steps, such as its third acknowledgement.
+"""A strategy for faults that begin at a step of the user's application, such as its third acknowledged write.
 
 A Hypothesis test passes them to the fixture `virtual_cluster`, which runs the user's coroutine against a simulated
 cluster. A fault at a fixed time would mostly miss such a short program. So each has a `Trigger`: the n-th time that the

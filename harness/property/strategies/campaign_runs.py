@@ -1,8 +1,8 @@
-"""The runs of `fencepost campaign` as cases of a property test.
+"""Turns the runs that `fencepost campaign` generates into examples of a property test.
 
-Small cases shrink best, but many bugs need a steady load and a series of faults. So Hypothesis also draws a seed, from
-which the campaign's generators make a cluster, faults and operations. It then draws whether to keep each part. That is
-true in a new example, and shrinks to false.
+Small examples shrink best, but many bugs need a steady load and a series of faults. So Hypothesis also draws a seed,
+from which the campaign's generators make a cluster, faults and operations. For each fault and each group of operations
+it then draws whether to keep it. A new example keeps everything, and shrinking leaves parts out.
 """
 
 from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
@@ -33,10 +33,10 @@ _SETTINGS = ("properties", "topic_config", "profile")
 
 @dataclass(frozen=True, slots=True)
 class CampaignRun:
-    """The run of one seed.
+    """The cluster, faults and operations that a campaign generates from one seed.
 
-    load: the operations that a case may leave out.
-    frame: the others, which prepare the cluster, test its recovery, and read everything back.
+    load: the operations that shrinking may leave out.
+    frame: the operations that always stay. They prepare the cluster, test its recovery, and read everything back.
     """
 
     spec: RunSpec
@@ -45,7 +45,7 @@ class CampaignRun:
     frame: Operations
 
     def portable_faults(self, faults: Sequence[Fault]) -> list[Fault]:
-        """Return the faults without those of this run that need its cluster."""
+        """Return the faults without the generated ones that work only on this run's own cluster."""
         kinds = kinds_of(self.spec.mode)
         bound = [
             (fault.kind, fault.draws)
@@ -55,7 +55,10 @@ class CampaignRun:
         return without_dangling(fault for fault in faults if (fault.kind, fault.draws) not in bound)
 
     def portable_workload(self, workload: Iterable[Any], spec: RunSpec) -> Iterator[Any]:
-        """Yield the workload for another cluster. Of this run's operations, plain writes, polls and commits stay."""
+        """Yield the workload, adapted to the cluster of another spec.
+
+        Of this run's generated operations, only plain writes, polls and commits stay.
+        """
         own = [operation.to_data() for operation in self.load]
         for entry in workload:
             if entry not in own:
@@ -75,7 +78,7 @@ class CampaignRun:
 
 @lru_cache(maxsize=4)
 def campaign_run(settings: ClusterSettings, seed: int) -> CampaignRun:
-    """Return what a campaign generates from the seed, if it has the test's settings as options."""
+    """Return the run that a campaign with the test's settings generates from this seed."""
     with untraced():
         spec = with_required_quorum(_cluster_of(settings, seed))
         config = config_of(spec)
@@ -105,12 +108,15 @@ def _cluster_of(settings: ClusterSettings, seed: int) -> RunSpec:
 
 
 def kept_faults(draw: st.DrawFn, run: CampaignRun) -> list[Fault]:
-    """Draw the faults of the run that the case has."""
+    """Draw which of the run's faults the example keeps."""
     return without_dangling(draw(part_of(run.faults)))
 
 
 def kept_operations(draw: st.DrawFn, run: CampaignRun) -> Operations:
-    """Draw its operations. Each draw costs a run when shrinking, so they go by function, by time and by client."""
+    """Draw which of the run's operations the example keeps.
+
+    Shrinking tries one run for each draw. So operations are drawn in groups: by function, by time and by client.
+    """
     groupings: list[Callable[[Op], Hashable]] = [
         lambda operation: operation.f,
         lambda operation: operation.at_us * _SLICES // run.spec.duration_us,

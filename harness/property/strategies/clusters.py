@@ -1,7 +1,8 @@
-"""The cluster of a generated case. What the test's marker leaves open is chosen together with the faults.
+"""Chooses the cluster of a generated example, as far as the test's marker leaves it open.
 
-A strategy returns plain faults, so its choice reaches `cluster.run` beside them: in `GeneratedFaults`, which Hypothesis
-prints for pasting, and in `context`, for a test that builds a list of its own.
+A strategy returns only faults, but `cluster.run` must also learn which cluster they were generated for. So the list of
+faults is a `GeneratedFaults`, which carries the cluster. If a test builds a list of its own from generated faults,
+`cluster.run` finds the cluster in `context`.
 """
 
 from collections.abc import Iterable, Sequence
@@ -42,7 +43,10 @@ class GeneratedFaults(list[Fault]):
 
 
 def end_us(faults: Iterable[Fault]) -> int:
-    """Estimate when the last fault ends. One that waits for the effect of another begins halfway through that."""
+    """Estimate when the last fault ends.
+
+    A fault that waits for the effect of another fault is assumed to begin halfway through that other fault.
+    """
     middles_us: dict[str, int] = {}
     last_us = 0
     for fault in faults:
@@ -56,7 +60,7 @@ def end_us(faults: Iterable[Fault]) -> int:
 
 
 def marked_spec(mode: Mode | None, cluster: GeneratedCluster) -> RunSpec:
-    """Return the cluster that a strategy generates for: that of the running test, with the strategy's arguments."""
+    """Return the spec of the running test's cluster, combined with a strategy's arguments."""
     if mode not in (None, *MODES):
         raise InputError(f"mode={mode!r:.60}: must be {' or '.join(MODES)}")
     spec = RunSpec(0, shape=SHAPE, duration_us=DURATION_US) if context.settings is None else context.settings.spec
@@ -68,13 +72,16 @@ def marked_spec(mode: Mode | None, cluster: GeneratedCluster) -> RunSpec:
 def draw_cluster(
     draw: st.DrawFn, duration: str | None, topics: Sequence[str], brokers: int | None = None, clients: int | None = None
 ) -> GeneratedCluster:
-    """Choose the cluster of the running example. Half of them have a quorum, unless the marker gives its size."""
+    """Choose the cluster of the running example.
+
+    Half of the examples have three controllers or ZooKeeper servers, unless the marker gives their number.
+    """
     is_open = context.settings is not None and context.settings.open_quorums
     return announce(GeneratedCluster(draw(_QUORUMS) if is_open else None, brokers, clients, duration, tuple(topics)))
 
 
 def announce(cluster: GeneratedCluster) -> GeneratedCluster:
-    """Make this the cluster for generated faults in a plain list, until the running example ends. Return it."""
+    """Store the cluster in `context` until the running example ends, so that `cluster.run` finds it. Return it."""
     context.generated = cluster
     after_example(partial(setattr, context, "generated", None))
     return cluster

@@ -131,13 +131,13 @@ def _faults(timing: FaultTiming, topics: Sequence[str], kinds: Sequence[str] | N
 
 
 def _almost_us(context: Context) -> int:
-    """Return a time after which a node comes back just as the others give it up."""
+    """Return a duration after which a node comes back just when the other nodes time it out."""
     return context.rng.between(context.timeout_us // 2, context.timeout_us)
 
 
 @cache
 def _lengths_us(timing: FaultTiming) -> list[int]:
-    """List lengths on both sides of each timeout, as a campaign chooses them, the shortest first."""
+    """List durations of faults just below and above each of the cluster's timeouts, the shortest first."""
     rng = Stream(0, "lengths")
     lengths_us = []
     for group_of, _ in registry.GROUPS:
@@ -211,7 +211,7 @@ def _kinds(kinds: Sequence[str] | None, mode: Mode) -> tuple[str, ...]:
 
 @cache
 def _variants(mode: Mode, kinds: tuple[str, ...], points: tuple[str, ...]) -> list[_Variant]:
-    """List the variants to sample from, the simplest first. Repetitions make a variant more likely."""
+    """List the faults to sample from, without times, the simplest first. A repeated entry is more likely."""
     fields = {kind: _own_fields(kind, mode) for kind in KINDS}
     longest = max(map(len, fields.values()))
     timed_kinds = [kind for kind in kinds if not _needs_message(kind)]
@@ -235,7 +235,7 @@ def _needs_message(kind: str) -> bool:
 
 
 def _at_points(kind: str, points: tuple[str, ...]) -> Iterator[_Variant]:
-    """Yield a kind's variants at failpoints. Every fourth targets the node that hits the failpoint."""
+    """Yield faults of one kind that begin at failpoints. Every fourth targets the node that hits the failpoint."""
     for place, (hit, point) in enumerate(product(_COUNTS, points)):
         targets_here = place % 4 == 0 and KINDS[kind].has_target
         yield _Variant(kind, {"target": {"role": "here"}} if targets_here else {}, point, hit)
@@ -258,7 +258,7 @@ def _points(mode: Mode) -> tuple[str, ...]:
 def stories(
     draw: st.DrawFn, mode: Mode | None = None, duration: str | None = None, topics: Sequence[str] = TOPICS
 ) -> list[Fault]:
-    """Generate one episode of the nemesis, general or hand-written: a few faults that belong together."""
+    """Generate a few faults that belong together, such as a crash and a second one during the failover."""
     cluster = draw_cluster(draw, duration, topics)
     return numbered(draw(_episodes(timing_of(marked_spec(mode, cluster)), topics)), cluster)
 
@@ -279,7 +279,7 @@ def _episodes(draw: st.DrawFn, timing: FaultTiming, topics: Sequence[str]) -> li
 def failovers(
     draw: st.DrawFn, rng: Stream, spec: RunSpec, topics: Sequence[str], kinds: Sequence[str] | None
 ) -> list[Fault]:
-    """Draw general episodes of a campaign with these kinds. Most hit a leader and its successors.
+    """Draw chains of faults of these kinds, as a campaign does. Most hit a leader and then its successors.
 
     Single faults seldom meet a node while it takes over, which is when fencing matters. The episodes come from a seeded
     stream, because Hypothesis' own choices ignore the generators' weights.

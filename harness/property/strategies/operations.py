@@ -144,7 +144,7 @@ def _operation(at_us: int, client: int, f: str, fields: dict[str, Any]) -> Clien
 
 
 def check_topics(topics: Sequence[str]) -> None:
-    """Raise InputError unless these are names of topics. A single text would be taken for a topic for each letter."""
+    """Raise InputError unless `topics` is a list of topic names. A string would give a topic for each letter."""
     try:
         TOPIC_LIST.read(topics)
     except WrongValueError:
@@ -219,7 +219,7 @@ def framed(workload: Iterable[dict[str, Any]], spec: RunSpec, topics: Sequence[s
 
 @cache
 def _templates(functions: tuple[str, ...], brokers: int, topics: tuple[str, ...]) -> list[tuple[str, dict[str, Any]]]:
-    """List the choices as (function, fields), without time and client. Repeated functions are more frequent."""
+    """List the operations to sample from, as (function, fields). A function that is named twice is more frequent."""
     variants = _variants(brokers, topics)
     for f in functions:
         if f not in variants:
@@ -262,7 +262,7 @@ def _variants(brokers: int, topics: tuple[str, ...]) -> dict[str, list[dict[str,
 
 
 def _writes(topics: tuple[str, ...]) -> list[dict[str, Any]]:
-    """Return the kinds of `produce`. Those with acks=all, which Kafka must not lose, are listed four times."""
+    """Return the possible fields of a `produce`. Writes with acks=all, which must not be lost, are listed four times."""
     durable = [{"acks": -1, "idempotent": idempotent} for idempotent in _examples("produce", "idempotent")]
     weak = [{"acks": acks, "idempotent": False} for acks in _examples("produce", "acks") if acks != -1]
     choices = product(durable * 4 + weak, _examples("produce", "count"), topics, range(PARTITIONS))
@@ -279,7 +279,10 @@ def _assignments(brokers: int) -> list[list[int]]:
 
 
 def _transforms(topic: str) -> list[dict[str, Any]]:
-    """Return the kinds of a worker's transaction: prompt, slow, slow after its offsets, and no longer in its group."""
+    """Return the transactions that a consume-transform-produce worker can make.
+
+    The worker is prompt, pauses, pauses after it has sent its offsets, or has left its group.
+    """
     common = {"group": PIPELINE, "topics": [topic], "output": OUTPUT, "isolation_level": READ_COMMITTED}
     kinds: list[list[Any]] = [[], [_PAUSE], [["offsets"], _PAUSE], [["lose-group", "leave"], _PAUSE]]
     return [{"steps": steps, "end": end, **common} for end in _ENDS for steps in kinds]

@@ -70,7 +70,7 @@ def _rounds(steps: list[tuple[Call, bool]]) -> list[list[Call]]:
 
 
 def _turns(changes: list[tuple[int, int]]) -> list[int]:
-    """Convert (own turns, the call to switch to) pairs into a list for `Interleaving.turns`."""
+    """Convert pairs of (how often a call continues, which call runs next) into a list for `Interleaving.turns`."""
     return [turn for unchanged, other in changes for turn in (*(0,) * unchanged, other)]
 
 

@@ -53,9 +53,9 @@ class HypothesisRandomSource:
 
 @st.composite
 def part_of(draw: st.DrawFn, items: Sequence[Any]) -> list[Any]:
-    """Generate all of the items, which shrink to fewer.
+    """Draw a subset of the items. A new example has all of them, and shrinking leaves some out.
 
-    Each half is a draw of its own, because Hypothesis tries to zero a whole draw at once.
+    Each half of the list is a nested draw, so that Hypothesis can drop a whole half in one attempt.
     """
     if len(items) <= 2:
         return [item for item in items if draw_chance(_KEPT)]

@@ -1,4 +1,4 @@
-"""The event loop of an `async` system under a plan of rounds."""
+"""The event loop on which a user's `async` system runs when `exercise` calls it from several threads."""
 
 import asyncio
 import inspect
@@ -18,7 +18,7 @@ class SystemLoop:
         self._closing = asyncio.Event()
 
     def result_of(self, returned: Any) -> Any:
-        """Wait for what a method of the system has returned, if that is awaitable. Its exception is raised again."""
+        """Return the result of one of the system's methods, after awaiting it if necessary. Raises what it raises."""
         if not inspect.isawaitable(returned):
             return returned
         with self._lock:

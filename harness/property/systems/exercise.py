@@ -56,7 +56,7 @@ def exercise(system: System, plan: Plan, timeout_s: float | str = DEFAULT_TIMEOU
 
 
 def _no_overlap(system: System, steps: Interleaving | list[list[Call]]) -> str:
-    """Return the warning for the case that no two calls overlap; empty if the plan does not mean them to.
+    """Return the warning to give if no two calls overlap. It is empty if the plan has no concurrent calls.
 
     Whether threads overlap is chance, so a plan of rounds gets this warning only under Hypothesis.
     """
@@ -131,7 +131,7 @@ class _Attempt:
 
 
 async def _answer_of(running: Awaitable[Any]) -> CallOutcome:
-    """Take the result inside the loop, before another call can change it."""
+    """Await a call, and copy its result inside the event loop, before another call can change the result."""
     return answered(await running)
 
 
@@ -147,7 +147,7 @@ def _run_to_end(running: Any) -> Any:
 def _round(
     system: System, attempts: list[_Attempt], timeout_s: float, timed_out: set[int]
 ) -> Iterator[tuple[Call, int, int, CallOutcome]]:
-    """Yield each call with the times of its start and its end, and its outcome."""
+    """Run the calls of one round concurrently. Yield each with its start, its end and its outcome."""
     together = threading.Barrier(len(attempts) + 1)
     for attempt in attempts:
         threading.Thread(target=attempt.run, args=(system, together), daemon=True).start()

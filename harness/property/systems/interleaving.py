@@ -54,7 +54,7 @@ class Interleaving:
         return f"Interleaving({list(self.calls)!r}{f', turns={turns!r}' if turns else ''})"
 
     def _repr_pretty_(self, printer: Any, cycle: bool) -> None:
-        """For Hypothesis and IPython."""
+        """Make Hypothesis and IPython print `repr`."""
         printer.text(repr(self))
 
 
@@ -108,7 +108,7 @@ class _Task:
 
 
 def _advance(running: Any) -> None:
-    """Run to the next `yield`."""
+    """Run a call's generator or coroutine up to its next `yield`."""
     try:
         given = running.send(None)
     except (RuntimeError, AttributeError) as error:
@@ -122,7 +122,10 @@ def _advance(running: Any) -> None:
 
 
 def _has_missed_the_loop(error: Exception) -> bool:
-    """Whether asyncio raised the error, or a function that asks for the running loop. That call has no frame."""
+    """Return whether an error shows that the system needs an event loop, which an interleaving does not have.
+
+    Such an error comes from asyncio, or from a function that calls `get_running_loop`, which leaves no frame.
+    """
     *_, (frame, _) = traceback.walk_tb(error.__traceback__)
     asks_for_loop = not {"get_running_loop", "get_event_loop", "current_task", "_get_loop"}.isdisjoint(
         frame.f_code.co_names

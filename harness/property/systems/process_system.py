@@ -29,7 +29,9 @@ Answer = dict[str, Any]
 
 
 class ProcessSystem(System):
-    """Set `command`, such as [sys.executable, "server.py"]. `start` runs it again for each plan.
+    """A system under test that runs as a child process, and exchanges JSON lines with the test.
+
+    Set `command`, such as [sys.executable, "server.py"]. `start` runs the command again for each plan.
 
     process: the running process, which a fault can signal or kill. It shares the test's standard error.
     """

@@ -20,7 +20,7 @@ _RECORDING = OutputKind("a recording", RECORDING_SIGNATURE)
 
 
 def time_of(event: HistoryOp) -> int:
-    """Return the time, which each event of a recording has."""
+    """Return the time of a recorded event. Unlike an event from a file, it always has one."""
     return event.time or 0
 
 

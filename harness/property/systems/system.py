@@ -101,7 +101,7 @@ class Call(NamedTuple):
         return f"Call({self.client}, {self.f!r}{argument})"
 
     def _repr_pretty_(self, printer: Any, cycle: bool) -> None:
-        """For Hypothesis and IPython."""
+        """Make Hypothesis and IPython print `repr`."""
         printer.text(repr(self))
 
 
