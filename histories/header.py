@@ -106,6 +106,8 @@ class Header(_TypedObject):
     plugins: Sequence[Mapping[str, Any]] = ()
     #: At the end of the run, how often each method of their changes has run, by "Class.method".
     calls_of_changes: Mapping[str, int] = _NOTHING
+    #: The rules of timing and recovery that those changes break on purpose.
+    waived_rules: Sequence[str] = ()
     #: For each of their faults, the positions in the schedule of the parts of each occurrence.
     plugin_faults: Mapping[str, Sequence[Sequence[int]]] = _NOTHING
     #: Another run of the same command or test may reach the changes and inject those faults.

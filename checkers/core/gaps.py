@@ -13,7 +13,7 @@ class GapKind(StrEnum):
     FAULT_MISSED = "fault-missed"
     #: The run or the application ended before its work was done.
     UNFINISHED = "unfinished"
-    #: A command of the user failed, hung or could not be started, or a rule of the user raised an exception.
+    #: A command of the user failed, hung or could not be started, or a rule or a plugin raised an exception.
     COMMAND_FAILED = "command-failed"
     #: The machine was too slow, a limit was reached, or real servers could not be controlled.
     ENVIRONMENT = "environment"
@@ -47,6 +47,8 @@ class GapKind(StrEnum):
     NEEDS_EFFECTS = "needs-effects"
     #: A case of UNFINISHED: the input has ended while the application still had time to recover.
     NEEDS_TIME = "needs-time"
+    #: A case of COMMAND_FAILED: with a plugin, the same spec has given two histories.
+    NOT_DETERMINISTIC = "not-deterministic"
 
     @property
     def reported(self) -> "GapKind":
@@ -55,6 +57,7 @@ class GapKind(StrEnum):
 
 
 _CASES = {
+    GapKind.NOT_DETERMINISTIC: GapKind.COMMAND_FAILED,
     GapKind.LATE_CLUSTER: GapKind.ENVIRONMENT,
     GapKind.WORKER_DIED: GapKind.CRASH,
     GapKind.UNSETTLED: GapKind.NOT_CHECKED,

@@ -10,6 +10,7 @@ from fencepost.checkers.core.claims import Claim, ClaimKind
 from fencepost.checkers.core.conclusion import NOT_INJECTED
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.histories.header import Header
+from fencepost.histories.text.plurals import count
 
 _NOT_CALLED = "not-called"
 
@@ -55,6 +56,16 @@ def leave_untested_open(claims: Collection[Claim]) -> list[Gap]:
         if gap := gaps.get(_tested_by(claim) or ""):
             claim.leave_open(gap)
     return list(filter(None, gaps.values()))
+
+
+def plugin_lines(claims: Iterable[Claim]) -> list[str]:
+    """Return how often each method of a change has run, and how often each fault of a plugin was injected."""
+    verbs = {ClaimKind.CHANGE: "ran", ClaimKind.PLUGIN_FAULT: "was injected"}
+    return [
+        f"{claim.subject} {verbs[claim.kind]} {count(claim.confirmed, 'time')}"
+        for claim in claims
+        if claim.kind in verbs
+    ]
 
 
 def change_words(name: str) -> str:

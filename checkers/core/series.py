@@ -99,7 +99,8 @@ class Series:
     @property
     def without_fault(self) -> int:
         """The number of runs that are set aside because no fault was injected."""
-        return self.set_aside.total() - self.set_aside[GapKind.ACCEPTED] - self.set_aside[GapKind.IDLE_RULE]
+        others = (GapKind.ACCEPTED, GapKind.IDLE_RULE, GapKind.IDLE_WORKLOAD)
+        return self.set_aside.total() - sum(self.set_aside[kind] for kind in others)
 
     @property
     def gaps(self) -> list[Gap]:
@@ -147,5 +148,6 @@ class Series:
         conclusion.evidence.leave_out(
             "runs in which a rule of the user compared nothing", self.set_aside[GapKind.IDLE_RULE]
         )
+        conclusion.evidence.leave_out("runs whose operations tested nothing", self.set_aside[GapKind.IDLE_WORKLOAD])
         conclusion.evidence.leave_out("runs with an accepted bug of a client", accepted)
         return conclusion

@@ -35,6 +35,7 @@ _HEADER = """\
 - `transactions`: true if clients use them.
 - `plugins`: the `file`, `digest` and `changes` of each plugin. `calls_of_changes` counts the calls of their methods.
   `plugin_faults` has the positions of their faults' parts. With `is_one_of_many`, another run may test these.
+  `waived_rules` are those that the changes break on purpose.
 - `user_rules`: the `name`, `statement`, `file` and `digest` of each rule of the user, as in the spec.
 - `application`: the `pipelines`, `allow` and `gaps` of `fencepost exec`.
 - `observations`: those that can occur. A checker applies only if its inputs are among them.

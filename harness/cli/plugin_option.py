@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from fencepost.harness.cli.given import SimulationOptions
 from fencepost.harness.simulation.own_workload import with_workload_file
 from fencepost.harness.simulation.plugin_use import check_plugins, is_unused, unused_parts
-from fencepost.harness.simulation.plugins.plugin import Plugin, changes_in
+from fencepost.harness.simulation.plugins.plugin import Plugin, changes_in, other_code
 from fencepost.harness.simulation.schedules.schedule_file import GivenSchedule, given_schedule
 from fencepost.harness.simulation.spec import DEFAULT_DURATION_US, RunSpec
 from fencepost.histories.errors import InputError
@@ -34,9 +34,8 @@ def with_plugins(spec: RunSpec, plugins: Sequence[Plugin], is_stored_run: bool =
     require_code(spec.user_rules, "--schedule")
     changes_in(spec.plugins)  # only to raise InputError
     check_plugins(spec.plugins, spec.schedule)
-    added = [plugin for plugin in plugins if plugin.digest not in [earlier.digest for earlier in stored]]
     if is_stored_run:
-        return spec, [f"--plugin {plugin.file}: the stored run did not have this code" for plugin in added]
+        return spec, other_code(stored, plugins)
     if unused := [plugin for plugin in plugins if is_unused(spec, plugin)]:
         with_workload_file(spec)  # a misspelt workload is the better message
         raise InputError(f"--plugin {unused_parts(spec, unused[0])[-1]}")

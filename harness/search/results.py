@@ -26,7 +26,8 @@ from fencepost.harness.search.branching.counts import BranchCounts
 from fencepost.harness.search.cases import AnnouncedFailure, Case, Round, StorePolicy, SystemInfo
 from fencepost.harness.search.journal import Journal
 from fencepost.harness.search.outcome import ReasonKind, SeedOutcome
-from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.plugins.plugin import Plugin
+from fencepost.harness.simulation.spec import RunSpec, names_own_workload
 from fencepost.histories.errors import FencepostError
 from fencepost.histories.text.plurals import count
 from fencepost.nemesis.generators.selection import named_kinds
@@ -145,9 +146,16 @@ class CampaignConfig:
         return self.subject.about.name
 
     @property
+    def plugins(self) -> Sequence[Plugin]:
+        """The user's plugins. Only a simulation has any."""
+        return self.spec.plugins if self.is_simulation else ()
+
+    @property
     def store_policy(self) -> StorePolicy:
         """Which runs are stored, and which are set aside."""
-        by_chance = OF_SCENARIOS if self.subject.about.draw_from is None else OF_GENERATED_FAULTS
+        by_chance: tuple[GapKind, ...] = OF_SCENARIOS if self.subject.about.draw_from is None else OF_GENERATED_FAULTS
+        if self.is_simulation and names_own_workload(self.spec):  # a seed's faults may defeat all of a few operations
+            by_chance = (*by_chance, GapKind.IDLE_WORKLOAD)
         return StorePolicy(self.keep == "all", by_chance, self.is_remote)
 
     def stores(self, outcome: SeedOutcome) -> bool:

@@ -44,7 +44,8 @@ class SimulatedSeeds(SystemUnderTest):
         return SystemInfo(spec.mode, spec.mode, spec.bugs, draw_from, is_exact=True, overtime_s=overtime_s, spec=spec)
 
     def identity(self) -> object:
-        return {name: value for name, value in self.spec.to_data().items() if name != "seed"}
+        workload = {"workload_kind": self.spec.workload_kind} if self.spec.workload_kind else {}
+        return {name: value for name, value in self.spec.to_data().items() if name != "seed"} | workload
 
     def options(self) -> dict[str, Any]:
         counts = {"branches": self.branches, "plain_seeds": self.plain_seeds}

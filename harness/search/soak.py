@@ -25,7 +25,8 @@ from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign, CampaignConfig
 from fencepost.harness.simulation.as_released import exact_release
 from fencepost.harness.simulation.json_fields import Check, FieldReader, is_a, one_of, whole, whole_numbers
-from fencepost.harness.simulation.spec import DEFAULT_DURATION_US, WORKLOADS
+from fencepost.harness.simulation.plugins.plugin import changed_words
+from fencepost.harness.simulation.spec import DEFAULT_DURATION_US
 from fencepost.histories.errors import InputError, StoreError
 from fencepost.histories.modes import MODES, Mode
 from fencepost.histories.text.durations import duration
@@ -60,6 +61,8 @@ class SeedRange:
     workload: str = ""
     #: The release whose flaws were switched on; empty for the repaired model.
     as_released: str = ""
+    #: The files and digests of the plugins, and their changes; empty without any.
+    plugins: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -87,11 +90,13 @@ class Total:
     excused: Counter[str] = field(default_factory=Counter)
     unnoted: int = 0
     as_released: str = ""
+    plugins: str = ""
 
     def to_data(self) -> dict[str, Any]:
         """Return the object that `--json` prints."""
         key = {"mode": self.mode, "commit": self.commit, "duration_us": self.duration_us}
         key |= {"as_released": self.as_released} if self.as_released else {}
+        key |= {"plugins": self.plugins} if self.plugins else {}
         return {**key, **self.verdicts, "excused": dict(self.excused), "unnoted": self.unnoted}
 
     def words(self) -> str:
@@ -103,6 +108,7 @@ class Total:
         notes = "; ".join(filter(None, (reasons, unrecorded)))
         key = f"{self.mode:<6} {self.commit:<14} {duration(self.duration_us):<6}"
         key += f" Kafka {self.as_released} as released:" if self.as_released else ""
+        key += f" with {self.plugins}:" if self.plugins else ""
         return f"{key} {count(self.verdicts.total(), 'seed')}   {shown}" + (f" ({notes})" if notes else "")
 
 
@@ -158,13 +164,12 @@ def _counts(value: Any) -> str | None:
 
 
 _CHECKS: dict[str, Check] = {
-    **dict.fromkeys(("commit", "digest", "as_released"), is_a(str, "a text")),
+    **dict.fromkeys(("commit", "digest", "as_released", "plugins", "workload"), is_a(str, "a text")),
     **dict.fromkeys(("first", "seeds", "duration_us"), whole(0)),
     "mode": one_of(MODES),
     "verdicts": _counts,
     "failing": whole_numbers,
     "excused": lambda value: None if value is None else _counts(value),
-    "workload": one_of(("", *WORKLOADS)),
 }
 
 
@@ -220,6 +225,8 @@ def _batch_of(campaign: Campaign, commit: str) -> SeedRange:
         duration_us=config.spec.duration_us,
         workload=config.spec.workload_kind,
         as_released="" if config.spec.flaws is None else exact_release(config.spec),
+        plugins=", ".join(f"{plugin.file} {plugin.digest}" for plugin in config.plugins)
+        + changed_words(config.plugins),
     )
 
 
@@ -260,10 +267,12 @@ def _git(folder: Path, *arguments: str) -> str | None:
 
 def totals(batches: list[SeedRange]) -> list[Total]:
     """Return the totals of each mode, commit, duration and model, in the order of the log."""
-    sums: dict[tuple[str, str, int, str], Total] = {}
+    sums: dict[tuple[str, str, int, str, str], Total] = {}
     for batch in batches:
         key = batch.mode, batch.commit, batch.duration_us
-        total = sums.setdefault((*key, batch.as_released), Total(*key, as_released=batch.as_released))
+        total = sums.setdefault(
+            (*key, batch.as_released, batch.plugins), Total(*key, as_released=batch.as_released, plugins=batch.plugins)
+        )
         total.verdicts.update(batch.verdicts)
         total.excused.update(batch.excused or {})
         total.unnoted += batch.seeds if batch.excused is None else 0

@@ -10,6 +10,7 @@ from typing import Any
 from fencepost.harness.results.runs.fingerprint import written_by
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign, CampaignConfig
+from fencepost.harness.simulation.plugins.plugin import change_names
 from fencepost.histories.errors import InputError
 from fencepost.histories.store import read_json, store_summary
 from fencepost.histories.streamed_json import StreamedArray
@@ -24,7 +25,8 @@ _MOST_READ_BYTES = 20_000_000
 def store_campaign(campaign: Campaign) -> Path:
     """Write the summary of a campaign and return its file. Raises StoreError."""
     config, bugs = campaign.config, campaign.config.subject.about.bugs
-    name = f"campaign-{'-'.join([config.name, *bugs])}-{config.first}-to-{config.first + campaign.seeds - 1}"
+    tested = "-".join([config.name, *bugs, *change_names(config.plugins)])
+    name = f"campaign-{tested}-{config.first}-to-{config.first + campaign.seeds - 1}"
     summary = {
         "format": FORMAT,
         "written_by": written_by(),

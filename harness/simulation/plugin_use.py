@@ -5,7 +5,7 @@ from dataclasses import dataclass, replace
 from functools import partial
 
 from fencepost.harness.simulation.plugins.faults import parts_of, python_name, selected_faults
-from fencepost.harness.simulation.plugins.plugin import Plugin, functions_in, plugin_options
+from fencepost.harness.simulation.plugins.plugin import Plugin, change_names, functions_in, plugin_options, waived_rules
 from fencepost.harness.simulation.spec import WORKLOADS, RunSpec, plugin_info
 from fencepost.harness.simulation.spec_validation import check_generated
 from fencepost.histories.errors import InputError, PluginError
@@ -43,6 +43,11 @@ def generate_plugin_faults(spec: RunSpec, timing: FaultTiming) -> list[Fault]:
 
 def _target_names(faults: Iterable[Fault]) -> list[str]:
     return [target["function"] for fault in faults for _, target in targets_of(fault) if "function" in target]
+
+
+def acts_during_run(spec: RunSpec) -> bool:
+    """Return whether the history of a complete spec depends on a plugin's code: a change, or a target."""
+    return bool(spec.plugins) and bool(change_names(spec.plugins) or _target_names(spec.schedule))
 
 
 def check_plugins(plugins: Sequence[Plugin], faults: Iterable[Fault]) -> None:
@@ -97,6 +102,7 @@ def plugins_in_header(given: RunSpec, schedule: Sequence[Fault], calls: dict[str
     return Header(
         plugins=[plugin.to_data() for plugin in given.plugins],
         calls_of_changes=calls,
+        waived_rules=waived_rules(given.plugins),
         plugin_faults={name: list(parts.values()) for name, parts in occurrences.items()},
         is_one_of_many=is_one_of_many,
     )

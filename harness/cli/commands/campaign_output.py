@@ -24,6 +24,7 @@ from fencepost.harness.cli.options import (
     typed_options,
 )
 from fencepost.harness.results.analysis.coverage import checked_words, coverage_words, never_reached
+from fencepost.harness.results.analysis.flaw_lines import change_lines
 from fencepost.harness.results.analysis.skips import skip_counts
 from fencepost.harness.results.runs.cluster_under_test import cluster_under_test
 from fencepost.harness.results.terminal import guarantees, junit, output, totals
@@ -40,7 +41,8 @@ from fencepost.harness.search.results import TIME_IS_UP, UNLIMITED, Campaign, Ca
 from fencepost.harness.search.shrinking.shrinker import Shrunk
 from fencepost.harness.search.untested import possible_faults, untested
 from fencepost.harness.simulation.generated_cluster import BROKERS_WORDS
-from fencepost.harness.simulation.spec import SHARE, TIERED, TRANSACTIONS
+from fencepost.harness.simulation.plugins.plugin import changed_words
+from fencepost.harness.simulation.spec import SHARE, TIERED, TRANSACTIONS, names_own_workload
 from fencepost.histories.streamed_json import StreamedArray, StreamedObject
 from fencepost.histories.text.durations import clock, duration
 from fencepost.histories.text.plurals import count
@@ -145,6 +147,7 @@ def _runs_words(campaign: Campaign) -> str:
     bugs = f", transactions{bugs}" if spec.workload_kind == TRANSACTIONS else bugs
     bugs = f", share groups{bugs}" if spec.workload_kind == SHARE else bugs
     bugs = f", tiered storage{bugs}" if spec.workload_kind == TIERED else bugs
+    bugs = f", workload {spec.workload_kind}{bugs}" if names_own_workload(spec) else bugs
     shape = BROKERS_WORDS if spec.draws_cluster else shape_words(spec.mode, spec.shape)
     where = "" if campaign.workers is None else f" on {workers_words(campaign.workers)}"
     resumed = f" ({campaign.resumed} of them resumed)" if campaign.resumed else ""
@@ -172,6 +175,7 @@ def add_verdict(
     screen.heading(
         (verdict.upper(), output.COLOURS[verdict]),
         f": {verdict_words(campaign)}",
+        changed_words(campaign.config.plugins),
         guarantees.unchecked_words(conclusion.claims),
         hang=9,
     )
@@ -181,6 +185,8 @@ def add_verdict(
     else:
         _add_failures(screen, campaign, dict(smallest))
     _add_unknown(screen, campaign)
+    of_failures = (gap for outcomes in campaign.failures_by_rule().values() for gap in outcomes[0].gaps)
+    screen.listed("plugin", [gap.message for gap in of_failures if gap.kind == GapKind.NOT_DETERMINISTIC][:1])
     if accepted := campaign.series.set_aside[GapKind.ACCEPTED]:
         screen.listed("accepted", [f"{count(accepted, 'run')} with a known bug of a client, set aside by --accept"])
     add_table()
@@ -237,6 +243,7 @@ def _add_failures(screen: Screen, campaign: Campaign, smallest: dict[str, Failur
             row = screen.heading((f"  {rule}", "bold"), f" in {seeds}{shrunk}", hang=4, rank=rank)
             message_rank = Rank.SHRUNK_VIOLATION if shrunk else Rank.OTHER_VIOLATION
             screen.heading(f"    {failure.violation.message}", hang=4, rank=message_rank, below=row)
+            screen.listed("plugin", change_lines([failure.violation]), rank, below=row)
             screen.command("replay", failure.replay or replay_of(campaign, first), rank, below=row)
             continue
         failure._replace(replay=failure.replay or replay_of(campaign, first)).add_to(screen)
@@ -312,6 +319,8 @@ def verdict_words(campaign: Campaign) -> str:
         words += f" ({idle} more had no fault injected)"
     if idle := campaign.series.set_aside[GapKind.IDLE_RULE]:
         words += f" (in {idle} more, a rule of yours compared nothing)"
+    if idle := campaign.series.set_aside[GapKind.IDLE_WORKLOAD]:
+        words += f" (in {idle} more, your operations achieved nothing)"
     return f"{words}: {bugs} was not caught" if campaign.config.sought else words
 
 
@@ -319,6 +328,8 @@ def _add_next(screen: Screen, campaign: Campaign) -> None:
     """If no run has failed, add the next step and its command."""
     config = campaign.config
     if campaign.verdict != "valid" and any(one.verdict != "valid" for one in campaign.outcomes.values()):
+        return
+    if config.plugins and not config.spec.bugs:
         return
     if not config.spec.bugs:
         command = f"fencepost campaign {_EXAMPLES[config.spec.mode]} --until-failure"
@@ -337,7 +348,7 @@ def _add_next(screen: Screen, campaign: Campaign) -> None:
 def replay_of(campaign: Campaign, outcome: SeedOutcome) -> str:
     """Return the command that repeats a seed: `replay` if it was stored, otherwise `run` or the campaign itself."""
     if outcome.run_directory is not None:
-        return outcome.replay or output.replay_line(outcome.run_directory)
+        return outcome.replay or output.replay_line(outcome.run_directory, plugins=campaign.config.plugins)
     if (outcome.branches.tried and outcome.verdict != "valid") or not campaign.config.is_simulation:
         return typed_command()  # `run` has other faults
     spec = campaign.config.spec
@@ -371,6 +382,7 @@ def print_json(campaign: Campaign, shrunk: Mapping[str, Shrunk]) -> None:
         "may_decide": config.may_decide,
         "branches": campaign.branches.to_data(),
         "refusals": dict(sorted(campaign.refusals.items())),
+        **({"plugins": [plugin.to_data() for plugin in config.plugins]} if config.plugins else {}),
         "sought": list(config.sought),
         "kernel_events": campaign.kernel_events,
     }
@@ -462,10 +474,10 @@ def junit_cases(
             "excused": outcome.excused,
             "notes": [*notes, *outcome.notes],
         }
-        name = f"{campaign.config.name} {outcome.name}"
+        name = f"{campaign.config.name} {outcome.name}{changed_words(campaign.config.plugins)}"
         case = junit.case_of(name, results, replay_of(campaign, outcome), outcome.wall_seconds or outcome.cpu_seconds)
         minimal = [
-            f"minimal failure of {rule}: {output.replay_line(str(directory))}"
+            f"minimal failure of {rule}: {output.replay_line(str(directory), plugins=campaign.config.plugins)}"
             for rule, directory in shrunk.items()
             if directory is not None and rule in rules(outcome.violations)
         ]

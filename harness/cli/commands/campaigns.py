@@ -210,7 +210,8 @@ class SoakOptions(VerdictOptions, ModelOptions):
     first=("mode", "runs", "log"),
     short_help="Run new seeds, and log the results so that you can resume.",
 )
-@declared(shared.MODE.here(default="kraft"), shared.KAFKA_VERSION, shared.WORKLOAD, shared.RUNS.here(default=2000))
+@declared(shared.MODE.here(default="kraft"), shared.KAFKA_VERSION, shared.SIMULATED_WORKLOAD, shared.PLUGIN)
+@shared.RUNS.here(default=2000)
 @declared(*shared.MODEL, shared.DURATION.here(default="30s"), shared.JOBS, shared.DASK, shared.STORE, shared.JSON)
 @Option(
     "--log --ledger ledger",

@@ -120,6 +120,7 @@ def _recheck(history: Path, options: CheckOptions) -> int:
     from fencepost.harness.results.terminal import output
     from fencepost.harness.results.terminal.junit import case_of, remove_junit, write_junit
     from fencepost.harness.results.terminal.progress import ProgressDisplay
+    from fencepost.harness.simulation.plugins.plugin import plugins_in
     from fencepost.histories.formats import RUN, format_of
 
     found = format_of(history)
@@ -137,7 +138,7 @@ def _recheck(history: Path, options: CheckOptions) -> int:
         output.print_json(data)
     else:
         output.print_check(data, options.verbose, options.report)
-    replay = output.replay_line(str(history)) if history.is_dir() else typed_command()
+    replay = output.replay_line(str(history), plugins=plugins_in(data)) if history.is_dir() else typed_command()
     write_junit(options.junit, "check", lambda: [case_of(str(history), data, replay)])
     return EXIT_CODES[data["verdict"]]
 

@@ -85,7 +85,7 @@ def run_and_print(asked: "RunOptions", options: VerdictOptions) -> int:
     }
     try:
         data["run_directory"] = str(run_report.store_run(result, options.store, not_modelled))
-        data["replay"] = output.replay_line(data["run_directory"])
+        data["replay"] = output.replay_line(data["run_directory"], plugins=spec.plugins)
         data["unstored"] = report_failure(result, data)
     except StoreError as error:
         data["unstored"], data["replay"] = str(error), typed_command()
@@ -101,7 +101,8 @@ def run_and_print(asked: "RunOptions", options: VerdictOptions) -> int:
         "run",
         lambda: [case_of(spec.name, {**data, "notes": notes}, data["replay"], time.monotonic() - started)],
     )
-    return EXIT_CRASH if result.crash is not None and data["verdict"] != "invalid" else EXIT_CODES[data["verdict"]]
+    has_crashed = result.crash is not None and not result.crash.is_of_plugin
+    return EXIT_CRASH if has_crashed and data["verdict"] != "invalid" else EXIT_CODES[data["verdict"]]
 
 
 class ReplayOptions(VerdictOptions):
@@ -120,6 +121,7 @@ class ReplayOptions(VerdictOptions):
 )
 @Option("--interactive", FLAG, "Step through the run, as `fencepost debug` does.")
 @Option("--pdb", FLAG, "For a run in virtual time: stop in the application's own code at the time of --at.")
+@shared.PLUGIN.here("If it was edited, the replay shows whether the failure remains.")
 @declared(_RUN_APPLICATION, shared.VERBOSE, shared.JSON)
 @reads(ReplayOptions)
 def replay(options: ReplayOptions) -> int:
@@ -135,7 +137,14 @@ def replay(options: ReplayOptions) -> int:
         )
     run_dir = chosen_run(options.run_dir, options.store)
     if options.interactive:
-        return open_session(run_dir)
+        return open_session(run_dir, options.plugins)
+    if options.plugins:
+        from fencepost.harness.cli.commands.plugin_replay import edits_since, replay_edited
+
+        shared.refuse(["pdb", "runs_application"], "cannot be used with --plugin")
+        if (edits := edits_since(run_dir, options.plugins)) and options.at is None:
+            return replay_edited(run_dir, options.plugins, options.as_json, options.verbose)
+        shared.remark(*(f"{edit}; this is the state with the new code" for edit in edits))
     from fencepost.harness.results.runs import replay as replays
     from fencepost.harness.results.terminal import output, replay_output
     from fencepost.harness.results.terminal.progress import ProgressDisplay
@@ -151,7 +160,11 @@ def replay(options: ReplayOptions) -> int:
     if options.at is not None:
         with ProgressDisplay() as watch:
             moment = replays.moment(
-                run_dir, options.at, None if options.at == "violation" else read_duration(options.at), watch
+                run_dir,
+                options.at,
+                None if options.at == "violation" else read_duration(options.at),
+                watch,
+                options.plugins,
             )
         if options.as_json:
             output.print_json(replay_output.moment_data(moment))
@@ -159,7 +172,7 @@ def replay(options: ReplayOptions) -> int:
             replay_output.print_moment(moment)
         return EXIT_VALID
     with ProgressDisplay() as watch:
-        result = replays.replay(run_dir, watch)
+        result = replays.replay(run_dir, watch, plugins=options.plugins)
     if options.as_json:
         output.print_json(replay_output.replay_data(result))
     else:
@@ -174,7 +187,7 @@ class DebugOptions(VerdictOptions):
 @click.command(short_help="Step through a stored run, forwards and back.")
 @shared.RUN_DIR
 @shared.STORE_OF_RUN
-@shared.PLUGIN.here("For `what-if`.")
+@shared.PLUGIN
 @reads(DebugOptions)
 def debug(options: DebugOptions) -> int:
     """Step forwards and back through a stored run (default: the latest).
@@ -193,8 +206,7 @@ def open_session(run_dir: Path, plugins: "tuple[Plugin, ...]" = ()) -> int:
     from fencepost.harness.runtime.text.printer import Printer
 
     with ProgressDisplay() as watch:
-        run = open_run(run_dir, watch)
-    run.spec = run.spec.with_plugins(plugins)
+        run = open_run(run_dir, watch, plugins)
     session = Session(run, Printer(), ProgressDisplay)
     session.begin()
     return run_session(session)
@@ -272,11 +284,15 @@ def shrink(options: ShrinkOptions) -> int:
     if is_virtual(run_dir):
         from fencepost.harness.cli.commands.virtual_runs import shrink_application
 
-        shared.refuse(["plugins"], "the run of an application cannot be shrunk with your own rules")
+        shared.refuse(["plugins"], "the run of an application cannot be shrunk with a plugin")
         return shrink_application(
             run_dir, store, options.rule, options.budget, options.as_json, options.runs_application, options.verbose
         )
     shared.refuse(["runs_application"], "use it with a run in virtual time")
+    if options.plugins:
+        from fencepost.harness.cli.commands.plugin_replay import edits_since
+
+        shared.remark(*edits_since(run_dir, options.plugins))
     with ProgressDisplay() as watch:
         shrunk = shrink_run(
             run_dir,

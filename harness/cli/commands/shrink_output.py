@@ -17,6 +17,7 @@ from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.runtime.text.fault_words import scheduled_fault_words
 from fencepost.harness.runtime.text.words import shape_words
 from fencepost.harness.search.shrinking.shrinker import Shrinker, Shrunk, Size
+from fencepost.harness.simulation.plugins.plugin import changed_words
 from fencepost.histories.text.durations import clock, duration, rounded_duration
 from fencepost.histories.text.plurals import count
 from fencepost.histories.transaction_steps import Pause, Send, TransactionStep, step_to_data
@@ -60,7 +61,9 @@ def sizes(before: Size, after: Size) -> str:
 def print_shrunk(shrunk: Shrunk, verbose: bool = False) -> None:
     """Print the minimal failure."""
     screen = Screen(verbose=verbose)
-    screen.heading(("INVALID", output.COLOURS["invalid"]), f"  {shrunk.rule}")
+    screen.heading(
+        ("INVALID", output.COLOURS["invalid"]), f"  {shrunk.rule}", changed_words(shrunk.result.spec.plugins)
+    )
     failure_of(shrunk).add_to(screen)
     screen.show("invalid")
 
@@ -69,7 +72,7 @@ def failure_of(shrunk: Shrunk) -> FailureSummary:
     """Return the minimal failure. If it could not be stored, it has no command."""
     violation = next(one for one in violations_in(report(shrunk.result)) if one.rule == shrunk.rule)
     directory = shrunk.result.run_directory
-    replay = None if directory is None else output.replay_line(str(directory))
+    replay = None if directory is None else output.replay_line(str(directory), plugins=shrunk.result.spec.plugins)
     return FailureSummary(violation, (), replay, directory, partial(_add_size, shrunk))
 
 

@@ -156,7 +156,7 @@ class CoroutineRun:
 
 
 class CoroutineCluster:
-    """The object behind the fixture `virtual_cluster`. Each run has a new cluster, as the test's marker describes it."""
+    """The object behind the fixture `virtual_cluster`. Each run has a new cluster, as the test's marker says."""
 
     def __init__(self, options: Mapping[str, Any], originals: Mapping[ModuleType, Mapping[str, Any]]) -> None:
         self._options, self._originals = options, originals

@@ -48,6 +48,7 @@ from fencepost.harness.results.violations.reported import violations_in
 from fencepost.harness.runtime.frameworks.of_hypothesis import after_example
 from fencepost.harness.runtime.text.printer import Printer
 from fencepost.harness.simulation.as_released import model_of
+from fencepost.harness.simulation.plugins.plugin import change_names, changed_words
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.errors import InputError, StoreError
 from fencepost.histories.event import Event
@@ -87,7 +88,8 @@ class ClusterRun:
     def __repr__(self) -> str:
         """The text that pytest prints if `assert cluster.run(...)` fails."""
         why = self._rules or self._result.evidence.reasons
-        return f"<{self._result.verdict.upper()} run{': ' if why else ''}{'; '.join(why)}>"
+        changed = changed_words(self._result.spec.plugins)
+        return f"<{self._result.verdict.upper()} run{changed}{': ' if why else ''}{'; '.join(why)}>"
 
     @property
     def result(self) -> RunResult:
@@ -119,9 +121,9 @@ class ClusterRun:
         return list(dict.fromkeys(broken))
 
     def _look_at_part(self, shows_verdict: bool) -> None:
-        """Note that the test has read the run's events or rules, and decide whether that counts as reading the verdict.
+        """Decide whether a test that reads the run's events or rules has thereby looked at the verdict.
 
-        It counts if the part shows why the run is not valid, or if a Hypothesis example is UNKNOWN only by chance.
+        It has if they show why the run is not valid, or if a Hypothesis example is UNKNOWN only by chance.
         """
         self._watch_for_failure()
         is_by_luck = not self._rules and is_by_chance(self._result.gaps, (*OF_GENERATED_EXAMPLES, GapKind.FAULT_MISSED))
@@ -226,7 +228,7 @@ class ClusterRun:
         """Store the run, and return the command that replays it. Raises StoreError."""
         from fencepost.harness.results.terminal.output import replay_line
 
-        return replay_line(str(store_failed_run(self.result, self.test)))
+        return replay_line(str(store_failed_run(self.result, self.test)), plugins=self.result.spec.plugins)
 
     def replay(self) -> tuple[str, bool]:
         """Store the run. Return (the replay command, True), or (the error message, False)."""
@@ -408,7 +410,7 @@ def run_for_test(spec: RunSpec, test: str, expects_faults: bool = False, by_chan
 
 def _has_tested_changes(spec: RunSpec) -> bool:
     """Return whether the spec has changes, and each has run in an earlier run of this test."""
-    subjects = [change_words(change) for plugin in spec.plugins for change in plugin.changes]
+    subjects = [change_words(change) for change in change_names(spec.plugins)]
     return (
         context.examples is not None
         and bool(subjects)

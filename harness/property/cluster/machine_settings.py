@@ -70,7 +70,7 @@ def _arguments(marks: Iterable[pytest.Mark], machine: str) -> dict[str, Any]:
 
 
 def _refuse_those_of_test_case(machine: str) -> None:
-    """Raise InputError for a setting on the machine's `TestCase`, where only Hypothesis' own settings have an effect."""
+    """Raise InputError for a setting on the machine's `TestCase`, where only Hypothesis' own settings work."""
     if context.test.endswith("::runTest"):
         for name in SETTINGS:
             if hasattr(getattr(context.item, "cls", None), name):

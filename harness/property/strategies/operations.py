@@ -262,7 +262,7 @@ def _variants(brokers: int, topics: tuple[str, ...]) -> dict[str, list[dict[str,
 
 
 def _writes(topics: tuple[str, ...]) -> list[dict[str, Any]]:
-    """Return the possible fields of a `produce`. Writes with acks=all, which must not be lost, are listed four times."""
+    """Return the possible fields of a `produce`. Writes with acks=all, which must not be lost, come four times."""
     durable = [{"acks": -1, "idempotent": idempotent} for idempotent in _examples("produce", "idempotent")]
     weak = [{"acks": acks, "idempotent": False} for acks in _examples("produce", "acks") if acks != -1]
     choices = product(durable * 4 + weak, _examples("produce", "count"), topics, range(PARTITIONS))

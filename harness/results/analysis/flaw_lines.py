@@ -1,6 +1,6 @@
-"""The words for the flaws behind the violations of a run as released."""
+"""The words for the flaws behind the violations of a run as released, and for the part of a plugin's change."""
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 
 from fencepost.harness.results.violations.reported import ReportedViolation
 
@@ -11,3 +11,12 @@ def flaw_lines(violations: Iterable[ReportedViolation]) -> list[str]:
     lines = [f"no known flaw of this release explains {other.rule}" for other in traced if not other.flaws]
     lines += [f"{flaw['id']}: {flaw['summary']}" for violation in traced for flaw in violation.flaws or ()]
     return list(dict.fromkeys(lines))
+
+
+def change_lines(violations: Sequence[ReportedViolation]) -> list[str]:
+    """Return a line on whether the first violation also occurs without the plugins' changes, if that was tried."""
+    if not violations or (rules := violations[0].without_change) is None:
+        return []
+    if violations[0].rule in rules:
+        return [f"the same run also breaks {violations[0].rule} without the change"]
+    return [f"without the change, the same run breaks {'only ' + ', '.join(rules) if rules else 'no rule'}"]

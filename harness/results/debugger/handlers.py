@@ -8,6 +8,7 @@ from typing import Any, NamedTuple
 
 from fencepost.harness.results.analysis.causes.trace import Message
 from fencepost.harness.results.debugger.stored_run import StoredRun
+from fencepost.harness.simulation.plugins.contents import MODULE_PREFIX
 from fencepost.histories.event import Event
 
 _MODEL, _KERNEL = "fencepost.model.", "fencepost.model.kernel."
@@ -66,9 +67,11 @@ def _stack(frame: FrameType | None) -> list[Handler]:
 def _is_handler(frame: FrameType) -> bool:
     module = frame.f_globals.get("__name__", "")
     is_helper = frame.f_code.co_name.startswith(("<", "__", "_observe")) or module.endswith("_witness")
-    return module.startswith(_MODEL) and not module.startswith(_KERNEL) and not is_helper
+    return module.startswith((_MODEL, MODULE_PREFIX)) and not module.startswith(_KERNEL) and not is_helper
 
 
 def _handler(frame: FrameType) -> Handler:
+    if frame.f_globals["__name__"].startswith(MODULE_PREFIX):
+        return Handler(frame.f_code.co_qualname, PurePath(frame.f_code.co_filename).name, frame.f_lineno)
     file = PurePath(*frame.f_globals["__name__"].split(".")[1:]).with_suffix(".py")
     return Handler(frame.f_code.co_qualname, file.as_posix(), frame.f_lineno)

@@ -22,6 +22,7 @@ from fencepost.harness.results.violations.order import lowest_first
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.runtime.text.printer import Printer
 from fencepost.harness.simulation.cluster_state import ClusterState
+from fencepost.harness.simulation.plugins.plugin import changed_words
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import Event
 from fencepost.histories.text.durations import seconds
@@ -116,6 +117,7 @@ class Session:
             (str(run.run_directory), "bold"),
             f"  {run.spec.mode} seed {run.spec.seed}, {seconds(run.end_us)}, {count(len(run.events), 'event')}  ",
             (f"{run.verdict.upper()}  {found}".rstrip(), "" if run.verdict == "valid" else "bold red"),
+            changed_words(run.spec.plugins),
             hang=2,
         )
         if found:

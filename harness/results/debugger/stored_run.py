@@ -8,6 +8,7 @@ The replay must match the stored history. `model_of` says whether the simulator'
 stored; if not, `SINCE` has the sentence that explains a difference.
 """
 
+import shlex
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
@@ -15,6 +16,7 @@ from typing import Any
 from fencepost.checkers.core.verdict import UNKNOWN, Verdict, verdict_word
 from fencepost.harness.results.analysis.causes.trace import Trace
 from fencepost.harness.results.debugger.checkpoints import Checkpoints
+from fencepost.harness.results.runs.plugin_checks import UNREPEATABLE
 from fencepost.harness.results.runs.replay import (
     SAME,
     SINCE,
@@ -29,6 +31,8 @@ from fencepost.harness.results.violations.reported import violations_in
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.simulation.cluster_state import ClusterState
 from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.simulation.plugin_use import acts_during_run
+from fencepost.harness.simulation.plugins.plugin import Plugin, load_plugins, other_code, plugin_options, plugins_in
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.errors import FencepostError, InputError
 from fencepost.histories.event import Event
@@ -52,13 +56,13 @@ class StoredRun:
     end_us: the run's end.
     """
 
-    def __init__(self, run_directory: Path, watch: ProgressListener) -> None:
+    def __init__(self, run_directory: Path, watch: ProgressListener, plugins: Sequence[Plugin] = ()) -> None:
         watch.begin(f"reading {run_directory}")
         results = stored_results(run_directory)
         self.run_directory = run_directory
-        self.spec: RunSpec = stored_spec(run_directory)
+        self.spec: RunSpec = stored_spec(run_directory).with_plugins(plugins)
         history = read_history(run_file(run_directory, HISTORY))
-        self.notes: list[str] = history.notes
+        self.notes: list[str] = [*history.notes, *other_code(plugins_in(results), plugins)]
         crash = results.get("crash")
         if isinstance(crash, dict):
             self.notes.append(f"the model crashed at the end of this run: {crash.get('error')}")
@@ -70,7 +74,7 @@ class StoredRun:
         self._crashes = crash is not None
         model = model_of(results)
         try:
-            execution = stored_execution(run_directory, results)
+            execution = stored_execution(run_directory, results, plugins)
             self.header = execution.header
             self.events: Sequence[Event] = execution.recorder.events
             self.checkpoints = Checkpoints()
@@ -87,6 +91,7 @@ class StoredRun:
         difference = first_difference(history.events, list(self.events))
         # If the stored history was cut short, the replay may go on beyond its end.
         if difference is not None and (history.finished or difference < len(history.events)):
+            self._blame_plugins(results, plugins)
             why = "one of its files was changed after it was stored" if model == SAME else SINCE[model]
             raise InputError(
                 f"{run_directory}: {why}, and the replay differs from event {difference} on; `fencepost replay` "
@@ -99,6 +104,16 @@ class StoredRun:
                 f"{run_directory}: its results were changed: they name event {missing[0]} of "
                 f"{len(self.events)}; `fencepost check {run_directory}` checks the history again"
             )
+
+    def _blame_plugins(self, results: dict[str, Any], plugins: Sequence[Plugin]) -> None:
+        """Raise InputError if the plugins explain why the replay differs."""
+        if edits := other_code(plugins_in(results), plugins):
+            command = f"fencepost run --schedule {shlex.quote(str(self.run_directory))}{plugin_options(plugins)}"
+            raise InputError(
+                f"{self.run_directory}: {edits[0]}, and the run differs; store the new one with `{command}`"
+            )
+        if model_of(results) == SAME and acts_during_run(self.spec):
+            raise InputError(f"{self.run_directory}: the replay differs; {UNREPEATABLE}")
 
     def _run_whole(self, execution: Execution, results: dict[str, Any], watch: ProgressListener) -> None:
         stop_as_stored(execution, results)
@@ -137,11 +152,14 @@ class StoredRun:
         return max(0, min(time_us, self.end_us))
 
 
-def open_run(run_directory: Path | str, watch: ProgressListener = NO_PROGRESS) -> StoredRun:
+def open_run(
+    run_directory: Path | str, watch: ProgressListener = NO_PROGRESS, plugins: Sequence[Any] = ()
+) -> StoredRun:
     """Open a stored run for inspection: `open_run("store/zk-7").at("12.5s").partition("orders-0").isr`.
 
     This replays the run once, which takes about as long as the original run. Each query then takes less than a second.
     watch: receives the progress.
+    plugins: the paths of the run's plugins. A stored run never loads them by itself.
     Raises InputError if the directory has no complete run, or if the replay differs from the stored history.
     """
-    return StoredRun(Path(run_directory), watch)
+    return StoredRun(Path(run_directory), watch, load_plugins(plugins, "plugins"))

@@ -22,6 +22,7 @@ from fencepost.harness.results.runs.replay import stored_results
 from fencepost.harness.results.runs.store import stored_runs
 from fencepost.harness.results.terminal import guarantees
 from fencepost.harness.results.violations.reported import violations_in
+from fencepost.harness.simulation.plugins.plugin import changed_words, plugin_options, plugins_in
 from fencepost.histories.errors import FencepostError, InputError
 from fencepost.histories.store import REPLAY, read_json
 from fencepost.histories.streamed_json import to_json_data
@@ -159,6 +160,7 @@ def _run_row(name: str, run: Path) -> dict[str, Any]:
     row = {"name": name, "stored": _time(run / REPLAY), "replay": f"fencepost replay {run}"}
     try:
         results = stored_results(run)
+        plugins = plugins_in(results)
     except FencepostError as error:
         return {**row, "verdict": "unreadable", "rules": str(error), "faults": "", "mode": "", "seed": ""}
     coverage = results.get("coverage")
@@ -166,7 +168,8 @@ def _run_row(name: str, run: Path) -> dict[str, Any]:
     return {
         **row,
         "verdict": str(results.get("verdict")),
-        "rules": _rules(results),
+        "rules": _rules(results) + changed_words(plugins),
+        "replay": f"fencepost replay {run}{plugin_options(plugins)}",
         "mode": str(results.get("mode", "")),
         "seed": results.get("seed", ""),
         "faults": ", ".join(faults) if isinstance(faults, dict) else "",

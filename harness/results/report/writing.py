@@ -23,6 +23,7 @@ from fencepost.harness.runtime.output_files import OutputKind, check_output, out
 from fencepost.harness.runtime.text.words import joined
 from fencepost.harness.simulation.as_released import ReleaseModel
 from fencepost.harness.simulation.generated_cluster import GENERATED_WORDS
+from fencepost.harness.simulation.plugins.plugin import changed_words, plugin_options, plugins_in
 from fencepost.histories.errors import FencepostError, HistoryError, InputError
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
@@ -123,6 +124,7 @@ def report_page(run: CheckedRun) -> str:
     verdict = run.results.get("verdict", "unknown")
     rules = dict.fromkeys(violation.rule for violation in lowest_first(violations_in(run.results)))
     title = f"{joined(rules)} in {run.directory.name}" if rules else run.directory.name
+    title += changed_words(plugins_in(run.header))
     return page(f"{title} - Fencepost", {"title": title, "verdict": str(verdict), "pictures": pictures})
 
 
@@ -204,7 +206,8 @@ def _facts(run: CheckedRun, original: CheckedRun | None) -> str:
             *_cluster_words(results.get("judged")),
             *([f"with the known bug {joined(bugs)}"] if bugs else []),
             f"{duration(end_us)}, {count(len(run.events), 'event')}",
-            f"fencepost {'check' if run.header.target else 'replay'} {_shown(run.directory)}",
+            f"fencepost {'check' if run.header.target else 'replay'} {_shown(run.directory)}"
+            + plugin_options(plugins_in(run.header)),
         ]
     )
 

@@ -14,27 +14,32 @@ from fencepost.harness.results.runs.replay import stored_results
 from fencepost.harness.results.runs.result import check_events
 from fencepost.harness.results.runs.run_report import verdict_report
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
+from fencepost.harness.simulation.plugins.plugin import Plugin, other_code, plugins_in
 from fencepost.histories.header import Header
 from fencepost.histories.history import History, read_history
 from fencepost.histories.store import RESULTS, history_file
 from fencepost.histories.text.plurals import count
-from fencepost.histories.user_rule import UserRule
 
 
 def recheck(
-    path: Path, excuses: bool | None = None, watch: ProgressListener = NO_PROGRESS, user_rules: Sequence[UserRule] = ()
+    path: Path, excuses: bool | None = None, watch: ProgressListener = NO_PROGRESS, plugins: Sequence[Plugin] = ()
 ) -> dict[str, Any]:
     """Return the report on a history file, or on the history in a run directory.
 
     excuses: whether losses by design are tolerated; None keeps the setting in the history's header.
-    user_rules: those that the run names, and any others.
+    plugins: their rules are checked. Their changes must be those of the run, because nothing is simulated.
     Raises InputError if the history cannot be read. An unfinished or edited history is never `valid`.
     """
     watch.begin(f"reading {path}")
     history = read_history(history_file(path))
     header = history.header if excuses is None else history.header.updated(Header(excuses=excuses))
-    results = check_events(header, history.events, watch, user_rules)
+    if header.is_one_of_many:  # its campaign could rely on other runs to test a plugin
+        header = header.updated(Header(is_one_of_many=False))
+    results = check_events(header, history.events, watch, [rule for plugin in plugins for rule in plugin.rules])
     gaps = [Gap(GapKind.DAMAGED, gap) for gap in _gaps(history) or _mismatch(path, history)]
+    for edit in other_code(plugins_in(header), [plugin for plugin in plugins if plugin.changes]):
+        advice = "`fencepost replay` with the same option runs its changes"
+        gaps.append(Gap(GapKind.NOT_CHECKED, f"{edit}, and `check` simulates nothing; {advice}"))
     conclusion = conclude(header, history.events, results, gaps)
     report = verdict_report(conclusion, history.digest, header, history.events, results)
     return {

@@ -6,6 +6,7 @@ stored violations and history are shown instead.
 
 import contextlib
 import shlex
+from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
@@ -15,10 +16,13 @@ from fencepost.checkers.core.verdict import INVALID, UNKNOWN, VALID, Verdict
 from fencepost.checkers.suite.requested import user_rules_of
 from fencepost.harness.results.analysis.known_state import state_at
 from fencepost.harness.results.runs.fingerprint import written_by
+from fencepost.harness.results.runs.plugin_checks import UNREPEATABLE
 from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.results.violations.reported import MALFORMED_VIOLATION, report_from_data, violations_in
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.simulation.plugin_use import acts_during_run
+from fencepost.harness.simulation.plugins.plugin import Plugin, change_names, changed_words
 from fencepost.harness.simulation.procedures.execution import execution_of
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.harness.simulation.spec_reading import spec_from_data
@@ -98,10 +102,12 @@ def stored_spec(run_directory: Path) -> RunSpec:
     return spec_from_data(read_json(path), str(path))
 
 
-def stored_execution(run_directory: Path, results: dict[str, Any]) -> Execution:
+def stored_execution(run_directory: Path, results: dict[str, Any], plugins: Sequence[Plugin] = ()) -> Execution:
     """Return the stored run at its start. That of a real application takes the recorded requests. Raises InputError."""
     if "application" not in results:
-        return execution_of(stored_spec(run_directory))
+        return execution_of(stored_spec(run_directory).with_plugins(plugins))
+    if change_names(plugins):
+        raise InputError(f"{run_directory}: the run of an application cannot have a changed model; take out --plugin")
     from fencepost.harness.wire.execution import WireExecution
     from fencepost.harness.wire.recording import read_recording
 
@@ -164,7 +170,12 @@ def model_of(results: dict[str, Any]) -> str:
     return SAME if model == written_by()["model"] else CHANGED
 
 
-def replay(run_directory: Path, watch: ProgressListener = NO_PROGRESS, again: RunResult | None = None) -> Replay:
+def replay(
+    run_directory: Path,
+    watch: ProgressListener = NO_PROGRESS,
+    again: RunResult | None = None,
+    plugins: Sequence[Plugin] = (),
+) -> Replay:
     """Run a stored spec again and compare the histories. Raises InputError if the directory has no complete run.
 
     again: the run to compare it with instead.
@@ -178,7 +189,7 @@ def replay(run_directory: Path, watch: ProgressListener = NO_PROGRESS, again: Ru
     spec = refused = difference = stored = replayed = None
     try:
         if again is None:
-            execution = stored_execution(run_directory, results).with_progress(watch)
+            execution = stored_execution(run_directory, results, plugins).with_progress(watch)
             spec, events = execution.spec, _run(execution, results)
         else:
             spec, events = again.spec, list(again.events)
@@ -192,6 +203,9 @@ def replay(run_directory: Path, watch: ProgressListener = NO_PROGRESS, again: Ru
     if difference is not None:
         stored = _line(history.events, difference)
         replayed = _line(events, difference)
+    notes = [*history.notes, *_rule_notes(run_directory, history.header)]
+    if difference is not None and model == SAME and spec is not None and acts_during_run(spec):
+        notes.append(UNREPEATABLE)
     broken = next((violation.events for violation in violations_in(results)), ())
     breaking = [event for event in history.events if event.index in broken]
     return Replay(
@@ -202,7 +216,7 @@ def replay(run_directory: Path, watch: ProgressListener = NO_PROGRESS, again: Ru
         difference=difference,
         stored=stored,
         replayed=replayed,
-        notes=(*history.notes, *_rule_notes(run_directory, history.header)),
+        notes=tuple(notes),
         model=model,
         refused=refused,
         results=results,
@@ -213,7 +227,7 @@ def replay(run_directory: Path, watch: ProgressListener = NO_PROGRESS, again: Ru
 
 def _rule_notes(run_directory: Path, header: Header) -> list[str]:
     commands = [
-        shlex.join(["fencepost", "check", str(run_directory), "--user-rules", file])
+        shlex.join(["fencepost", "check", str(run_directory), "--plugin", file])
         for file in dict.fromkeys(rule.file for rule in user_rules_of(header))
     ]
     return [f"a replay runs no rule of yours; `{command}` does" for command in commands]
@@ -227,7 +241,13 @@ def first_difference(stored: list[Event], replayed: list[Event]) -> int | None:
     return None if len(stored) == len(replayed) else min(len(stored), len(replayed))
 
 
-def moment(run_directory: Path, at: str, time_us: int | None, watch: ProgressListener = NO_PROGRESS) -> Moment:
+def moment(
+    run_directory: Path,
+    at: str,
+    time_us: int | None,
+    watch: ProgressListener = NO_PROGRESS,
+    plugins: Sequence[Plugin] = (),
+) -> Moment:
     """Run a stored spec up to a moment, and return the state of every node.
 
     time_us: the moment; None means the first violation.
@@ -243,11 +263,14 @@ def moment(run_directory: Path, at: str, time_us: int | None, watch: ProgressLis
             raise InputError(f"{run_directory}: this run has no violation; give --at a time, such as 12.5s")
         time_us = violations[0].time_us
         why = f"at the first violation: {violations[0].rule}: {violations[0].message}"
+    why += changed_words(plugins)
     if model_of(results) == SAME:
-        return _replayed_moment(stored_execution(run_directory, results).with_progress(watch, time_us), time_us, why)
+        return _replayed_moment(
+            stored_execution(run_directory, results, plugins).with_progress(watch, time_us), time_us, why
+        )
     history = read_history(run_file(run_directory, HISTORY))
     with contextlib.suppress(Exception):  # the current model may be unable to run this spec
-        execution = stored_execution(run_directory, results).with_progress(watch, time_us)
+        execution = stored_execution(run_directory, results, plugins).with_progress(watch, time_us)
         replayed = _replayed_moment(execution, time_us, why)
         pairs = zip(history.events, execution.recorder.events, strict=False)
         if all(one == other or event_line(one) == event_line(other) for one, other in pairs):

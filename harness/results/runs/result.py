@@ -39,15 +39,18 @@ R = TypeVar("R", bound="RunResult")
 
 @dataclass(frozen=True, slots=True)
 class Crash:
-    """An exception in the model itself, with its location and virtual time. The run's verdict is `unknown`."""
+    """An exception in the model or a plugin, with its location and virtual time. The run's verdict is `unknown`."""
 
     error: str
     where: str
     time_us: int
     details: str
+    is_of_plugin: bool = False
 
     def words(self) -> str:
         """Describe the crash in one line."""
+        if self.is_of_plugin:
+            return f"at {seconds(self.time_us)}, {self.error}"
         return f"the model crashed at {seconds(self.time_us)}: {self.error} in {self.where}"
 
 
@@ -87,6 +90,7 @@ class RunResult:
     gaps: the reasons of `evidence`, with their kinds.
     claims: what the run was to show, and whether each held, was violated, was waived or is open.
     flaws_by_rule: as released, the ids of the flaws behind each rule that was traced; empty if none explains it.
+    rules_without_change: for a failure with a plugin's change, the rules that the same spec breaks without the change.
     """
 
     spec: "RunSpec"
@@ -108,6 +112,7 @@ class RunResult:
     gaps: "Sequence[Gap]" = ()
     claims: "Sequence[Claim]" = ()
     flaws_by_rule: dict[str, tuple[str, ...]] = field(default_factory=dict)
+    rules_without_change: list[str] | None = None
 
     def __post_init__(self) -> None:
         self.verdict = verdict_word(self.verdict)

@@ -19,11 +19,16 @@ from fencepost.harness.results.analysis.outages.measurement import outages
 from fencepost.harness.results.analysis.outages.totals import OutageStats
 from fencepost.harness.results.runs.known_flaws import confirm_flaws, doubt_about
 from fencepost.harness.results.runs.online_checker import OnlineChecker
+from fencepost.harness.results.runs.plugin_checks import repetition_gaps
 from fencepost.harness.results.runs.result import Crash, RunResult, check_events, finish
+from fencepost.harness.results.violations.reported import violations_of
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.simulation.plugin_use import without_changes
+from fencepost.harness.simulation.plugins.plugin import change_names
 from fencepost.harness.simulation.procedures.execution import execution_of
+from fencepost.histories.errors import PluginError
 from fencepost.histories.header import Header
 
 if TYPE_CHECKING:
@@ -99,9 +104,16 @@ class SpecRun:
             return False
         return any(violation.rule == rule for result in self._results for violation in result.violations)
 
-    def result(self) -> RunResult:
-        """Run to the end, and return the result. Call it once."""
-        result = self._checked()
+    def result(self, examines_plugins: bool = True) -> RunResult:
+        """Run to the end, and return the result. Call it once.
+
+        examines_plugins: further runs show whether they are deterministic, and whether a failure needs their changes.
+        """
+        result = self._checked(repeats=examines_plugins)
+        if examines_plugins and result.verdict == INVALID and change_names(result.spec.plugins):
+            unchanged = SpecRun(without_changes(result.spec), is_one_of_many=True)._checked()
+            if unchanged.crash is None:
+                result.rules_without_change = sorted({violation.rule for violation in violations_of(unchanged.results)})
         confirm_flaws(self.execution.spec, result.results, self._passes)
         return result
 
@@ -124,14 +136,14 @@ class SpecRun:
         execution = self.execution
         return check_events(execution.header, execution.recorder.events, self._watch, execution.spec.user_rules)
 
-    def _checked(self) -> RunResult:
+    def _checked(self, repeats: bool = False) -> RunResult:
         self._advance()
         execution, results = self.execution, self._results
         # The cluster is full of cycles. Without its reference, the history is freed without the slow cycle collector.
         events, execution.recorder.events = execution.recorder.events, []
-        gaps = []
+        gaps = repetition_gaps(execution.spec, events, execution.cluster.now_us) if repeats else []
         if self._crash is not None:
-            gaps.append(Gap(GapKind.CRASH, self._crash.words()))
+            gaps.append(Gap(GapKind.COMMAND_FAILED if self._crash.is_of_plugin else GapKind.CRASH, self._crash.words()))
         elif not execution.finished and not any(result.violations for result in results):
             gaps.append(Gap(GapKind.UNFINISHED, "the run was stopped before its end"))
         make = partial(
@@ -172,6 +184,8 @@ def _downtime(header: Header, events: "Sequence[Event]") -> OutageStats:
 
 
 def _crash(error: Exception, time_us: int) -> Crash:
+    if isinstance(error, PluginError):
+        return Crash(str(error), "a plugin", time_us, "".join(traceback.format_exception(error)), is_of_plugin=True)
     frames = traceback.extract_tb(error.__traceback__)
     last = frames[-1]
     where = f"{'/'.join(Path(last.filename).parts[-2:])} line {last.lineno} ({last.name})"

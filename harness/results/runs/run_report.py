@@ -86,6 +86,9 @@ def report(result: RunResult, not_modelled: "Sequence[str]" = ()) -> dict[str, A
         "written_by": written_by(),
     }
     add_flaws(violations_in(data), result.spec, result.flaws_by_rule)
+    if result.rules_without_change is not None:
+        for violation in violations_in(data):
+            violation.without_change = result.rules_without_change
     if result.stopped_at is not None:
         data["stopped_at"] = result.stopped_at
     if result.crash is not None:
@@ -139,6 +142,7 @@ def verdict_report(
         ],
         "checkers": checkers,
         **conclusion.to_json(),
+        **({"plugins": list(header.plugins)} if header.plugins else {}),
     }
 
 

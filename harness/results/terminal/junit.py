@@ -13,9 +13,11 @@ from typing import Any, Final, Literal, NamedTuple
 from xml.etree.ElementTree import Element, SubElement, tostring
 
 from fencepost.checkers.core.verdict import Verdict
+from fencepost.harness.results.analysis.flaw_lines import change_lines
 from fencepost.harness.results.terminal.notes import expected_losses, notes_of
 from fencepost.harness.results.violations.reported import violations_in
 from fencepost.harness.runtime.output_files import OutputKind, check_output, output_file, remove_output
+from fencepost.harness.simulation.plugins.plugin import changed_words, plugins_in
 from fencepost.histories.text.escaping import printable
 
 JUNIT = OutputKind(
@@ -61,10 +63,10 @@ def case_of(name: str, results: Mapping[str, Any], replay: str, seconds: float =
         *expected_losses(loss["reason"] for loss in results.get("excused", ())),
     ]
     return JunitCase(
-        name,
+        name + changed_words(plugins_in(results)),
         results["verdict"],
         next(iter(lines), ""),
-        (*lines, f"replay: {replay}"),
+        (*lines, *change_lines(violations_in(results)), f"replay: {replay}"),
         seconds,
         tuple(dict.fromkeys(notes)),
     )

@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from fencepost.checkers.core.claims import Claim, Count
+from fencepost.checkers.core.plugin_claims import plugin_lines
 from fencepost.checkers.core.rule import ENSEMBLE
 from fencepost.checkers.core.verdict import Verdict
 from fencepost.harness.results.analysis.coverage import checked_words
@@ -30,6 +31,7 @@ from fencepost.harness.runtime.text.printer import Printer
 from fencepost.harness.runtime.text.results import COLOURS as COLOURS
 from fencepost.harness.runtime.text.results import MAX_SHOWN as MAX_SHOWN
 from fencepost.harness.runtime.text.results import print_json as print_json
+from fencepost.harness.simulation.plugins.plugin import Plugin, changed_words, plugin_options, plugins_in
 from fencepost.histories.store import REPORT
 from fencepost.histories.text.durations import duration
 from fencepost.histories.text.plurals import count
@@ -45,12 +47,12 @@ def warn_unstored(lines: Iterable[str | None]) -> None:
         say(f"fencepost: {line}", err=True)
 
 
-def replay_line(run_directory: str, can_replay: bool = True) -> str:
+def replay_line(run_directory: str, can_replay: bool = True, plugins: Iterable[Plugin] = ()) -> str:
     """Return the command that replays a stored run.
 
     can_replay: False for a run that was stored without its records. The command then checks its history again.
     """
-    return f"fencepost {'replay' if can_replay else 'check'} {shlex.quote(run_directory)}"
+    return f"fencepost {'replay' if can_replay else 'check'} {shlex.quote(run_directory)}{plugin_options(plugins)}"
 
 
 def debug_line(replay: str) -> str:
@@ -228,7 +230,7 @@ def add_verdict(
     shown += guarantees.unchecked_words(claims) if shown else ""
     if any(claim.counts[Count.ENDS_WITHOUT_CONTROLLER] for claim in claims):
         shown += "; the run ended without a controller"
-    screen.heading(label, (verdict.upper(), COLOURS[verdict]), broken, shown, hang=9)
+    screen.heading(label, (verdict.upper(), COLOURS[verdict]), broken, shown, changed_words(plugins_in(data)), hang=9)
     add_guarantees(screen, verdict, claims)
     for place, violation in enumerate(violations if screen.verbose else violations[:MAX_SHOWN]):
         if place == 0:
@@ -255,6 +257,7 @@ def add_guarantees(screen: Screen, verdict: Verdict, claims: Sequence[Claim]) ->
         if screen.verbose:
             shown += [claim for claim in claims if claim.kind.is_guarantee and claim not in shown]
         guarantees.add_guarantees(screen, shown, guarantees.faults_in(claims) > 0)
+        screen.listed("plugin", plugin_lines(claims))
 
 
 def add_unchecked(screen: Screen, verdict: Verdict, claims: Sequence[Claim]) -> None:

@@ -7,7 +7,7 @@ drops rows if room is short.
 
 from collections.abc import Iterable, Sequence
 
-from fencepost.harness.results.analysis.flaw_lines import flaw_lines
+from fencepost.harness.results.analysis.flaw_lines import change_lines, flaw_lines
 from fencepost.harness.results.analysis.sentences import plain_message
 from fencepost.harness.results.terminal.layout import Rank
 from fencepost.harness.results.terminal.screen import Row, Screen
@@ -130,6 +130,7 @@ def add_details(screen: Screen, details: Iterable[Detail]) -> None:
             screen.quote(label, lines, Rank.IMPORTANT if is_aside else Rank.PROGRAM_OUTPUT)
 
 
-def add_flaws(screen: Screen, violations: Iterable[ReportedViolation]) -> None:
-    """For a run as released, add the flaws behind its violations, or that none explains one."""
+def add_flaws(screen: Screen, violations: Sequence[ReportedViolation]) -> None:
+    """Add the flaws behind the violations of a run as released, and whether they need a plugin's change."""
+    screen.listed("plugin", change_lines(violations))
     screen.listed("flaw", flaw_lines(violations), hang=2)

@@ -22,6 +22,7 @@ class ReportedViolation:
     because: the explanation as plain lines, if an early release stored the violation without steps.
     faults: on real servers, the faults that were in force.
     flaws: in a run as released, the known flaws that cause the violation. Empty if none does, None if not traced.
+    without_change: with a plugin's change, the rules that the same run breaks without the change.
     story: in an application's run, what happened to the first affected record.
     client_bug: the id of the known bug of a client library that explains the violation.
     keys, logged, output: the affected records' keys, the application's nearest error, and what `verify` printed.
@@ -40,6 +41,7 @@ class ReportedViolation:
     because: Sequence[str] | None = None
     faults: Sequence[str] | None = None
     flaws: Sequence[FlawData] | None = None
+    without_change: Sequence[str] | None = None
     story: Sequence[StoryLine] | None = None
     client_bug: str | None = None
     keys: Sequence[str] | None = None
@@ -82,7 +84,7 @@ class ReportedViolation:
             "events": list(self.events),
             "details": self.details.to_data(),
             **self.explanation.to_data(),
-            **_present(faults=self.faults, flaws=self.flaws),
+            **_present(faults=self.faults, flaws=self.flaws, without_change=self.without_change),
         }
         if self.story is not None:
             story = [line._asdict() for line in self.story]
@@ -107,6 +109,7 @@ class ReportedViolation:
             because=None if "steps" in data else data.get("because", ()),
             faults=data.get("faults"),
             flaws=data.get("flaws"),
+            without_change=data.get("without_change"),
             story=story and [StoryLine(**line) for line in story],
             client_bug=data.get("client_bug"),
             keys=data.get("keys"),

@@ -11,6 +11,7 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any
 
+from fencepost.checkers.core.gaps import GapKind
 from fencepost.harness.results.report.writing import SHRUNK, report_failure, stored_run, write_report
 from fencepost.harness.results.runs.explanation import explain
 from fencepost.harness.results.runs.replay import SAME, SINCE, model_of, stored_results, stored_spec
@@ -22,6 +23,8 @@ from fencepost.harness.search.results import Campaign
 from fencepost.harness.search.shrinking.attribution import name_flaws
 from fencepost.harness.search.shrinking.passes import shrink
 from fencepost.harness.search.shrinking.shrinker import CandidateRunner, Shrinker, Shrunk, begin
+from fencepost.harness.simulation.plugin_use import check_plugins
+from fencepost.harness.simulation.plugins.plugin import Plugin, changes_in
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.errors import FencepostError, InputError, StoreError
 from fencepost.histories.user_rule import UserRule, require_code
@@ -34,13 +37,13 @@ def shrink_run(
     budget_seconds: float,
     progress: Callable[[Shrinker], None],
     jobs: int = 1,
-    user_rules: Sequence[UserRule] = (),
+    plugins: Sequence[Plugin] = (),
 ) -> Shrunk:
     """Shrink a stored failing run and store the result. On Ctrl-C the result is the smallest run so far.
 
     rule: the rule that must stay broken; None means the first of the lowest layer.
     jobs: the number of processes.
-    user_rules: those that the run names, with their code.
+    plugins: those that the run names, with their code.
     Raises InputError if the directory has no failing run, or if the run did not break `rule`.
     """
     results = stored_results(run_directory)
@@ -51,7 +54,9 @@ def shrink_run(
         )
     rule, name = _rule(run_directory, results, rule), run_directory.resolve().name.removesuffix(SHRUNK)
     try:
-        spec = stored_spec(run_directory).with_user_rules(user_rules)
+        spec = stored_spec(run_directory).with_plugins(plugins)
+        changes_in(spec.plugins)  # only to raise InputError for missing code
+        check_plugins(spec.plugins, spec.schedule)
         require_code(spec.user_rules, str(run_directory))
         shrunk = shrink_spec(
             spec=spec,
@@ -142,6 +147,9 @@ def shrink_failures(
     shrunk = {}
     for rule, outcome in firsts.items():
         store = campaign.config.store
+        if unrepeatable := [gap.message for gap in outcome.gaps if gap.kind == GapKind.NOT_DETERMINISTIC]:
+            campaign.unwritten.append(f"{rule} at seed {outcome.seed} was not shrunk: {unrepeatable[0]}")
+            continue
         try:
             if outcome.run_directory is not None:
                 shrunk[rule] = shrink_run(
@@ -151,7 +159,7 @@ def shrink_failures(
                     budget_seconds,
                     progress,
                     jobs,
-                    campaign.config.spec.user_rules,
+                    campaign.config.spec.plugins,
                 )
             elif outcome.spec is not None:
                 shrunk[rule] = shrink_spec(outcome.spec, rule, outcome.spec.name, store, budget_seconds, progress, jobs)

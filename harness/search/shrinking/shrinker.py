@@ -71,7 +71,11 @@ def attempt(candidate: CandidateSpec) -> FailedRun | None:
         check_spec(candidate.spec, candidate.spec.name)
         with infrequent_gc():
             run = SpecRun(candidate.spec, stops_at=[candidate.rule])
-            return _failure(run.result(), candidate.rule) if run.breaks(candidate.rule, candidate.until_us) else None
+            return (
+                _failure(run.result(examines_plugins=False), candidate.rule)
+                if run.breaks(candidate.rule, candidate.until_us)
+                else None
+            )
     except InputError:
         return None
 

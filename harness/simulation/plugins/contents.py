@@ -18,6 +18,9 @@ from fencepost.histories.text.suggestions import nearest
 from fencepost.histories.user_rule import UserRule
 from fencepost.model.kernel.changes import component_of, is_users, overrides_of, own_methods
 
+#: A plugin's module has this name, followed by the digest of its file.
+MODULE_PREFIX = "fencepost_plugin_"
+
 
 @dataclass(frozen=True, slots=True)
 class Contents:
@@ -45,7 +48,7 @@ class Contents:
 def contents_of(source: bytes, path: Path, digest: str) -> Contents:
     """Execute a file, once in each process. Raises PluginError, and whatever the file raises."""
     with _refusing_monkeypatches():
-        values = list(vars(execute(source, path, f"fencepost_plugin_{digest}")).values())
+        values = list(vars(execute(source, path, MODULE_PREFIX + digest)).values())
     classes = [value for value in values if inspect.isclass(value) and is_users(value) and component_of(value)]
     # A class that another one extends is mixed in with that one.
     changes = [cls for cls in dict.fromkeys(classes) if not any(cls in other.__mro__[1:] for other in classes)]
@@ -59,6 +62,9 @@ def contents_of(source: bytes, path: Path, digest: str) -> Contents:
 def _check_change(change: type) -> None:
     component = component_of(change)
     assert component is not None
+    waives = getattr(change, "waives", ())
+    if not isinstance(waives, list | tuple) or not all(isinstance(rule, str) for rule in waives):
+        raise PluginError(f'{change.__name__}.waives must be a list of rules, such as ["NoEarlyTimeout"]')
     for base in change.__bases__:
         if not is_users(base) and not issubclass(component, base) and not issubclass(base, component):
             raise PluginError(f"{change.__name__} extends two components; write a class for each")

@@ -5,9 +5,10 @@ import os
 import shlex
 import sys
 import traceback
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, redirect_stdout
 from dataclasses import dataclass, field, replace
+from itertools import zip_longest
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Self
 
@@ -91,6 +92,7 @@ def load_plugins(files: Iterable[object], where: str) -> tuple[Plugin, ...]:
 
     where: the option or the argument that names them.
     """
+    files = [files] if isinstance(files, str | os.PathLike) else files
     loaded = [file if isinstance(file, Plugin) else _load(file, where) for file in files]
     plugins = tuple({plugin.digest: plugin for plugin in loaded}.values())
     changes = changes_in(plugins)
@@ -132,6 +134,35 @@ def _load(file: object, where: str) -> Plugin:
 def changes_in(plugins: Iterable[Plugin]) -> list[type]:
     """Return the changes that are switched on. Raises InputError if the code of one was not given."""
     return [change for plugin in plugins if plugin.changes for change in plugin.contents.changes]
+
+
+def change_names(plugins: Iterable[Plugin]) -> list[str]:
+    """Return the class names of the changes that are switched on."""
+    return [name for plugin in plugins for name in plugin.changes]
+
+
+def waived_rules(plugins: Iterable[Plugin]) -> list[str]:
+    """Return the rules that the changes name in their attribute `waives`."""
+    return sorted({rule for change in changes_in(plugins) for rule in getattr(change, "waives", ())})
+
+
+def changed_words(plugins: Iterable[Plugin]) -> str:
+    """Return what a headline adds for these plugins: " (model changed by FastCommit)", or nothing."""
+    names = ", ".join(change_names(plugins))
+    return f" (model changed by {names})" if names else ""
+
+
+def other_code(stored: Sequence[Plugin], given: Sequence[Plugin]) -> list[str]:
+    """Return a sentence on each given plugin whose code a stored run did not have."""
+    sentences = []
+    for old, new in zip_longest(stored, with_given(stored, given)):
+        if old is None:
+            sentences.append(f"the run was stored without {new.file}")
+        elif old.digest != new.digest and Path(old.file).name == Path(new.file).name:
+            sentences.append(f"{new.file} has been edited since this run was stored")
+        elif old.digest != new.digest:
+            sentences.append(f"{new.file} takes the place of {old.file}")
+    return sentences
 
 
 def functions_in(plugins: Iterable[Plugin], kind: "PartKind") -> dict[str, Callable[..., Any]]:
@@ -186,3 +217,8 @@ def running(plugins: Sequence[Plugin]) -> Iterator[None]:
             raise
         words = error_words(error, passed[-1]).replace(passed[-1], by_path[passed[-1]].file)
         raise PluginError(f"the plugin raised {words}") from error
+
+
+def plugins_in(stored: Mapping[str, Any]) -> tuple[Plugin, ...]:
+    """Return the plugins that a run's results or its header name, without their code. Raises InputError."""
+    return Plugin.all_from_data(stored.get("plugins") or (), "the stored run")

@@ -13,8 +13,8 @@ from fencepost import RunResult, RunSpec, Shape, open_run, run, user_rule
 from fencepost.checkers.suite.checker_set import run_checkers
 from fencepost.checkers.suite.conclusion import conclude
 from fencepost.harness.results.debugger.what_if import with_setting
-from fencepost.harness.results.runs.rule_files import load_rules
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS
+from fencepost.harness.simulation.plugins.plugin import load_plugins
 from fencepost.histories.errors import InputError
 from fencepost.histories.recorder import digest
 
@@ -67,7 +67,7 @@ def test_the_verdict_follows_from_what_the_rule_compared(body: str, verdict: str
     Path("rules.py").write_text(f"{HEAD}def mine(events, check): {body}\n")
     result = valid_run()
     before = result.digest
-    results = run_checkers(result.header, result.events, (), load_rules([Path("rules.py")], "test"))
+    results = run_checkers(result.header, result.events, (), load_plugins(["rules.py"], "test")[0].rules)
     conclusion = conclude(result.header, result.events, [*result.results, *results])
     assert conclusion.verdict == verdict
     assert reason in " ".join(gap.message for gap in conclusion.gaps)
@@ -119,8 +119,8 @@ def test_a_stored_run_names_its_rule_and_never_loads_it(fencepost: Command, monk
     for command, expected in (("check", 2), ("replay", 0), ("shrink", 254), (f"run --schedule {directory}", 254)):
         code, printed, error = fencepost(*command.split())
         assert code == expected
-        assert "--user-rules rules.py" in " ".join((printed + error).split())
-    with pytest.raises(InputError, match="--user-rules"):
+        assert "--plugin rules.py" in " ".join((printed + error).split())
+    with pytest.raises(InputError, match="--plugin"):
         with_setting(open_run(directory), 0, "min.insync.replicas", "1", NO_PROGRESS)
     assert not Path("loaded").exists()
 
