@@ -165,7 +165,8 @@ class BaseChecker(EventRouter):
         claim = ClaimKind.REPLICATED_LOGS if self.is_local else self.claim_of(rule).kind
         blamed = (event.node if node is None else node, *details.nodes)
         basis = basis_of(self.state, claim, (key or event.key, *details.keys), blamed) if rule.assumes else Basis()
-        finding = Finding(cause, rule.assumes, events, basis, is_on_one_branch)
+        is_waived = claim == ClaimKind.RECOVERY and rule.name in self.header.waived_rules
+        finding = Finding(cause, rule.assumes, events, basis, is_on_one_branch, is_waived)
         decision = self.state.policy.decide(finding)
         if decision.reason is None:
             checks.violated += 1

@@ -180,6 +180,12 @@ NO_FINAL_READ = Reason(
 AFTER_FINAL_READ = Reason(
     "after-final-read", "it came after the final read", "The write was acknowledged after the final read had begun."
 )
+WAIVED_BY_PLUGIN = Reason(
+    "waived-by-plugin",
+    "your plugin waives the rule",
+    "A plugin's change breaks this rule of timing or recovery on purpose, and names it in `waives`.",
+    is_by_design=True,
+)
 ALLOWED = Reason("allowed", flags.ALLOW + " accepts it", "`--allow` accepts this damage.")
 NOTHING_TO_COMPARE = Reason(
     "nothing-to-compare", "nothing to compare", "No event of the run called for a check of the claim."
@@ -224,6 +230,7 @@ REASONS = (
     DEPOSED_LEADER,
     UNSEEN_ATTEMPTS,
     FIRST_START_OFFSET,
+    WAIVED_BY_PLUGIN,
 )
 
 

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from typing import NamedTuple
 
 from fencepost.checkers.core.rule import Assumption
-from fencepost.checkers.policy.causes import CATASTROPHE, Cause, Reason
+from fencepost.checkers.policy.causes import CATASTROPHE, WAIVED_BY_PLUGIN, Cause, Reason
 from fencepost.checkers.policy.damage import Basis, Catastrophes, ForcedLosses
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
@@ -19,6 +19,7 @@ class Finding(NamedTuple):
     events: the indexes of those that show it.
     basis: the logs and clocks that it rests on.
     is_on_one_branch: it rests only on one branch of the metadata log, so forgotten metadata cannot explain it.
+    is_waived: its rule is one of timing or recovery, and a plugin's change breaks it on purpose.
     """
 
     cause: Cause
@@ -26,6 +27,7 @@ class Finding(NamedTuple):
     events: tuple[int, ...] = ()
     basis: Basis = Basis()
     is_on_one_branch: bool = False
+    is_waived: bool = False
 
 
 class Decision(NamedTuple):
@@ -72,6 +74,11 @@ def _known_reason(policy: Policy, finding: Finding, decision: Decision) -> Decis
     return Decision(finding.cause.reason)
 
 
+def _waived_rule(policy: Policy, finding: Finding, decision: Decision) -> Decision | None:
+    """A finding is expected if a plugin's change waives its rule. Only rules of timing and recovery can be waived."""
+    return Decision(WAIVED_BY_PLUGIN) if finding.is_waived and decision.reason is None else None
+
+
 def _strict(policy: Policy, finding: Finding, decision: Decision) -> Decision | None:
     """With `--strict`, a loss that Kafka accepts by design is a violation."""
     if decision.reason is None or not decision.reason.is_by_design or policy.accepts_losses_by_design:
@@ -110,6 +117,7 @@ def _catastrophic_fault(policy: Policy, finding: Finding, decision: Decision) ->
 #: A step returns None to keep the decision. The reference shows these docstrings.
 STEPS: tuple[Callable[[Policy, Finding, Decision], Decision | None], ...] = (
     _known_reason,
+    _waived_rule,
     _strict,
     _permitting_setting,
     _forced_fault,

@@ -5,11 +5,12 @@ import inspect
 import re
 from collections.abc import Iterator
 from dataclasses import is_dataclass
-from functools import cache
+from functools import cache, cached_property
 from importlib import import_module
 from typing import Any, Literal, get_args, get_origin
 
 from docs.generate.markdown import from_docstring, page
+from fencepost import ClusterState
 from fencepost.harness.property.cluster.coroutine_fixture import CoroutineCluster, CoroutineRun
 from fencepost.harness.property.cluster.fixture import ClusterRun, ClusterUnderTest
 
@@ -39,36 +40,36 @@ def render() -> str:
         for public in sorted(module.__all__, key=str.lower):
             value = getattr(module, public)
             first = seen.setdefault(id(value), public)
-            parts += [f"### {public}", *(_entry(public, value) if first == public else [f"Another name of `{first}`."])]
+            parts += [f"### {public}", *(entry(public, value) if first == public else [f"Another name of `{first}`."])]
     for name, (fixture, result) in _FIXTURES.items():
-        parts += [f"## Fixture {name}", from_docstring(fixture.__doc__), *_members(name, fixture)]
-        parts += [f"### What {name}.run returns", from_docstring(result.__doc__), *_members("run", result)]
+        parts += [f"## Fixture {name}", from_docstring(fixture.__doc__), *members_of(name, fixture)]
+        parts += [f"### What {name}.run returns", from_docstring(result.__doc__), *members_of("run", result)]
     parts += ["## Fixture live_cluster", "It is a [`LiveCluster`](#livecluster). Its marker takes the same arguments."]
     introduction = "Later versions [keep these names](compatibility.md)."
     return page("Python API", introduction, *filter(None, parts))
 
 
-def _entry(name: str, value: Any) -> list[str]:
+def entry(name: str, value: Any) -> list[str]:
     if get_origin(value) is Literal:
-        return [_code(f"{name} = Literal{list(get_args(value))}")]
+        return [code(f"{name} = Literal{list(get_args(value))}")]
     if not callable(value):
-        return [_code(f"{name} = {value!r}")]
-    members = _members(name, value) if inspect.isclass(value) else ()
-    return [_code(_signature(name, value)), from_docstring(value.__doc__), *members]
+        return [code(f"{name} = {value!r}")]
+    members = members_of(name, value) if inspect.isclass(value) else ()
+    return [code(signature(name, value)), from_docstring(value.__doc__), *members]
 
 
-def _members(name: str, owner: type) -> Iterator[str]:
+def members_of(name: str, owner: type) -> Iterator[str]:
     """Yield the paragraphs about the documented methods and properties, also those from Fencepost's base classes."""
     bases = [base for base in reversed(owner.__mro__) if base.__module__.startswith("fencepost.")]
     for attribute, member in {key: value for base in bases for key, value in vars(base).items()}.items():
-        is_property = isinstance(member, property)
+        is_property = isinstance(member, property) or (isinstance(member, cached_property) and owner is ClusterState)
         is_public = not attribute.startswith("_") and attribute not in _INTERNAL
         if is_public and (is_property or inspect.isfunction(member)) and member.__doc__:
-            yield _code(f"{name}.{attribute}" if is_property else _signature(f"{name}.{attribute}", member))
+            yield code(f"{name}.{attribute}" if is_property else signature(f"{name}.{attribute}", member))
             yield from_docstring(member.__doc__)
 
 
-def _signature(name: str, value: Any) -> str:
+def signature(name: str, value: Any) -> str:
     """Return a call with all arguments, their types and their defaults."""
     if inspect.isclass(value) and issubclass(value, BaseException):
         return f"class {name}({value.__base__.__name__})"
@@ -110,5 +111,5 @@ def _tree(module: str) -> ast.Module:
     return ast.parse(inspect.getsource(import_module(module)))
 
 
-def _code(text: str) -> str:
+def code(text: str) -> str:
     return f"```python\n{text}\n```"

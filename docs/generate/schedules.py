@@ -38,6 +38,7 @@ Any fault can have these fields. Other fields are refused unless its kind takes 
   default is true in hand-written schedules.
 - `beyond`: like `asked`, and [fewer rules apply](#beyond-what-is-promised) afterwards.
 - `draws`: the number of the random stream for the fault's choices. The default is its position.
+- `part_of`: the occurrence of [a plugin's fault](plugins.md#targets-and-faults) that it belongs to.
 
 A fault with `remains` has no duration and outlasts the heal; the other nodes must recover. It applies to servers only.
 Unless `asked`, it is skipped if it would leave no majority of the controllers, brokers or ZooKeeper servers."""

@@ -6,13 +6,14 @@ PATIENCE_US = 200_000
 
 
 class FastCommit(Partition):
+    waives = ("NoEarlyTimeout",)
     _is_watching = False
 
     def counts_for_high_watermark(self, replica: int) -> bool:
         if replica in self.isr and not self._is_watching:
             self._is_watching = True
             self.host.set_timer(PATIENCE_US, self._look_again)
-        return replica in self.maximal_isr
+        return super().counts_for_high_watermark(replica)
 
     def _look_again(self) -> None:
         self._is_watching = False

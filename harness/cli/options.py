@@ -284,7 +284,7 @@ def _plugins(context: click.Context, _: click.Parameter, paths: tuple[Path, ...]
     from fencepost.harness.simulation.plugins.plugin import load_plugins
 
     plugins = load_plugins(paths, "--plugin")
-    rules_of(plugins, "--plugin")  # only to refuse a name that is taken
+    rules_of(plugins, "--plugin")  # only to raise InputError
     check_plugins(plugins, ())
     remark(*private_notes(plugins))
     return plugins

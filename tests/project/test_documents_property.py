@@ -53,12 +53,12 @@ def test_the_readmes_property_test_fails_with_the_bug(tmp_path: Path) -> None:
 @pytest.mark.soak
 def test_the_how_to_about_property_tests(tmp_path: Path) -> None:
     first, *others = python_files(DOCS / "protocol" / "property-tests.md")
-    assert len(others) == 2
+    assert len(others) == 3
     for number, source in enumerate(others):
         (tmp_path / f"test_further_{number}.py").write_text(source, encoding="utf-8")
     code, output = paste(tmp_path, first, examples=8)
     assert code == 0, output
-    assert len(re.findall(r"^test_\w+\.py \.+ ", output, re.MULTILINE)) == 3, "each file has tests"
+    assert len(re.findall(r"^test_\w+\.py \.+ ", output, re.MULTILINE)) == 4, "each file has tests"
 
 
 @pytest.mark.soak

@@ -26,6 +26,7 @@ import click
 from locations import ROOT
 from power_loss import POWER_LOSS, SMALL_SPEC
 
+from fencepost import plugin
 from fencepost.harness.application.deployment import config_file, dependencies, feed_tables, topic_schemas
 from fencepost.harness.cli import entry
 from fencepost.harness.property import pytest_plugin
@@ -34,6 +35,7 @@ from fencepost.harness.property.cluster.coroutine_fixture import CoroutineCluste
 from fencepost.harness.property.cluster.fixture import ClusterUnderTest
 from fencepost.harness.property.plugin import fixtures, settings
 from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.simulation.plugins.decisions import ARGUMENTS, DECISIONS
 from fencepost.harness.simulation.schedules.schedule_file import asked
 from fencepost.harness.simulation.spec import RunSpec
 
@@ -149,7 +151,19 @@ def python_names() -> dict[str, list[str]]:
         module = import_module(name)
         for public in documented or module.__all__:
             found[f"{name}.{public}"] = _takes(getattr(module, public))
-    return found
+    return found | {f"fencepost.plugin.{name}": _kept_for_plugins(name) for name in plugin.__all__}
+
+
+def _kept_for_plugins(name: str) -> list[str]:
+    """Of the model's classes, only the listed members are public."""
+    thing = getattr(plugin, name)
+    if thing not in DECISIONS:
+        return ARGUMENTS[name].split() if name in ARGUMENTS else _takes(thing)
+    _, methods, members = DECISIONS[thing]
+    calls = [
+        f"{method}({', '.join(inspect.signature(getattr(thing, method)).parameters)})" for method in methods.split()
+    ]
+    return [*calls, *members.split()]
 
 
 def _takes(thing: Any) -> list[str]:

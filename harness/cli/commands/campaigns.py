@@ -228,13 +228,15 @@ def soak(options: SoakOptions) -> int:
     """
     from fencepost.harness.cli.chosen_model import with_chosen_model
     from fencepost.harness.cli.commands import campaign_output, soak_output
+    from fencepost.harness.cli.plugin_option import with_plugins
     from fencepost.harness.results.terminal import output
     from fencepost.harness.results.terminal.progress import ProgressDisplay
     from fencepost.harness.search import soak as soaks
     from fencepost.harness.search.results import CampaignConfig
     from fencepost.harness.search.simulated_seeds import SimulatedSeeds
+    from fencepost.harness.simulation.own_workload import with_workload_file
     from fencepost.harness.simulation.spec import RunSpec
-    from fencepost.harness.simulation.spec_validation import check_duration
+    from fencepost.harness.simulation.spec_validation import check_duration, check_spec
 
     check_duration(options.duration, "--duration")
     # The ledger is the log, with a line for each batch of seeds. `torn` locates a line that was only partly written.
@@ -245,8 +247,12 @@ def soak(options: SoakOptions) -> int:
     spec = RunSpec(
         0, options.mode, duration_us=options.duration, draws_cluster=True, workload_kind=options.workload_kind
     )
+    spec, notes = with_plugins(with_chosen_model(spec.with_release(options.kafka_version), options), options.plugins)
+    remark(*notes)
+    spec = with_workload_file(spec)
+    check_spec(spec, "options")
     config = CampaignConfig(
-        SimulatedSeeds(with_chosen_model(spec.with_release(options.kafka_version), options)),
+        SimulatedSeeds(spec),
         soaks.next_seed(known, options.mode),
         options.runs,
         options.jobs,

@@ -131,7 +131,7 @@ class ClusterRun:
             context.unread.discard(self)
 
     def _watch_for_failure(self) -> None:
-        """Arrange that a later failure of the test shows this run's replay command. A state machine does that itself."""
+        """Have a later failure of the test show this run's replay command. A state machine does that itself."""
         if self.by_chance or not is_shown() or self._explain in context.on_failure:
             return
         context.on_failure.append(self._explain)

@@ -68,7 +68,9 @@ def _as_rule(step: _Step, **strategies: Any) -> _Step:
     def without_result(*arguments: Any, **named: Any) -> None:
         step(*arguments, **named)
 
-    @wraps(rule(**strategies)(without_result))  # this copies the mark by which Hypothesis finds the rule
+    make_rule: Callable[..., Any] = rule(**strategies)
+
+    @wraps(make_rule(without_result))  # this copies the mark by which Hypothesis finds the rule
     def method(*arguments: Any, **named: Any) -> Any:
         return step(*arguments, **named)
 

@@ -234,7 +234,7 @@ class ClusterSteps:
     @property
     def state(self) -> ClusterState:
         """The cluster at this moment, as for a stored run. A state that the test keeps stays that of its time."""
-        return vars(self)["state"] if "state" in vars(self) else self._new_state()  # type: ignore[no-any-return]
+        return vars(self)["state"] if "state" in vars(self) else self._new_state()
 
     @state.setter
     def state(self, own: Any) -> None:

@@ -124,8 +124,11 @@ def report_page(run: CheckedRun) -> str:
     verdict = run.results.get("verdict", "unknown")
     rules = dict.fromkeys(violation.rule for violation in lowest_first(violations_in(run.results)))
     title = f"{joined(rules)} in {run.directory.name}" if rules else run.directory.name
-    title += changed_words(plugins_in(run.header))
-    return page(f"{title} - Fencepost", {"title": title, "verdict": str(verdict), "pictures": pictures})
+    changed = changed_words(plugins_in(run.header))
+    return page(
+        f"{title}{changed} - Fencepost",
+        {"title": title, "changed": changed, "verdict": str(verdict), "pictures": pictures},
+    )
 
 
 def _counterpart(run: CheckedRun) -> CheckedRun | None:

@@ -1,18 +1,22 @@
 """Collects the user's rules from plugins and from a test, and refuses a name that is taken."""
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 
-from fencepost.checkers.suite.registry import RULES
-from fencepost.harness.simulation.plugins.plugin import Plugin
+from fencepost.checkers.core.claims import ClaimKind
+from fencepost.checkers.suite.registry import CHECKERS, RULES
+from fencepost.harness.simulation.plugins.plugin import Plugin, waived_rules
 from fencepost.histories.errors import InputError
+from fencepost.histories.text.suggestions import nearest
 from fencepost.histories.user_rule import UserRule
 
 
-def rules_of(plugins: Iterable[Plugin], where: str, others: Iterable[UserRule] = ()) -> tuple[UserRule, ...]:
-    """Return the rules of these plugins, and the others. Raises InputError for a name that two rules have.
+def rules_of(plugins: Sequence[Plugin], where: str, others: Iterable[UserRule] = ()) -> tuple[UserRule, ...]:
+    """Return the rules of these plugins, and the others.
 
     where: the option or the argument that names them.
+    Raises InputError for a name that two rules have, and for a rule that a change waives and must not.
     """
+    _check_waivers(plugins, where)
     rules: dict[str, UserRule] = {}
     for rule in (*(rule for plugin in plugins for rule in plugin.rules), *others):
         if any(rule.name == built_in.name for built_in in RULES):
@@ -20,3 +24,16 @@ def rules_of(plugins: Iterable[Plugin], where: str, others: Iterable[UserRule] =
         if rules.setdefault(rule.name, rule).code != rule.code:
             raise InputError(f"{where}: {rule.file}: two rules have the name {rule.name}; rename one")
     return tuple(rules.values())
+
+
+def _check_waivers(plugins: Sequence[Plugin], where: str) -> None:
+    for name in waived_rules(plugins):
+        of_recovery = [
+            rule.name
+            for checker in CHECKERS
+            for rule in checker.rules
+            if checker.other_claims.get(rule, checker.claim) is ClaimKind.RECOVERY
+        ]
+        if name not in of_recovery:
+            advice = "".join(f"; did you mean {similar}?" for similar in nearest(name, of_recovery)[:1])
+            raise InputError(f"{where}: waives {name!r:.60}: only a rule of timing or recovery can be waived{advice}")

@@ -27,7 +27,7 @@ from fencepost.harness.simulation.plugin_use import check_plugins
 from fencepost.harness.simulation.plugins.plugin import Plugin, changes_in
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.errors import FencepostError, InputError, StoreError
-from fencepost.histories.user_rule import UserRule, require_code
+from fencepost.histories.user_rule import require_code
 
 
 def shrink_run(

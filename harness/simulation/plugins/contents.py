@@ -103,7 +103,9 @@ def _refusing_monkeypatches() -> Iterator[None]:
     import_module("fencepost.model.migration.migration_cluster")  # it imports the servers of both modes
     modules = [module for name, module in sys.modules.items() if name.startswith("fencepost.model.")]
     classes = {value for module in modules for value in vars(module).values() if inspect.isclass(value)}
-    before = {owner: dict(vars(owner)) for owner in [*modules, *(cls for cls in classes if not is_users(cls))]}
+    before: dict[Any, dict[str, Any]] = {
+        owner: dict(vars(owner)) for owner in [*modules, *(cls for cls in classes if not is_users(cls))]
+    }
     replaced = []
     try:
         yield

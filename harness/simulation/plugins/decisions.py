@@ -69,6 +69,21 @@ DECISIONS: dict[type, Decisions] = {
 }
 
 
+#: The stable attributes of the decisions' arguments, by their class in `fencepost.plugin`.
+ARGUMENTS = {
+    "AlterPartitionRequest": "broker_id broker_epoch leader_epoch partition_epoch new_isr",
+    "BrokerHeartbeatRequest": "broker_id broker_epoch",
+    "BrokerRegistration": "broker_epoch fenced in_controlled_shutdown",
+    "FollowerState": "end_offset broker_epoch last_fetch_us last_caught_up_us",
+    "Group": "group_id generation members static_members",
+    "LeaderAndIsr": "leader leader_epoch partition_epoch isr",
+    "OffsetCommitRequest": "group member_id instance_id generation offsets",
+    "PartitionRegistration": "leader leader_epoch partition_epoch replicas isr",
+    "Vote": "peer_epoch zxid leader",
+    "VoteRequest": "candidate_id candidate_epoch last_epoch last_end_offset",
+}
+
+
 def stable_methods(change: type) -> list[str]:
     """Return the decisions that a subclass of a component can override."""
     return [name for base in change.__mro__ if base in DECISIONS for name in DECISIONS[base].methods.split()]

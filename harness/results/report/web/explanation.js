@@ -19,7 +19,7 @@ function badge(mark) {
 function writeWords(picture) {
   const broken = picture.violations[violation],
     {facts, notes} = report.pictures[shown];
-  const title = broken ? `${broken.rule} at ${seconds(broken.time_us)}` : report.title;
+  const title = (broken ? `${broken.rule} at ${seconds(broken.time_us)}` : report.title) + (report.changed ?? "");
   const head = [
     element(
       "div",

@@ -1,6 +1,6 @@
 "use strict";
 /* The report page: the summary, the toolbar, the timeline and the selected event.
-   Its data: {title, verdict, pictures: [{name, facts, notes: [text, ...], packed}, ...]}; a picture is packed as
+   Its data: {title, changed, verdict, pictures: [{name, facts, notes: [text, ...], packed}, ...]}; a picture is packed as
    gzipped JSON in base 64, and unpacked when it is looked at (`picture.py` says what it holds). */
 
 const KEYS =

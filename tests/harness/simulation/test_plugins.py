@@ -1,0 +1,248 @@
+"""A user's changes, targets, faults and workloads take effect, are named in results, and never pass untested."""
+
+import gc
+import io
+import json
+import shutil
+import sys
+from operator import attrgetter
+from pathlib import Path
+
+import pytest
+from command_line import Command, in_process
+from locations import ROOT
+
+from fencepost import RunResult, RunSpec, Shape, open_run, plugin, run
+from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.simulation.plugins.decisions import ARGUMENTS, DECISIONS
+from fencepost.histories.errors import InputError
+
+EXAMPLES = ROOT / "examples" / "proposal"
+SMALL = ("--controllers", 1, "--clients", 1, "--duration", "3s")
+KILL = [{"kind": "kill", "at": "1s", "duration": "2s", "target": "leader orders-0"}]
+WRITE = {"client": 0, "f": "produce", "topic": "orders", "partition": 0, "count": 1, "acks": "all", "idempotent": True}
+ONE_RUN = ("run", *SMALL, "--schedule", "kill.json", "--workload", "writes.json")
+MINE = ("--plugin", "mine.py")
+WAITS = "class Mine(Partition):\n def has_enough_replicas(self): "
+ELECTS = "class Mine(LeaderElection):\n def choose_leader(self, election): "
+IDLE = "class Mine(FastLeaderElection):\n def is_quorum(self, servers): return True"
+
+
+@pytest.fixture(autouse=True)
+def fencepost(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> Command:
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(sys, "path", list(sys.path))
+    shutil.copytree(EXAMPLES, tmp_path, dirs_exist_ok=True)
+    Path("kill.json").write_text(json.dumps(KILL))
+    Path("writes.json").write_text(json.dumps([{"at": "900ms", "times": 9, "every": "200ms", **WRITE}]))
+    return in_process(monkeypatch, capsys)
+
+
+def write(source: str) -> None:
+    Path("mine.py").write_text(f"import itertools, sys; from fencepost.plugin import *\n{source}\n")
+
+
+def run_with(source: str, **fields: object) -> RunResult:
+    write(source)
+    fields = {"faults": KILL, "workload_kind": "writes.json", "duration_us": 4_000_000, **fields}
+    return run(RunSpec(1, shape=Shape(1, 3, 1, zookeepers=1), plugins=["mine.py"], **fields))
+
+
+@pytest.mark.parametrize(
+    ("source", "message"),
+    [
+        ("class Mine(Partition): pass", "Mine overrides nothing"),
+        ("class Mine(Partition):\n def _help(self): pass", "Mine overrides nothing"),
+        (WAITS + "pass\n def is_insync(self, follower): pass", "did you mean is_in_sync?"),
+        ("class Mine(Partition):\n def is_in_sync(self): pass", "must take the arguments (self, follower)"),
+        ("class Mine(Partition, LeaderElection): pass", "two components"),
+        (WAITS + "return True\n" + WAITS.replace("Mine", "Other") + "return False", "contradict each other"),
+        (WAITS + "pass\n waives = ['NoAckedRecordLost']", "only a rule of timing or recovery"),
+        ("Partition.is_in_sync = lambda *_: True", "override that in a subclass"),
+        ("class Mine(RaftReplica):\n def __init__(self, *_): 1 / 0", "ZeroDivisionError at mine.py:3"),
+        ("@fault\ndef kill(run): pass", "Fencepost has a fault kill too"),
+        ("@fault\ndef mine(): pass", "with one argument"),
+        ("@fault\ndef mine(run): pass", "returned None"),
+        ("@fault\ndef mine(run): return ['kill broker 9 for 1s']", "there is no node 9"),
+        ("@fault\ndef mine(run): return ['kill plugin other for 1s']", "has the target 'other'"),
+        ("@fault\ndef mine(run): return itertools.repeat('kill broker')", "more than 100,000"),
+        ("@fault\ndef mine(run, n=itertools.count(1)): yield f'kill broker for {next(n)}s'", "not deterministic"),
+        ("@workload\ndef mine(run): pass", "choose it with --workload"),
+        ("@target\ndef mine(state): pass", "name it in a fault"),
+    ],
+)
+def test_a_wrong_plugin_is_refused_in_one_line(fencepost: Command, source: str, message: str) -> None:
+    write(source)
+    code, _, error = fencepost("run", *SMALL, *MINE)
+    assert message in error
+    assert (code, error.count("\n")) == (254, 1)
+    assert "is_in_sync" not in vars(plugin.Partition)
+
+
+@pytest.mark.parametrize(
+    ("source", "reason"),
+    [
+        (IDLE, "the change Mine never ran"),
+        ("class Mine(Partition):\n def __init__(s, *a): super().__init__(*a)\n def restore(*a): pass", "never ran"),
+        (WAITS + "sys.exit(0)", "the plugin raised SystemExit at mine.py:3"),
+        (WAITS + "pass", "returned None"),
+        (ELECTS + "return 9", "choose_leader returned 9"),
+        ("seen = set()\n" + ELECTS + "seen.add(self); return election.candidates[len(seen) % 2 - 1]", "not determin"),
+    ],
+)
+def test_a_change_that_has_shown_nothing_is_unknown(source: str, reason: str) -> None:
+    result = run_with(source)
+    assert reason in result.gaps[0].message
+    assert result.verdict == "unknown"
+
+
+@pytest.mark.parametrize("mode", ["kraft", "zk"])
+def test_one_change_chooses_the_leader_in_both_modes(mode: str) -> None:
+    def successor(choice: str) -> int:
+        result = run_with(f"{ELECTS}return {choice}(election.candidates, default=None)", mode=mode)
+        assert result.verdict == "valid"
+        return [event.node for event in result.events if event.f == "leader-start" and event.key == "orders-0"][1]
+
+    assert successor("min") < successor("max")
+
+
+def test_a_change_that_only_calls_super_leaves_the_history_as_it_is() -> None:
+    result = run_with(WAITS + "return super().has_enough_replicas()")
+    assert result.verdict == "valid"
+    assert result.digest == run_with(IDLE).digest
+
+
+def test_a_waiver_covers_only_rules_of_timing() -> None:
+    source = Path("repaired.py").read_text()
+    faults = [{"kind": "pause", "at": "800ms", "duration": "2s", "target": "follower orders-0"}]
+    assert run_with(source, faults=faults).verdict == "valid"
+    assert run_with(source.replace("waives", "_unused"), faults=faults).verdict == "invalid"
+    unsafe = run_with(Path("proposal.py").read_text() + "    waives = ['LeaderCandidateCompleteness']", faults=faults)
+    assert "LeaderCandidateCompleteness" in [violation.rule for part in unsafe.results for violation in part.violations]
+
+
+def test_a_failure_names_its_plugin_and_replay_tries_a_fix(fencepost: Command, monkeypatch: pytest.MonkeyPatch) -> None:
+    shutil.copy("proposal.py", "mine.py")
+    code, printed, _ = fencepost(*ONE_RUN, *MINE)
+    assert code == 1
+    assert "(model changed by FastCommit)" in printed.splitlines()[0]
+    assert "without the change, the same run breaks no rule" in printed
+    assert "fencepost debug store/kraft-1 --plugin mine.py" in printed
+    monkeypatch.setattr(sys, "stdin", io.StringIO("goto 1s\n"))
+    for command, expected in (("replay", 0), ("debug", 0), ("check", 1)):
+        code, printed, _ = fencepost(command, *MINE)
+        assert code == expected
+        assert "model changed by FastCommit" in printed.splitlines()[0]
+    assert open_run("store/kraft-1", plugins=["mine.py"]).at("2s").controller == 101
+
+    Path("mine.py").write_text(Path("proposal.py").read_text() + "# edited")
+    assert "has been edited since this run was stored: the failure remains" in fencepost("replay", *MINE)[1]
+    shutil.copy("repaired.py", "mine.py")
+    code, printed, _ = fencepost("replay", *MINE, "--json")
+    assert code == 2
+    assert json.loads(printed)["failure_remains"] is False
+    assert "has been edited" in fencepost("debug", *MINE)[2]
+
+    write("open('loaded', 'w').close()")
+    for command in ("replay", "debug", "shrink", "run --schedule store/kraft-1"):
+        code, _, error = fencepost(*command.split())
+        assert code == 254
+        assert "add --plugin mine.py" in error
+    assert not Path("loaded").exists()
+
+
+def test_a_failure_that_needs_no_change_says_so(fencepost: Command) -> None:
+    rule = "@user_rule\ndef never(events, check): check(False, events[0])"
+    write(f"{rule}\nclass Mine(Partition):\n def flush_messages(self): print('hello'); return 1")
+    _, printed, error = fencepost(*ONE_RUN, *MINE, "--json")
+    assert json.loads(printed)["violations"][0]["without_change"] == ["never"]
+    assert "Mine.flush_messages overrides a private method" in error
+
+
+def test_check_cannot_pass_a_change_that_the_run_did_not_have(fencepost: Command) -> None:
+    assert fencepost(*ONE_RUN)[0] == 0
+    assert fencepost("check", "--plugin", "proposal.py")[0] == 2
+
+
+def test_a_campaign_in_which_the_change_never_ran_is_unknown(fencepost: Command) -> None:
+    write(IDLE)
+    code, printed, _ = fencepost("campaign", *ONE_RUN[1:], *MINE, "--runs", 1, "--jobs", 1, "--keep", "all")
+    assert code == 2
+    assert "the change Mine never ran" in printed
+    assert fencepost("check", "store/kraft-0")[0] == 2
+
+
+@pytest.mark.parametrize(
+    ("body", "reason"),
+    [
+        ("return max(state.partition('orders-0').isr)", None),
+        ("return state.partition('order-0').leader", "never injected with all its parts"),
+        ("return 'broker'", "it must return ids of nodes"),
+        ("state.cluster.kill(1)", "only for looking"),
+    ],
+)
+def test_a_generated_fault_asks_its_target(body: str, reason: str | None) -> None:
+    fault = "@fault\ndef mine(run): return ['pause chosen for 50ms', 'isolate broker 1 for 5ms']"
+    result = run_with(f"@target\ndef chosen(state): {body}\n{fault}", faults=None, draw_from="mine")
+    assert result.verdict == ("unknown" if reason else "valid")
+    if reason:
+        assert reason in result.gaps[0].message
+    else:
+        assert {event.node for event in result.events if event.f == "node-paused"} == {3}
+
+
+def test_a_schedule_names_a_plugins_fault_and_target(fencepost: Command) -> None:
+    faults = [{**KILL[0], "target": "shortest_log", "duration": "10ms"}, {"kind": "lag-then-crash", "at": "2s"}]
+    Path("kill.json").write_text(json.dumps(faults))
+    assert "lag_then_crash was injected 1 time" in fencepost(*ONE_RUN, "--plugin", "faults.py")[1]
+    assert fencepost("replay", "--plugin", "faults.py")[0] == 0
+    assert "add --plugin faults.py" in fencepost("replay")[2]
+
+
+def test_generated_faults_include_the_plugins_and_aim_at_the_users_topic() -> None:
+    write(f"@workload\ndef mine(run): yield {WRITE | {'topic': 'ledger'}}")
+    spec = Execution(RunSpec(1, plugins=["mine.py", "faults.py"], workload_kind="mine")).spec
+    assert {fault.plugin_fault for fault in spec.schedule} == {"", "lag_then_crash"}
+    assert {operation.topic for operation in spec.operations if operation.f == "produce"} == {"ledger"}
+    assert "orders" not in str([fault.target for fault in spec.schedule if not fault.part_of])
+    with pytest.raises(InputError, match="did you mean mine"):
+        Execution(RunSpec(1, plugins=["mine.py"], workload_kind="mien"))
+
+
+def test_the_documented_members_exist() -> None:
+    executions = [Execution(RunSpec(1, mode, duration_us=2_000_000, faults=[])) for mode in ("kraft", "zk")]
+    for execution in executions:
+        execution.run_until(1_500_000)
+    instances = {type(instance): instance for instance in gc.get_objects()}
+    for component, decisions in DECISIONS.items():
+        assert getattr(plugin, component.__name__) is component
+        for member in ("host.node_id", *decisions.methods.split(), *decisions.members.split()):
+            attrgetter(member.partition("(")[0])(instances[component])
+    for name, members in ARGUMENTS.items():
+        attrgetter(*members.split())(instances.get(getattr(plugin, name), getattr(plugin, name)))
+
+
+def test_the_tutorial_shows_the_example_files() -> None:
+    page = (ROOT / "docs" / "protocol" / "test-a-proposal.md").read_text("utf-8")
+    assert [path.name for path in EXAMPLES.glob("*.py") if path.read_text().partition("\n\n")[2] not in page] == []
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize("workers", [(), ("--dask", "local")])
+def test_workers_get_the_plugins_and_a_failure_shrinks(fencepost: Command, workers: tuple[str, ...]) -> None:
+    write("@user_rule\ndef never(events, check):\n for e in events: check(e.f != 'node-paused', e)")
+    options = (*MINE, "--plugin", "fix.py", "--plugin", "faults.py", "--workload", "hot_partition", *workers)
+    code, printed, _ = fencepost("campaign", *SMALL, *options, "--faults", "lag_then_crash", "--runs", 2, "--jobs", 2)
+    assert code == 1
+    assert "store/kraft-0-shrunk --plugin mine.py --plugin fix.py --plugin faults.py" in printed
+    (fault,) = json.loads(Path("store/kraft-0-shrunk/spec.json").read_text())["faults"]
+    assert fault["part_of"].startswith("lag_then_crash")
+
+
+@pytest.mark.soak
+def test_a_soak_keeps_the_totals_of_a_changed_model_apart(fencepost: Command) -> None:
+    soak = ("soak", "--runs", 1, "--jobs", 1, "--duration", "5s", "--workload", "writes.json")
+    fencepost(*soak)
+    *_, plain, changed = fencepost(*soak, "--plugin", "repaired.py")[1].splitlines()
+    assert "FastCommit" in changed
+    assert "FastCommit" not in plain
