@@ -70,6 +70,9 @@ class Conclusion:
 def _root_causes(gaps: Sequence[Gap], verdict: Verdict) -> list[Gap]:
     """Return the gaps without those that only follow from another gap or from a violation. Crashes come first."""
     ordered = sorted(dict.fromkeys(gaps), key=lambda gap: gap.kind.reported not in _OF_FENCEPOST)
+    # A plugin's exception has ended the run, which explains all that is missing from it.
+    if any(gap.kind == GapKind.PLUGIN_FAILED for gap in ordered):
+        return [gap for gap in ordered if gap.kind.reported in (GapKind.COMMAND_FAILED, *_OF_FENCEPOST)]
     # A client that needs a feature which the simulation lacks fails in many ways, and that explains them all.
     if missing := [gap for gap in ordered if gap.kind == GapKind.MISSING_FEATURE]:
         return [*(gap for gap in ordered if gap.kind.reported in _OF_FENCEPOST), *missing]

@@ -47,6 +47,8 @@ class GapKind(StrEnum):
     NEEDS_EFFECTS = "needs-effects"
     #: A case of UNFINISHED: the input has ended while the application still had time to recover.
     NEEDS_TIME = "needs-time"
+    #: A case of COMMAND_FAILED: an exception in a plugin has ended the run.
+    PLUGIN_FAILED = "plugin-failed"
     #: A case of COMMAND_FAILED: with a plugin, the same spec has given two histories.
     NOT_DETERMINISTIC = "not-deterministic"
 
@@ -57,6 +59,7 @@ class GapKind(StrEnum):
 
 
 _CASES = {
+    GapKind.PLUGIN_FAILED: GapKind.COMMAND_FAILED,
     GapKind.NOT_DETERMINISTIC: GapKind.COMMAND_FAILED,
     GapKind.LATE_CLUSTER: GapKind.ENVIRONMENT,
     GapKind.WORKER_DIED: GapKind.CRASH,

@@ -16,6 +16,7 @@ from fencepost.harness.results.terminal.screen import Screen
 from fencepost.harness.results.violations.reported import violations_in
 from fencepost.harness.runtime.text.printer import Printer
 from fencepost.harness.runtime.text.words import NodeNames
+from fencepost.harness.simulation.plugins.plugin import changed_words, plugins_in
 from fencepost.histories.event import Event
 from fencepost.histories.text.durations import seconds
 from fencepost.histories.text.plurals import count
@@ -61,11 +62,12 @@ def print_replay(result: "Replay", verbose: bool = False) -> None:
 
 def add_comparison(screen: Screen, result: "Replay") -> None:
     """Add "identical", or the first difference."""
+    changed = changed_words(plugins_in(result.header))
     if result.difference is None:
         digest = result.digest if screen.verbose else f"{result.digest:.{_DIGEST_DIGITS}}"
-        screen.heading(("identical", "green"), f"  {count(result.events, 'event')}  digest {digest}", hang=11)
+        screen.heading(("identical", "green"), f"  {count(result.events, 'event')}  digest {digest}", changed, hang=11)
     else:
-        screen.heading(("different", "bold red"), f"  from event {result.difference} on")
+        screen.heading(("different", "bold red"), f"  from event {result.difference} on", changed)
         for what, event in (("stored", result.stored), ("replayed", result.replayed)):
             screen.listed(what, [event if event is not None else "(the history ends here)"])
     screen.caveats("note", result.notes, "yellow")

@@ -123,6 +123,7 @@ def test_a_waiver_covers_only_rules_of_timing() -> None:
 
 def test_a_failure_names_its_plugin_and_replay_tries_a_fix(fencepost: Command, monkeypatch: pytest.MonkeyPatch) -> None:
     shutil.copy("proposal.py", "mine.py")
+    Path("kill.json").write_text(json.dumps([{**KILL[0], "target": "follower orders-0"}]))
     code, printed, _ = fencepost(*ONE_RUN, *MINE)
     assert code == 1
     assert "(model changed by FastCommit)" in printed.splitlines()[0]
