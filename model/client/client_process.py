@@ -106,7 +106,7 @@ class ClientProcess(Node):
         index = bisect_right(self._operations, operation.at_us, lo=self._next, key=attrgetter("at_us"))
         self._operations = [*self._operations[:index], operation, *self._operations[index:]]
         if index == self._next and self._open is None and self._alarm is not None:
-            self.scheduler.move(self._alarm, max(operation.at_us, self.busy_until_us))
+            self.move_timer(self._alarm, max(operation.at_us, self.busy_until_us))
 
     def withdraw(self, operation: Op) -> None:
         """Remove an operation of `do` that has not started. `at_us` is ignored when operations are compared."""

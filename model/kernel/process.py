@@ -88,6 +88,10 @@ class Process:
         heappush(scheduler.heap, entry)
         return entry
 
+    def move_timer(self, timer: Timer, time_us: int) -> None:
+        """Let a pending result of `schedule` fire at another time."""
+        self.scheduler.move(timer, time_us)
+
     def schedule_message(self, connection: Hashable, handler: Callable[..., None], *args: Any) -> None:
         """Handle a message that has arrived over `connection` as soon as the node runs."""
         delay_us = 0 if self.stalls is None else self.stalls.delayed_us(0)
