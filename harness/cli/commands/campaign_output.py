@@ -172,10 +172,10 @@ def add_verdict(
     """
     conclusion = campaign.conclusion()
     verdict = conclusion.verdict
+    changed = changed_words(campaign.config.plugins)
     screen.heading(
         (verdict.upper(), output.COLOURS[verdict]),
-        f": {verdict_words(campaign)}",
-        changed_words(campaign.config.plugins),
+        f": {verdict_words(campaign).removesuffix('.')}{changed}" if changed else f": {verdict_words(campaign)}",
         guarantees.unchecked_words(conclusion.claims),
         hang=9,
     )
