@@ -2,17 +2,19 @@
 
 The nth record of a feed follows from its id alone. The feed's templates are filled with that id and with the next
 sample; the result is encoded if the topic has a schema. Samples repeat, but a pipeline needs a different id in each
-input. So from the second round on, a sample gets a new id at the place where the pipeline looks for it.
+input. So from the second round on, a sample gets a new id at the place where the pipeline looks for it, and its other
+tokens are renewed.
 
 `prepared` tries the first samples before the run, so that a mistake in a template is reported at once.
 """
 
 import os
+import re
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace
 from typing import NamedTuple
 
-from fencepost.harness.application.cluster.feed_tokens import with_tokens
+from fencepost.harness.application.cluster.feed_tokens import with_renewal, with_tokens
 from fencepost.harness.application.cluster.topic_access import new_record
 from fencepost.harness.application.deployment import sample_files
 from fencepost.harness.application.deployment.addresses import url_text
@@ -20,8 +22,10 @@ from fencepost.harness.application.deployment.description import Deployment, Exp
 from fencepost.harness.application.deployment.feeds import WHOLE_SAMPLE, Feed
 from fencepost.harness.application.deployment.file_values import inside
 from fencepost.harness.application.deployment.http_requests import HttpRequest
-from fencepost.harness.application.deployment.samples import Sample, Samples
+from fencepost.harness.application.deployment.renewal import with_new_tokens
+from fencepost.harness.application.deployment.samples import Sample, Samples, id_like
 from fencepost.harness.application.deployment.templates import Template
+from fencepost.harness.application.effects.items import tokens_in
 from fencepost.harness.application.processes.command import placeholders_in
 from fencepost.harness.application.processes.output_tail import last_lines
 from fencepost.harness.application.registry.client import Registry
@@ -58,6 +62,7 @@ def prepared(feed: Feed, deployment: Deployment, registry: Registry, variables: 
         encoders = {one.part: registry.encoder(one) for one in schemas}
         place = _id_place(feed, deployment.expected)
         feed = replace(feed, encoders=encoders, id_places=feed.samples.with_copies(place) if place else ())
+        feed = with_renewal(feed)
         if deployment.is_undeclared(feed):
             feed = with_tokens(feed)
         for number in range(min(_TRIED_SAMPLES, len(feed.samples) or 1)):
@@ -84,8 +89,8 @@ def reversed_feed(feed: Feed, place: int, amount_us: int) -> Feed:
 def feed_notes(feeds: Iterable[Feed]) -> Iterator[str]:
     """Yield a sentence for each feed that changes ids, or leaves out fields whose meaning it does not know."""
     for feed in feeds:
-        if feed.renews_at_once:
-            field = feed.id_places[0].name
+        if feed.unique_places and feed.unique is None:
+            field = feed.unique_places[0].name
             yield f"feed.{feed.topic} gives {field} longer values; put ${{id}} into a sample to choose another field"
         if names := ", ".join(feed.samples.unsent):
             yield f"feed.{feed.topic} sends whole records without their fields {names:.200}; {sample_files.AS_VALUES}"
@@ -137,9 +142,18 @@ def fed_request(feed: Feed, record_id: int, time_ms: int) -> FedRequest:
 def _sample(feed: Feed, record_id: int, time_ms: int) -> Sample:
     if not feed.samples:
         return Sample(None)
-    repetition, index = divmod(record_id % ID_STEP, len(feed.samples))
+    feed_number, record_number = divmod(record_id, ID_STEP)
+    repetition, index = divmod(record_number, len(feed.samples))
     sample = feed.samples[index].filled(record_id, time_ms)
-    return sample.renewed(feed.id_places, record_id) if repetition or feed.renews_at_once else sample
+    places, new_tokens = feed.unique_places, {}
+    if repetition:
+        places += feed.id_places
+        new_tokens = feed.renewal.new_tokens(feed.samples[index], feed_number, record_number)
+    # A long id changes wherever the record has it. A short one may equal another field by chance.
+    for old_id in filter(None, map(sample.id_at, places)):
+        if tokens_in(old_id) and re.fullmatch(r"\w[\w:@/-]*", old_id):
+            new_tokens[old_id] = id_like(old_id, record_id)
+    return with_new_tokens(sample, new_tokens).renewed(places, record_id)
 
 
 def _id_place(feed: Feed, expected: Expectations) -> IdPlace | None:

@@ -1,39 +1,82 @@
-"""Makes sure that each input of a feed without a pipeline has a token: a long id that no other input has."""
+"""Makes sure that each input of a feed has a token: a long id that no other input has."""
 
 import re
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
 from fencepost.harness.application.deployment.feeds import WHOLE_SAMPLE, Feed
+from fencepost.harness.application.deployment.renewal import Renewal
+from fencepost.harness.application.deployment.samples import COMPARED_SAMPLES, Samples
 from fencepost.harness.application.deployment.templates import Template
 from fencepost.harness.application.effects.items import ID_NAME, fields_of, tokens_in
 from fencepost.harness.wire.payloads.ids import IdPlace
 from fencepost.harness.wire.payloads.schemas import Format
+from fencepost.histories.errors import InputError
+from fencepost.histories.text.suggestions import did_you_mean
 
-_OWN_ID = re.compile(r"\$\{\s*(?:id|uuid)\s*\}")
+ID_PLACEHOLDER = re.compile(r"\$\{\s*(?:id|uuid)\s*\}")
 _HEADER = ("fencepost-id", Template("${id}"))
-_COMPARED_SAMPLES = 1_000
+
+
+def with_renewal(feed: Feed) -> Feed:
+    """Return the feed with the fields that change from one use of a sample to the next. Raises InputError."""
+    places = tuple(place for name in feed.unique or () for place in _with_copies(feed.samples, name))
+    return replace(feed, renewal=Renewal.of(feed.samples), unique_places=places)
 
 
 def with_tokens(feed: Feed) -> Feed:
-    """Return the feed with new ids in its samples, or at least with a header that has one."""
-    texts = [feed.samples[index].text for index in range(min(len(feed.samples), _COMPARED_SAMPLES))]
-    if _OWN_ID.search(feed.value.text) or (texts and feed.value == WHOLE_SAMPLE and all(map(_OWN_ID.search, texts))):
+    """Return a feed without a pipeline with new ids in its samples, or at least with a header that has one."""
+    have_ids = [bool(ID_PLACEHOLDER.search(sample.text)) for sample in feed.samples.first(COMPARED_SAMPLES)]
+    if ID_PLACEHOLDER.search(feed.value.text) or (have_ids and feed.value == WHOLE_SAMPLE and all(have_ids)):
         return feed
-    samples = list(map(fields_of, texts))
-    names = [name for sample in samples[:1] for name in sample if ID_NAME.search(name)]
-    # A field that repeats is a customer or a product. With new values, the program would take another path.
-    unique = [name for name in names if len({sample[name] for sample in samples if name in sample}) == len(samples)]
-    if unique and not any(map(_OWN_ID.search, texts)):
-        name = min(unique, key=lambda name: (name.count("."), name != "id"))
-        tokens = {frozenset(tokens_in(sample[name])) for sample in samples}
-        places = feed.id_places or feed.samples.with_copies(IdPlace("value", Format.JSON, name))
-        is_short = len(tokens) < len(samples) or not all(tokens)
-        if not is_short:  # a copy that kept its value would give the sample's own token to each later round
-            copies = [other for other in samples[0] if all(sample.get(other) == sample[name] for sample in samples)]
-            places += tuple(IdPlace("value", Format.JSON, other) for other in copies if other != name)
-        feed = replace(feed, id_places=places, renews_at_once=is_short)
+    if feed.unique is None and not any(have_ids):
+        feed = _with_likeliest_id(feed)
     if feed.endpoint is not None:
         return replace(feed, endpoint=replace(feed.endpoint, headers=(*feed.endpoint.headers, _HEADER)))
-    if any(_OWN_ID.search(template.text) for template in feed.templates):
+    if any(ID_PLACEHOLDER.search(template.text) for template in feed.templates):
         return feed
     return replace(feed, headers=(*feed.headers, _HEADER))
+
+
+def compared_fields(samples: Samples) -> list[dict[str, str]]:
+    """Return the fields in the values of the first samples, by their paths."""
+    return [fields_of(sample.filled(0, 0).text) for sample in samples.first(COMPARED_SAMPLES)]
+
+
+def id_fields(records: Sequence[Mapping[str, str]]) -> list[str]:
+    """Return the fields that are named like ids, the outermost first, and `id` itself before others."""
+    names = dict.fromkeys(name for fields in records for name, text in fields.items() if text != "null")
+    return sorted(filter(ID_NAME.search, names), key=lambda name: (name.count("."), name != "id"))
+
+
+def differs_in_all(records: Sequence[Mapping[str, str]], name: str) -> bool:
+    """Return whether each record has another value in a field. One that repeats is a customer or a product."""
+    return len({fields[name] for fields in records if name in fields}) == len(records)
+
+
+def has_own_tokens(records: Sequence[Mapping[str, str]], name: str) -> bool:
+    """Return whether each record has another token in a field."""
+    tokens = {frozenset(tokens_in(fields.get(name, ""))) for fields in records}
+    return len(tokens) == len(records) and all(tokens)
+
+
+def _with_likeliest_id(feed: Feed) -> Feed:
+    """Choose the id for a feed whose table does not say which fields are `unique`."""
+    records = compared_fields(feed.samples)
+    name = next((name for name in id_fields(records) if differs_in_all(records, name)), None)
+    if name is None or f"value.{name}" in feed.renewal.fields:
+        return feed
+    places = feed.id_places or _with_copies(feed.samples, name)
+    return replace(feed, id_places=places) if has_own_tokens(records, name) else replace(feed, unique_places=places)
+
+
+def _with_copies(samples: Samples, name: str) -> tuple[IdPlace, ...]:
+    """Return a field of the value, and the key, headers and fields that equal it in all samples."""
+    every = compared_fields(samples)
+    if not (records := [fields for fields in every if name in fields]):
+        raise InputError(f"unique: no sample has the field {name!r:.60}; {did_you_mean(name, every[0])}")
+    places = samples.with_copies(IdPlace("value", Format.JSON, name))
+    if len({fields[name] for fields in records}) == 1:  # a quantity of 1 is no copy of the id 1
+        return places
+    copies = [other for other in records[0] if all(fields.get(other) == fields[name] for fields in records)]
+    return *places, *(IdPlace("value", Format.JSON, other) for other in copies if other != name)

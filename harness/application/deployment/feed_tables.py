@@ -76,6 +76,7 @@ FEED_KEYS: dict[str, Convert] = {
     "file": values.word,
     "command": values.shell_line,
     "repeat": values.flag,
+    "unique": lambda value: tuple(values.words(value)),
     **_OF_RECORDS,
     **_OF_REQUESTS,
 }
@@ -104,11 +105,11 @@ def _check_combination(keys: Mapping[str, Any]) -> None:
         if key in _OF_REQUESTS and "url" not in keys:
             raise InputError(f"{key}: it is for HTTP requests; add url, or remove it")
     if "file" in keys and "command" in keys:
-        raise InputError("the samples come from file or from command; remove one")
+        raise InputError("this feed has both file and command; remove one")
 
 
 def _feed(name: str, keys: Mapping[str, Any], folder: Path) -> Feed:
-    feed = Feed(name, key=keys.get("key"), repeats=keys.get("repeat", True))
+    feed = Feed(name, key=keys.get("key"), repeats=keys.get("repeat", True), unique=keys.get("unique"))
     has_samples = "file" in keys or "command" in keys
     value = keys.get("value") or keys.get("body") or (WHOLE_SAMPLE if has_samples else feed.value)
     feed = replace(feed, per_second=keys.get("rate", feed.per_second), value=value)
@@ -118,8 +119,8 @@ def _feed(name: str, keys: Mapping[str, Any], folder: Path) -> Feed:
         elif "headers" in keys:
             feed = replace(feed, headers=tuple((name, Template(text)) for name, text in keys["headers"].items()))
     if not has_samples:
-        if "repeat" in keys or any(one.fields for one in feed.templates):
-            raise InputError("repeat and ${.FIELD} need samples; add file or command")
+        if "unique" in keys or "repeat" in keys or any(one.fields for one in feed.templates):
+            raise InputError("unique, repeat and ${.FIELD} need samples; add file or command")
         return feed
     feed = replace(feed, takes_records=keys.keys().isdisjoint({"value", "url"}))
     if "command" in keys:

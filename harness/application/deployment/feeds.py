@@ -11,6 +11,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 
 from fencepost.harness.application.deployment.addresses import Address
+from fencepost.harness.application.deployment.renewal import Renewal
 from fencepost.harness.application.deployment.samples import Samples
 from fencepost.harness.application.deployment.templates import Template
 from fencepost.harness.runtime.shell import ShellCommand
@@ -59,8 +60,10 @@ class Feed:
     command: prints the samples before each run.
     takes_records: a sample with a key and a value stands for a whole record.
     repeats: after the last sample it begins again.
-    id_places: where a sample then gets a new id. A run sets them.
-    renews_at_once: it gets one in the first round too, because its own is too short to search for.
+    unique: the fields of the samples that get a new id in every record; None lets a run choose one.
+    id_places: where a sample gets a new id when the feed begins again. A run sets this and the next two.
+    unique_places: where it gets one in the first round too.
+    renewal: the other tokens that change when the feed begins again.
     order: for each id, the one to write in its turn, if that is another.
     encoders: for "key" and "value", if they have a schema. A run sets them.
     """
@@ -77,15 +80,22 @@ class Feed:
     repeats: bool = True
     id_places: tuple[IdPlace, ...] = ()
     encoders: Mapping[str, Encoder] = field(default_factory=dict)
-    renews_at_once: bool = False
+    unique: tuple[str, ...] | None = None
+    unique_places: tuple[IdPlace, ...] = ()
+    renewal: Renewal = field(default_factory=Renewal)
     order: Mapping[int, int] = field(default_factory=dict)
+
+    @property
+    def is_made_up(self) -> bool:
+        """Whether the records are the default `{"id": N}`, because the user has not said what they look like."""
+        return self.endpoint is None and self.value == _JSON_WITH_ID
 
     def in_order(self, record_id: int) -> int:
         return self.order.get(record_id, record_id)
 
     @property
     def templates(self) -> list[Template]:
-        """All that it fills."""
+        """The templates of its key, value, headers and URL."""
         found: list[object] = [self.key, self.value, *dict(self.headers).values()]
         if self.endpoint is not None:
             found += [self.endpoint.target, self.endpoint.id, *dict(self.endpoint.headers).values()]

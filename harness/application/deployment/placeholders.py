@@ -29,6 +29,7 @@ _TAKEN = {
     rf"service\..+\.(?:{_OF_SERVICES})|{_ENVIRONMENT.pattern}": (*PLACEHOLDERS, _DEPENDENCIES),
     "command": (*ENTRY, "bootstrap", "instance", "port", *_OF_RUN),
     r"service\..+\.(?:hosts|templates)(?:\..+)?": (*PLACEHOLDERS, _DEPENDENCIES),
+    r"(?:service\..+|setup-variables)\.replace\..+": (*PLACEHOLDERS, _DEPENDENCIES),
     "setup": (*ENTRY, "bootstrap", "instance", *_OF_RUN),
     "verify|(?:in|out)put-ids": ("bootstrap", *_OF_RUN),
     r"feed\..+\.command": _OF_RUN,

@@ -17,7 +17,7 @@ from fencepost.harness.wire.payloads.schemas import PayloadError
 
 _UUID = re.compile(r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}", re.IGNORECASE)
 #: So many samples show which parts of a record repeat its id.
-_COMPARED = 1_000
+COMPARED_SAMPLES = 1_000
 
 
 @dataclass(frozen=True, slots=True)
@@ -38,7 +38,7 @@ class Sample:
         return self.value if isinstance(self.value, str) else ""
 
     def filled(self, record_id: int, time_ms: int) -> Self:
-        """Return it with its placeholders filled."""
+        """Return the sample with its placeholders filled."""
         return replace(
             self,
             value=with_ids(self.text, record_id, time_ms) or self.value,
@@ -47,14 +47,14 @@ class Sample:
         )
 
     def id_at(self, place: IdPlace) -> str | None:
-        """Return its id, or None if it has none there."""
+        """Return the id in a key, header or field, or None if the sample has none there."""
         if place.part != "value":
             return self.key if place.part == "key" else dict(self.headers).get(place.name)
         span = self._span_of_id(place)
         return None if span is None else unquoted(self.text[span])
 
     def renewed(self, places: Collection[IdPlace], record_id: int) -> Self:
-        """Return it with a new id at each of these places that has one. All other text stays as it is written."""
+        """Return the sample with a new id in each of these keys, headers and fields. All other text stays."""
         sample = self
         for place in places:
             sample = sample._renewed_at(place, record_id)
@@ -62,10 +62,10 @@ class Sample:
 
     def _renewed_at(self, place: IdPlace, record_id: int) -> Self:
         if place.part == "key":
-            return replace(self, key=self.key and _like(self.key, record_id))
+            return replace(self, key=self.key and id_like(self.key, record_id))
         if place.part == "header":
             headers = tuple(
-                (name, _like(text, record_id) if text and name == place.name else text) for name, text in self.headers
+                (name, id_like(text, record_id) if text and name == place.name else text) for name, text in self.headers
             )
             return replace(self, headers=headers)
         span = self._span_of_id(place)
@@ -103,13 +103,17 @@ class Samples:
         cells = json.loads(self.items[index].text)
         return Sample(json.dumps(dict(zip(self.columns, cells, strict=True)), ensure_ascii=False))
 
+    def first(self, number: int) -> list[Sample]:
+        """Return up to so many samples."""
+        return [self[index] for index in range(min(number, len(self)))]
+
     def with_copies(self, place: IdPlace) -> tuple[IdPlace, ...]:
         """Return the place of the id, with the key and the headers that repeat it.
 
         They must do so in all samples, because a customer or a version may equal an id by chance. If there is only one
         id, the name of a header decides.
         """
-        first = [one for one in self.items[:_COMPARED] if one.key or one.headers]
+        first = [one for one in self.items[:COMPARED_SAMPLES] if one.key or one.headers]
         ids = [one.id_at(place) for one in first]
         names = dict.fromkeys(name for one in first[:1] for name, _ in one.headers)
         likely = [name for name in names if len(set(ids)) > 1 or name.lower().endswith(("id", "key"))]
@@ -129,13 +133,15 @@ def _with_new_id(text: str, span: slice, record_id: int) -> str:
         for _, inner in reversed(list(members(text, span.start))):
             text = _with_new_id(text, inner, record_id)
     elif old[0] == '"':
-        return text[: span.start] + json.dumps(_like(unquoted(old), record_id), ensure_ascii=False) + text[span.stop :]
+        return (
+            text[: span.start] + json.dumps(id_like(unquoted(old), record_id), ensure_ascii=False) + text[span.stop :]
+        )
     elif not old.isalpha() and str(record_id) not in old:
         return f"{text[: span.start]}{record_id}{text[span.stop :]}"
     return text
 
 
-def _like(old: str, record_id: int) -> str:
+def id_like(old: str, record_id: int) -> str:
     """Return a new id of the same kind, unless a placeholder has made the old one."""
     if str(record_id) in old or uuid_of(record_id) in old:
         return old

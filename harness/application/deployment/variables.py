@@ -3,12 +3,14 @@
 import os
 import re
 from collections.abc import Mapping
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
 from fencepost.harness.application.deployment import file_values as values
 from fencepost.harness.application.deployment.file_values import Convert, inside
 from fencepost.harness.application.processes.command import Environment
+from fencepost.harness.application.processes.replacements import unreplaced_parts
 from fencepost.harness.formats.compose.dotenv import read_values
 from fencepost.harness.formats.compose.interpolation import UNSET
 from fencepost.histories.errors import InputError
@@ -23,10 +25,18 @@ def _environment(value: object) -> dict[str, str]:
     return variables
 
 
+def _replacements(value: object) -> tuple[tuple[str, str, str], ...]:
+    tables = values.table(value)
+    if not all(isinstance(table, dict) and all(table) for table in tables.values()):
+        raise InputError('name a variable and an address, as in replace.JAVA_OPTS = { "kafka:9092" = "{kafka}" }')
+    return tuple((name, old, new) for name, table in tables.items() for old, new in values.pairs(table).items())
+
+
 VARIABLE_KEYS: dict[str, Convert] = {
     "environment": _environment,
     "env-file": values.words,
     "variables-file": values.words,
+    "replace": _replacements,
 }
 
 
@@ -38,7 +48,13 @@ def environment_of(table: Mapping[str, Any], folder: Path) -> Environment:
     from_files = _read(table, "env-file", folder, outer)
     # Only the values that are used go to the workers, and are hidden in the output.
     used = [(name, value) for name, value in named.items() if any(f"${{{name}}}" in text for _, text in pairs)]
-    return Environment(pairs, tuple(from_files.items()), tuple(used))
+    environment = Environment(pairs, tuple(from_files.items()), tuple(used))
+    variables = environment.filled({})
+    for name, old, _ in table.get("replace", ()):
+        # After an edit of its file, the variable may lead to a real server.
+        if len(unreplaced_parts(variables.get(name, ""), [old])) == 1:
+            raise InputError(f"replace: the variable {name!r:.60} does not have {old!r:.60}; write its present address")
+    return replace(environment, replacements=table.get("replace", ()))
 
 
 def named_values(table: Mapping[str, Any], folder: Path) -> dict[str, str]:

@@ -183,6 +183,7 @@ class Draft:
             **_unapplied(own),
         }
         yield from (setting(key, value) for key, value in keys.items() if value)
+        yield from ("replace." + setting(*pair) for pair in own.replacements.items())
         if dead := [topic for key, topic in _topics_of(own) if USUAL_NAME.search(f"{key}_{topic}")]:
             yield setting("dead-letters", dead)
         yield from (*heading("service", name, "environment"), *(setting(*pair) for pair in own.environment.items()))
@@ -298,5 +299,7 @@ def _setup_variables(jobs: Sequence[Wiring]) -> Iterator[str]:
     }
     if variables := rewired | _with_references(jobs):
         keys["environment"] = variables
+    if replacements := {name: addresses for job in jobs for name, addresses in job.replacements.items()}:
+        keys["replace"] = replacements
     if keys:
         yield from (*heading("setup-variables"), *(setting(*pair) for pair in keys.items()))

@@ -1,7 +1,7 @@
 """Turns the command and the variables of a container into those of a process that uses the servers of a run.
 
-`fencepost.toml` gets committed. So a value of `.env` or an `env_file` is written only if it had to be changed, and is
-otherwise referred to.
+`fencepost.toml` gets committed. So it only refers to the values of `.env` and of an `env_file`. If such a value has
+the address of a container, the file gets the replacement of that address, and none of the text around it.
 """
 
 import os
@@ -16,6 +16,7 @@ from fencepost.harness.application.discovery.dockerfile import words_of
 from fencepost.harness.application.discovery.project import HOST_NAME, Project
 from fencepost.harness.application.processes.command import PLACEHOLDERS
 from fencepost.harness.application.processes.command_secrets import secrets_in_command
+from fencepost.harness.application.processes.replacements import ANY_LOGIN, replaced
 from fencepost.harness.application.processes.socket_trap import can_trap
 from fencepost.harness.cluster_files.described.images import image_of
 from fencepost.harness.formats.compose.dotenv import read_variables
@@ -77,12 +78,14 @@ class Wiring:
 
     servers: the containers whose addresses it has.
     environment: the variables to write. Its `env_file` has the others.
+    replacements: by variable, each address in a value from a file, with its new text.
     port: the one on which it takes requests, `{port}` if that can be chosen; None without one.
     """
 
     def __init__(self, own: Container, project: Project) -> None:
         self.container, self._project = own, project
         self.servers: list[Container] = []
+        self.replacements: dict[str, dict[str, str]] = {}
         self.port = next(iter(own.ports), None)
         pairs = [
             *own.definition.scope.values.items(),
@@ -112,7 +115,7 @@ class Wiring:
 
     @property
     def files(self) -> dict[str, list[str]]:
-        """The keys `env-file` and `variables-file`, where it needs them."""
+        """The keys `env-file` and `variables-file`, where the service needs them."""
         service = self.container.definition
         exported = [file for file in service.env_files if not file.is_raw]
         is_named = any(
@@ -127,12 +130,22 @@ class Wiring:
 
     @property
     def public_variables(self) -> dict[str, str]:
-        """Those of its container that show no sign of a secret."""
-        variables = self.container.stage.environment.items()
-        return {name: value for name, value in variables if not self._has_secret(value, _secrets_in(name, value))}
+        """The container's variables whose values may be written into the file, as names of topics."""
+        definition = self.container.definition
+        public = {}
+        for name, value in self.container.stage.environment.items():
+            is_from_file = name in definition.file_variables or self.container.templates.environment[name] != value
+            if value in self._project.topics or not (is_from_file or self._has_secret(value, _secrets_in(name, value))):
+                public[name] = value
+        return public
+
+    @property
+    def variable_keys(self) -> dict[str, object]:
+        """The keys of the service's table that give it the values of files."""
+        return {**self.files, "replace": self.replacements} if self.replacements else {**self.files}
 
     def absorb(self, other: "Wiring") -> bool:
-        """Take the other as a further instance if it differs only in its own name, and return whether it does."""
+        """Count another container as an instance of this service if only their names differ. Return whether they do."""
         own, others = (
             {
                 name: "{service}-{instance}" if value in one.container.hosts and _OWN_NAME.fullmatch(name) else value
@@ -140,7 +153,7 @@ class Wiring:
             }
             for one in (self, other)
         )
-        builds = [[*map(one.container.definition.keys.get, _OF_ITS_FILES), one.files] for one in (self, other)]
+        builds = [[*map(one.container.definition.keys.get, _OF_ITS_FILES), one.variable_keys] for one in (self, other)]
         words = [one.container.stage.words for one in (self, other)]
         if (own, builds[0], words[0], self.directory) != (others, builds[1], words[1], other.directory):
             return False
@@ -155,7 +168,7 @@ class Wiring:
         return next(map(int, sorted(server.published, key=lambda port: port not in advertised)), None)
 
     def hosts(self) -> dict[str, str]:
-        """Return the addresses that must be in its code, because its variables and its command lack them."""
+        """Return the addresses that must be fixed in the program, because its variables and its command lack them."""
         servers = self._project.having(Role.REGISTRY, Role.POSTGRESQL, Role.REDIS)
         if self.container.is_on_host:
             servers += self._project.having(Role.BROKER)
@@ -222,37 +235,51 @@ class Wiring:
                 return _ANY_PASSWORD if server.role is Role.POSTGRESQL else ""
         if other := self._service_in(value):
             return _where_is(other)
-
-        def rewired(text: str) -> str:
-            return self._with_local_path(self._wired(text))
-
-        is_changed = rewired(value) != value
-        is_in_file = name in self.container.definition.file_variables
-        if is_in_file and not is_changed:
+        if name in self.container.definition.file_variables:
+            self._note_replacements(name, value)
             return None
-        values = dict(self.container.definition.scope.values)
-        if is_in_file:
-            values = {other: item.value for other, item in self.container.definition.file_variables.items()} | values
-        template = self.container.templates.environment[name]
-        # `${NAME}` finds a variable of an `env_file` only in capitals.
-        template = with_values(
-            template, {other: values[other] for other in values if is_in_file and not other.isupper()}
-        )
-        # A file may set a variable again after it was used.
-        text = self._with_marks(template if with_values(template, values) == value else value, values, rewired)
-        is_document = is_in_file and re.search("[\n\"']", text)
-        if is_document or self._has_secret(text, _secrets_in(name, text)):
+        values = self.container.definition.scope.values
+        text = self._with_marks(self.container.templates.environment[name], values, self._rewired)
+        if self._has_secret(text, _secrets_in(name, text)):
             question = f"{MARK}It has an address, and may have a secret. Write it with ${{NAME}} for the secret"
-            return question if is_changed else f"${{{name}}}"
+            return question if self._rewired(value) != value else f"${{{name}}}"
+        if UNSET.search(text):
+            self._note_replacements(name, with_values(text, values))
         return as_reference(text)
 
+    def _rewired(self, text: str) -> str:
+        return self._with_local_path(self._wired(text))
+
+    def _note_replacements(self, name: str, value: str) -> None:
+        """Note how the addresses and the container's folder must change in a value that comes from a file."""
+        replacements = dict.fromkeys(_ANY_ADDRESS.findall(value), LOOPBACK)
+        for server in self._others():
+            if addresses := _addresses_of(server, value):
+                self.servers.append(server)
+                replacements |= addresses
+        folders = [folder for folder in self.container.stage.copies if f"{value}/".startswith(f"{folder}/")]
+        if folders and self._with_local_path(value) != value:
+            folder = max(folders, key=len)
+            replacements[folder] = self._with_local_path(folder)
+        if replacements:
+            self.replacements[name] = replacements
+
+    def _is_part_of_address(self, value: str) -> bool:
+        """Whether a value is only the host or a port of a container."""
+        servers = self._project.containers
+        return any(value in (*server.hosts, *server.ports, *server.published, _DOCKER_HOST) for server in servers)
+
     def _with_marks(self, template: str, values: Mapping[str, str], rewired: Callable[[str], str]) -> str:
-        """Rewire a text, and keep the mark of each variable of a file whose value that does not change."""
-        shown = {name: values[name] for name in UNSET.findall(template) if name in values}
+        """Rewire a text of the Compose file. Its variables stay marks, unless they form an address: `$HOST:$PORT`."""
+        shown = {
+            name: values[name]
+            for name in UNSET.findall(template)
+            if name in values and (name == PROJECT_NAME or self._is_part_of_address(values[name]))
+        }
         wanted = rewired(with_values(template, shown))
         for name in [name for name in shown if name != PROJECT_NAME]:  # no file need have that one
             fewer = {other: value for other, value in shown.items() if other != name}
-            if with_values(rewired(with_values(template, fewer)), values) == wanted:
+            if with_values(rewired(with_values(template, fewer)), shown) == wanted:
                 shown = fewer
         return rewired(with_values(template, shown))
 
@@ -270,24 +297,9 @@ class Wiring:
     def _wired(self, text: str) -> str:
         """Replace the addresses of the other containers. The servers of a run need no password."""
         for server in self._others():
-            host, name = f"(?:{'|'.join(map(re.escape, server.hosts))})", placeholder_of(server)
-            for port in server.published:
-                text = re.sub(rf"{re.escape(_DOCKER_HOST)}:{port}\b", f"{server.name}:{port}", text)
-            if server.role is Role.REGISTRY:
-                new = re.sub(rf"https?://{host}:\d+", "{schema_registry}", text)
-            else:
-                address = "{kafka}" if server.role is Role.BROKER else f"{{{name}_host}}:{{{name}_port}}"
-                new = re.sub(
-                    rf"(?<![\w.{{-]){host}:\d+\b(?![^\s/]*@)|(?:(?<=//)|(?<=@)){host}(?=[/?]|$)", address, text
-                )
-                if (keyed := re.sub(rf"(?i)\b(host|server)={host}(?=[; ]|$)", rf"\1={{{name}_host}}", new)) != new:
-                    new = (
-                        re.sub(r"(?i)[; ]port=\d+", "", keyed).rstrip(";")
-                        + f"{';' if ';' in new else ' '}port={{{name}_port}}"
-                    )
-            if new != text:
+            if addresses := _addresses_of(server, text):
                 self.servers.append(server)
-                text = _without_password(new, server)
+                text = _without_password(replaced(text, addresses), server)
         return _ANY_ADDRESS.sub(LOOPBACK, re.sub(r"(,\s*\{kafka\})+", "", text))
 
     def _has_secret(self, text: str, own: list[str]) -> bool:
@@ -338,6 +350,8 @@ class Wiring:
             if (value := self.container.definition.scope.values.get(name)) is not None:
                 name += "" if self.container.stage.environment.get(name, value) == value else "_OF_COMPOSE"
                 self.environment.setdefault(name, as_reference(mark[0]))
+                if self.environment[name] == as_reference(mark[0]):
+                    self._note_replacements(name, value)
             return f"${{{name}}}"
 
         def outside_single_quotes(quoted: re.Match[str]) -> str:
@@ -351,6 +365,29 @@ class Wiring:
         return self.container.stage.outside(path) is not None or os.path.exists(self.directory / path)
 
 
+def _addresses_of(server: Container, text: str) -> dict[str, str]:
+    """Return each spelling of a container's address in a text, with the text that leads to the server of a run."""
+    host = f"(?:{'|'.join(map(re.escape, server.hosts))})"
+    with_port = "|".join([rf"{host}:\d{{1,5}}", *(re.escape(f"{_DOCKER_HOST}:{port}") for port in server.published)])
+    if server.role is Role.REGISTRY:
+        return dict.fromkeys(re.findall(rf"https?://(?:{with_port})(?![\w.@-])", text), "{schema_registry}")
+    new_host, new_port = (f"{{{placeholder_of(server)}_{part}}}" for part in ("host", "port"))
+    address = "{kafka}" if server.role is Role.BROKER else f"{new_host}:{new_port}"
+    addresses = dict.fromkeys(re.findall(rf"(?<![\w.{{-])(?:{with_port})(?![\w.-]|[^\s/;,]*@)", text), address)
+    addresses |= {url[0]: url[1] + address for url in re.finditer(rf"(//|@){host}(?=[/?]|$)", text)}
+    if server.role is Role.REDIS:  # the Redis of a run refuses a password
+        behind_login = re.findall(rf"//[^\s/]*@({with_port}|{host})(?![\w.@-])", text)
+        addresses |= {f"//{ANY_LOGIN}{old}": f"//{address}" for old in behind_login}
+    if keyword := re.search(rf"(?i)(?<![\w.-])((?:[\w.-]*[.-])?(?:host|server))={host}(?=[; ]|$)", text):
+        addresses[keyword[0]] = f"{keyword[1]}={new_host}"
+        port_key = re.sub("(?i)(?:host|server)$", "port", keyword[1])
+        if port := re.search(rf"(?i)(?<![\w.-]){re.escape(port_key)}=\d{{1,5}}(?=[; ]|$)", text):
+            addresses[port[0]] = f"{port_key}={new_port}"
+        else:
+            addresses[keyword[0]] += f"{';' if ';' in text else ' '}{port_key}={new_port}"
+    return addresses
+
+
 def _line_of(words: Sequence[str]) -> str:
     is_line = len(words) > 2 and os.path.basename(words[0]) in _SHELLS and words[1] == "-c"
     return words[2] if is_line else shlex.join(words)
@@ -361,8 +398,6 @@ def _where_is(service: Container) -> str:
 
 
 def _without_password(text: str, server: Container) -> str:
-    if server.role is Role.REDIS:
-        return re.sub(r"(?<=://)[^\s/]*@", "", text)
     if server.role is not Role.POSTGRESQL:
         return text
     return re.sub(r"(?i)(password=)[^\s;&]+", rf"\1{_ANY_PASSWORD}", re.sub(r"(://[^\s:/@]*):\S*@", r"\1@", text))

@@ -11,6 +11,7 @@ from tempfile import NamedTemporaryFile
 from typing import NamedTuple
 
 from fencepost.harness.application.processes.output_tail import STDOUT, Guard, secrets_of
+from fencepost.harness.application.processes.replacements import replaced, unreplaced_parts
 from fencepost.harness.runtime.shell import ShellCommand
 from fencepost.histories.errors import InputError
 
@@ -48,11 +49,13 @@ class Environment:
 
     from_files: further variables, without placeholders. `pairs` and those of Fencepost win over them.
     named: values that are only for `${NAME}`.
+    replacements: the name of a variable, an address in its value, and the text with placeholders to put there.
     """
 
     pairs: tuple[tuple[str, str], ...] = ()
     from_files: tuple[tuple[str, str], ...] = ()
     named: tuple[tuple[str, str], ...] = ()
+    replacements: tuple[tuple[str, str, str], ...] = ()
 
     def __repr__(self) -> str:
         return repr({name: "***" if secrets_of(name, value) else value for name, value in self.pairs})
@@ -60,13 +63,24 @@ class Environment:
     @property
     def secrets(self) -> list[str]:
         """The texts that must not be shown or stored."""
-        return [secret for name, value in (*self.filled({}).items(), *self.named) for secret in secrets_of(name, value)]
+        variables = [*self._unreplaced({}).items(), *self.named]
+        # A run changes the addresses in a value, so a program prints only the text around them as it is here.
+        parts = [part for name, value in variables for part in unreplaced_parts(value, self._replacements_in(name, {}))]
+        variables += [("", part) for part in parts]
+        return list(dict.fromkeys(secret for name, value in variables for secret in secrets_of(name, value)))
 
     def filled(self, own: Mapping[str, str]) -> dict[str, str]:
         """Return the variables with their placeholders replaced. `${NAME}` may also be an earlier one of them.
 
         own: the variables that Fencepost gives to the instance.
         """
+        variables = self._unreplaced(own).items()
+        return {name: replaced(value, self._replacements_in(name, own)) for name, value in variables}
+
+    def _replacements_in(self, variable: str, own: Mapping[str, str]) -> dict[str, str]:
+        return {old: filled(new, placeholders_in(own), {}) for name, old, new in self.replacements if name == variable}
+
+    def _unreplaced(self, own: Mapping[str, str]) -> dict[str, str]:
         values, found = placeholders_in(own), dict[str, str]()
         from_files = {name: value for name, value in self.from_files if name not in own}
         named = {name: value for name, value in self.named if name not in own}

@@ -40,7 +40,7 @@ PASSWORDS: list[str] = []
 #: To hide a shorter one in all that is passed on would garble the output, and give the password away.
 _SHORTEST_HIDDEN = 4
 #: The names of variables that may hold a secret, and of those that surely do.
-_DOUBTFUL_NAME = re.compile(r"pass|pwd|secret|token|key|credential|auth", re.IGNORECASE)
+_DOUBTFUL_NAME = re.compile(r"pass|pwd|secret|token|key|credential|auth|salt|(?:^|_)pw$", re.IGNORECASE)
 _SECRET_NAME = re.compile(r"(?:password|passwd|_pass|secret|token|(?:api|access|private|secret)_?key)$", re.IGNORECASE)
 #: Only its name can show that a shorter value is a secret.
 _SHORTEST_TOKEN = 8
@@ -81,7 +81,8 @@ def printed_forms(password: str) -> list[str]:
 
 def secrets_of(name: str, value: str) -> list[str]:
     """Return what to hide of a variable that the user sets for a service. In doubt, that is all of it."""
-    is_token = len(value) >= _SHORTEST_TOKEN and not (value.isalpha() or os.path.exists(value))
+    is_name = value.replace("_", "").isalpha()  # such as that of a table, which errors must show
+    is_token = len(value) >= _SHORTEST_TOKEN and not (is_name or os.path.exists(value))
     if not (is_token or _DOUBTFUL_NAME.search(name)):
         return []
     return [value, *secrets_in_command([value], os.environ)]

@@ -9,7 +9,10 @@ import pytest
 from command_line import in_process
 
 from fencepost.harness.application.deployment.config_file import read_config
+from fencepost.harness.application.deployment.variables import VARIABLE_KEYS, environment_of
 from fencepost.harness.application.discovery.dockerfile import parse_dockerfile
+from fencepost.harness.application.processes.output_tail import hiding, secrets_of, without_passwords
+from fencepost.histories.errors import InputError
 
 SERVERS = """services:
   kafka: {image: apache/kafka}
@@ -186,7 +189,45 @@ def test_a_rewired_value_takes_no_other_value_of_its_file_along(init):
     variables = 'TAG=planted1\nURL=tcp://kafka:9092/$TAG\nNET=10.0.0.0/8\nALL={"at": "kafka:9092", "k": "planted2"}'
     written, _ = init({"own.env": variables, "compose.yaml": SERVERS + "  app: {build: ., env_file: own.env}"})
     assert "planted" not in FILE.read_text()
-    assert written["service"]["app"]["environment"]["ALL"].startswith("??? ")
-    FILE.write_text(FILE.read_text().replace("ALL =", "#"))
+    assert written["service"]["app"]["replace"]["ALL"] == {"kafka:9092": "{kafka}"}
     found = read_config(FILE, is_watched=True).services["app"]["environment"].filled({"FENCEPOST_KAFKA": "h:1"})
     assert (found["URL"], found["NET"]) == ("tcp://h:1/planted1", "10.0.0.0/8")
+
+
+@pytest.mark.parametrize("given", ["env_file: .env", "environment: [VALUE]", "command: work $VALUE"])
+@pytest.mark.parametrize(
+    ("value", "wanted"),
+    [
+        ("-b kafka:9092 -P planted mykafka:9092", "-b k:1 -P planted mykafka:9092"),
+        ("SERVER=db:5432;PWD={planted}", "SERVER=d:2;PWD={planted}"),
+        ("port=5432 host=db application_name=planted", "port=2 host=d application_name=planted"),
+        ("postgres://db:planted@db/planted", "postgres://db:planted@d:2/planted"),
+        ("redis://:planted@cache:6379/0", "redis://c:3/0"),
+    ],
+)
+def test_only_the_address_in_a_value_of_a_file_is_written(init, given, value, wanted):
+    compose = SERVERS + f"  cache: {{image: redis}}\n  app: {{build: ., {given}}}"
+    written, printed = init({".env": f"VALUE={value}\nALERT_TOPIC=planted", "compose.yaml": compose})
+    assert "planted" not in FILE.read_text() + str(printed)
+    servers = {"DB_HOST": "d", "DB_PORT": "2", "CACHE_HOST": "c", "CACHE_PORT": "3"}
+    of_run = {"FENCEPOST_KAFKA": "k:1"} | {f"FENCEPOST_DEPENDENCY_{name}": text for name, text in servers.items()}
+    table = {
+        key: read(written["service"]["app"][key])
+        for key, read in VARIABLE_KEYS.items()
+        if key in written["service"]["app"]
+    }
+    environment = environment_of(table, Path())
+    assert environment.filled(of_run)["VALUE"] == wanted
+    with hiding(environment.secrets):
+        assert b"planted" not in without_passwords(wanted.encode())
+    Path(".env").write_text("VALUE=elsewhere:1")
+    with pytest.raises(InputError, match="write its present address"):
+        environment_of(table, Path())
+
+
+@pytest.mark.parametrize(
+    ("name", "value", "is_masked"),
+    [("TABLE", "sensor_readings", False), ("DB_PASS", "sensor_readings", True), ("TABLE", "sensor_read1ngs", True)],
+)
+def test_letters_and_underscores_are_masked_only_under_the_name_of_a_secret(name, value, is_masked):
+    assert bool(secrets_of(name, value)) == is_masked
