@@ -74,7 +74,10 @@ def prepared(feed: Feed, deployment: Deployment, registry: Registry, variables: 
 
 
 def reversed_feed(feed: Feed, place: int, amount_us: int) -> Feed:
-    """Return the feed at this place, from 1, with so much of its input in reverse. Each key keeps its own order."""
+    """Return a feed with the start of its input in reverse order. Each key keeps its own order.
+
+    place: the number of the feed, from 1.
+    """
     ids = range(place * ID_STEP, place * ID_STEP + feed.due(amount_us))
     if feed.endpoint is None:
         keys: list[object] = [fed_record(feed, record_id, 0).key or record_id for record_id in ids]

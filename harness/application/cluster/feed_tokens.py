@@ -9,12 +9,15 @@ from fencepost.harness.application.deployment.renewal import Renewal
 from fencepost.harness.application.deployment.samples import COMPARED_SAMPLES, Samples
 from fencepost.harness.application.deployment.templates import Template
 from fencepost.harness.application.effects.items import ID_NAME, fields_of, tokens_in
+from fencepost.harness.application.effects.places import UUID
 from fencepost.harness.wire.payloads.ids import IdPlace
 from fencepost.harness.wire.payloads.schemas import Format
 from fencepost.histories.errors import InputError
 from fencepost.histories.text.suggestions import did_you_mean
 
 ID_PLACEHOLDER = re.compile(r"\$\{\s*(?:id|uuid)\s*\}")
+#: Such as ORD-1001.
+_ID_VALUE = re.compile(rf"{UUID}|[A-Za-z]+[-_]\d{{2,}}")
 _HEADER = ("fencepost-id", Template("${id}"))
 
 
@@ -44,9 +47,10 @@ def compared_fields(samples: Samples) -> list[dict[str, str]]:
 
 
 def id_fields(records: Sequence[Mapping[str, str]]) -> list[str]:
-    """Return the fields that are named like ids, the outermost first, and `id` itself before others."""
-    names = dict.fromkeys(name for fields in records for name, text in fields.items() if text != "null")
-    return sorted(filter(ID_NAME.search, names), key=lambda name: (name.count("."), name != "id"))
+    """Return the fields that look like ids: those named so, the outermost first, and then others with such a value."""
+    values = {name: text for fields in records for name, text in fields.items() if name and text != "null"}
+    named = sorted(filter(ID_NAME.search, values), key=lambda name: (name.count("."), name != "id"))
+    return named + [name for name, text in values.items() if name not in named and _ID_VALUE.fullmatch(text)]
 
 
 def differs_in_all(records: Sequence[Mapping[str, str]], name: str) -> bool:
@@ -63,7 +67,7 @@ def has_own_tokens(records: Sequence[Mapping[str, str]], name: str) -> bool:
 def _with_likeliest_id(feed: Feed) -> Feed:
     """Choose the id for a feed whose table does not say which fields are `unique`."""
     records = compared_fields(feed.samples)
-    name = next((name for name in id_fields(records) if differs_in_all(records, name)), None)
+    name = next((name for name in id_fields(records) if ID_NAME.search(name) and differs_in_all(records, name)), None)
     if name is None or f"value.{name}" in feed.renewal.fields:
         return feed
     places = feed.id_places or _with_copies(feed.samples, name)

@@ -38,7 +38,7 @@ def least_us(feeds: Sequence[Feed]) -> int:
 
 
 class Feeder:
-    """A context manager that writes in a thread. Records that a fault delays are written late, exactly once.
+    """Writes the feeds in a thread, as a context manager. Records that a fault delays are written late, once.
 
     duration_us: how long it writes. With None it goes on until after the recovery, of which `steer` tells it.
     is_amount_fixed: without a duration, it holds its last records back until then, instead of writing more.
@@ -83,14 +83,14 @@ class Feeder:
             self._sender.close()
 
     def record(self, has_met_fault: bool) -> FeedRecord:
-        """Return what it has written and sent so far."""
+        """Return what the feeds have written and sent so far."""
         sent = FeedRecord() if self._sender is None else self._sender.record(has_met_fault)
         failures = sent.failures if self.failure is None else (*sent.failures, self.failure)
         return replace(sent, written_us=self._written_us, records=tuple(self._records), failures=failures)
 
     @property
     def is_done(self) -> bool:
-        """Whether all records are written, or it has given up."""
+        """Whether all records are written, or the feeder has given up."""
         return not self._thread.is_alive()
 
     def steer(self, has_recovered: bool) -> None:

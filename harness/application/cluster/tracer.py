@@ -20,8 +20,8 @@ from fencepost.harness.application.effects.outboxes import held_inputs
 from fencepost.harness.application.effects.places import Demand, Kind, kind_of
 from fencepost.harness.application.effects.reading import record_item
 from fencepost.harness.application.effects.traces import REQUESTS, Delivery, Traces
+from fencepost.harness.application.processes.complaints import DATABASE_PORTS
 from fencepost.harness.application.processes.instances import Supervisor
-from fencepost.harness.application.results.wrong_address import DATABASE_PORTS
 from fencepost.histories.event import Event
 from fencepost.histories.partition_names import topic_of
 from fencepost.histories.vocabulary import OWN_CLIENT_ID, TOKEN_ENDPOINT, AppFetch, AppWait, DependencyConnect, Injected

@@ -115,7 +115,7 @@ KEYS: dict[str, Key] = {
     **_described(values.flag, "combined", "records", "strict", "until-caught-up"),
     **dict.fromkeys(("cluster-file", "server-properties", "env-file"), Key(values.words, is_path=True)),
     **dict.fromkeys(("junit", "kafka-home"), Key(values.word, is_path=True)),
-    **dict.fromkeys(("schedule", "case", "never", "accept"), Key(values.words)),
+    **dict.fromkeys(("schedule", "case", "never", "accept", "allow-address"), Key(values.words)),
     **dict.fromkeys(("quick", "sweep", "real-kafka"), Key(values.flag)),
     "faults": Key(lambda value: ",".join(values.words(value))),
     **dict.fromkeys(("dask", "keep", "time-limit", "budget"), Key(values.word)),

@@ -27,7 +27,7 @@ _ID, _JSON_WITH_ID = Template("${id}"), Template('{"id": ${id}}')
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Endpoint:
-    """Where a feed sends HTTP requests.
+    """Where and how a feed sends HTTP requests.
 
     address: its port is 0 if each instance has its own.
     id: that of the input which a request stands for; or the field of the response that has it.

@@ -8,8 +8,9 @@ from fencepost.histories.text.escaping import printable
 from fencepost.histories.text.plurals import count
 
 MARK = "??? "
+SAMPLE_QUESTION = MARK + 'What does one look like? Such as {"order_id": "${id}"}'
 #: Watching the services can answer these.
-WATCHED_KEYS = ("effects", "pipeline", "key", "output-ids", "topic")
+WATCHED_KEYS = ("effects", "pipeline", "key", "output-ids", "topic", "value", "script")
 
 
 def take_questions(tables: dict[str, Any], may_stay: Collection[str] = ()) -> None:

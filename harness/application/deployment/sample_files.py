@@ -63,14 +63,14 @@ def _lines(text: str) -> Iterator[str]:
     return (line.removesuffix("\r") for line in text.split("\n" if "\n" in text else "\r") if line.strip())
 
 
-def _as_json(text: str) -> str:
-    """A placeholder may stand for a number. Digits of its length keep the positions."""
+def as_valid_json(text: str) -> str:
+    """Return JSON with as many digits in place of each placeholder for a number, so all positions stay."""
     return _FOR_A_NUMBER.sub(lambda found: "1" * len(found[0]), text)
 
 
 def _documents(text: str) -> Iterator[str]:
     """Yield each document as it is written; of a single array, its items."""
-    plain = _as_json(text)
+    plain = as_valid_json(text)
     decoder, start, stop = json.JSONDecoder(), 0, len(plain.rstrip())
     with suppress(PayloadError):
         if isinstance(from_json(plain), list):
@@ -121,7 +121,7 @@ def _table(text: str, delimiters: str) -> Samples:
 
 def _whole_records(documents: Sequence[str]) -> Samples | None:
     """Return the records, or None if all documents are values."""
-    are_records = [one[0] == "{" and _is_record(json.loads(_as_json(one))) for one in documents]
+    are_records = [one[0] == "{" and _is_record(json.loads(as_valid_json(one))) for one in documents]
     if not any(are_records):
         return None
     if not all(are_records):
@@ -142,7 +142,7 @@ def _whole_records(documents: Sequence[str]) -> Samples | None:
 
 
 def _is_record(names: Collection[str]) -> bool:
-    """With fields that we do not know, it takes clearer signs, because a value may have a key and a value too."""
+    """Whether an object is a whole record. Unknown fields call for clearer signs: a value may have a key too."""
     found = set(names)
     if not found & _VALUES:
         return False
@@ -152,7 +152,7 @@ def _is_record(names: Collection[str]) -> bool:
 
 
 def _members(text: str) -> list[tuple[str, str]]:
-    return [(name, text[span]) for name, span in members(_as_json(text))]
+    return [(name, text[span]) for name, span in members(as_valid_json(text))]
 
 
 def _record(number: int, fields: dict[str, str]) -> Sample:

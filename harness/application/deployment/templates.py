@@ -59,6 +59,11 @@ def with_ids(text: str, record_id: int, time_ms: int) -> str:
     return _IN_SAMPLE.sub(lambda one: one[0][1:] if one["escape"] else _own_value(one, record_id, time_ms), text)
 
 
+def without_placeholders(text: str) -> str:
+    """Return the sample from which `with_ids` makes exactly this text."""
+    return _IN_SAMPLE.sub(lambda placeholder: f"${placeholder[0]}", text)
+
+
 def uuid_of(record_id: int) -> str:
     """Return the UUID of a record. It follows from its id, so it is the same in every run."""
     return str(uuid.UUID(bytes=hashlib.sha256(b"%d" % record_id).digest()[:16], version=4))

@@ -1,62 +1,203 @@
-"""`--init` watches an application again after each thing that it has lacked, such as an address."""
+"""Watches an application again and again, and each time supplies what it has lacked: an address, a database, input."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
 
+from fencepost.harness.application.cluster.live_cluster import LiveCluster
 from fencepost.harness.application.deployment.building import with_service
+from fencepost.harness.application.deployment.description import Deployment, Expectations, Service
 from fencepost.harness.application.deployment.feeds import Feed
-from fencepost.harness.application.discovery.candidates import Candidate
+from fencepost.harness.application.discovery.beside_command import likely_producer
+from fencepost.harness.application.discovery.candidates import candidates_in
 from fencepost.harness.application.discovery.findings import Discovery
 from fencepost.harness.application.discovery.found_effects import find_effects
-from fencepost.harness.application.discovery.watching import watch_once
+from fencepost.harness.application.discovery.hints import Hints
+from fencepost.harness.application.discovery.observer import Observer, observe
+from fencepost.harness.application.discovery.recorded_file import Recording
+from fencepost.harness.application.discovery.recording import Recorder
+from fencepost.harness.application.discovery.redirections import Redirections
+from fencepost.harness.application.discovery.sample import GivenInput
+from fencepost.harness.application.discovery.watching import Watcher
 from fencepost.harness.application.processes.fixed_hosts import can_redirect
-from fencepost.harness.application.running.plan import Plan
+from fencepost.harness.application.running.plan import Plan, Time
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.wire.spec import Topic
 
 
-def discover(
-    plan: Plan, seed: int, sample: Feed, candidates: Sequence[Candidate], watch: ProgressListener
-) -> Discovery:
-    """Run the plan's services, and return what they do. Raises InputError.
+def discover(plan: Plan, hints: Hints, seed: int, progress: ProgressListener) -> Discovery:
+    """Run the plan's services, and return what they do and need. Raises InputError."""
+    return _Attempts(plan, hints, seed, progress).discover()
 
-    sample: makes the records for a topic that has no feed.
-    candidates: are tried as input if there is no feed at all.
-    """
-    watched = partial(watch_once, seed=seed, sample=sample, candidates=candidates, watch=watch)
-    seen, hosts = watched(plan), dict[str, dict[str, str]]()
-    if seen.hosts and can_redirect() and not plan.is_exact:
-        again = watched(redirected := _with_hosts(plan, seen.hosts))
-        if hosts := {name: own for name, own in seen.hosts.items() if name not in again.hosts}:
-            plan, seen = redirected, again
-    if (requests := seen.requests) is not None:
-        feed = with_service(requests.request_feed(), plan.deployment.services)
-        plan = replace(plan, deployment=replace(plan.deployment, feeds=(feed,)))
-        seen = watched(plan)
-    generators, deployment = seen.generators, plan.deployment
-    # Such a program is written for Kafka's default of one partition.
-    single = [Topic(name, 1) for name in seen.narrow if all(one.name != name for one in deployment.cluster.topics)]
-    if single or generators:
-        feeds = {feed.topic: feed for own in (*generators.values(), deployment.feeds) for feed in own}
-        deployment = replace(
-            deployment,
-            cluster=replace(deployment.cluster, topics=(*deployment.cluster.topics, *single)),
-            services=tuple(one for one in deployment.services if one.name not in generators),
-            feeds=tuple(feeds.values()),
+
+class _Attempts:
+    """Finds the input of an application, and then its effects."""
+
+    def __init__(self, plan: Plan, hints: Hints, seed: int, progress: ProgressListener) -> None:
+        self._plan = plan
+        self._hints = hints
+        self._seed = seed
+        self._progress = progress
+        self._redirections = Redirections(plan.deployment, hints, can_redirect() and not plan.is_exact)
+        self._sample = hints.given.feed or Feed("")
+        self._candidates = [] if plan.deployment.feeds or hints.given.feed else candidates_in(hints.folder)
+        self._requests: GivenInput | None = None
+        self._replaced_producers: list[str] = []
+        self._recordings: dict[str, Recording] = {}
+
+    @property
+    def _deployment(self) -> Deployment:
+        return self._redirections.deployment
+
+    def discover(self) -> Discovery:
+        self._use_given_input()
+        if self._hints.producer is not None and not self._redirections.obstacles:
+            # It may be written in any language, so it cannot run in virtual time.
+            plan = replace(self._plan, time=Time(), is_exact=False) if self._plan.is_exact else self._plan
+            if (recorded := self._record(plan, self._hints.producer, lambda _: True)).failures:
+                return Discovery(failures=recorded.failures, output=recorded.output, refused=recorded.refused)
+        discovery = self._find_effects()
+        # The service may reject only the new ids that the first attempt gave its input.
+        if discovery.fruitless and self._take_back_new_ids() and not (again := self._find_effects()).fruitless:
+            discovery = again
+        discovery = replace(
+            discovery,
+            hosts=self._redirections.hosts,
+            dependencies=self._redirections.dependencies,
+            requests=self._requests,
+            producers=self._replaced_producers,
+            recordings={
+                feed.topic: self._recordings[feed.topic] for feed in discovery.feeds if feed.topic in self._recordings
+            },
         )
-        plan = replace(plan, deployment=deployment)
-        seen = watched(plan)
-    seen.failures += [
-        f'only partition 0 of {one} was read; if it has no other, write "{one}:1" in topic' for one in seen.narrow
-    ]
-    seen = replace(seen, hosts=hosts, generators=generators, requests=requests)
-    return seen if seen.failures else find_effects(plan, seen, seed, sample, watch)
+        return replace(discovery, failures=[*discovery.failures, *self._requests_for_input(discovery)])
 
+    def _find_effects(self) -> Discovery:
+        discovery = self._watch()
+        for supply in (self._use_found_request, self._replace_producers, self._use_one_partition):
+            if not self._redirections.obstacles and supply(discovery):
+                discovery = self._watch()
+        discovery.failures += [
+            f'only partition 0 of {topic} was read; if it has no other, write "{topic}:1" in topic'
+            for topic in discovery.partly_read
+        ]
+        unread = set[str]() if discovery.failures else self._recordings.keys() - discovery.read
+        discovery.feeds = [feed for feed in self._deployment.feeds if feed.topic not in unread]
+        discovery.feeds += [
+            replace(self._sample, topic=topic) for topic in discovery.fed if topic not in self._deployment.fed
+        ]
+        if unread and not discovery.feeds:
+            discovery.failures.append(
+                f"no service read what the producer wrote to {', '.join(sorted(unread))}; give both the same topic"
+            )
+        if discovery.failures:
+            return discovery
+        return find_effects(replace(self._plan, deployment=self._deployment), discovery, self._seed, self._progress)
 
-def _with_hosts(plan: Plan, hosts: Mapping[str, Mapping[str, str]]) -> Plan:
-    services = tuple(
-        replace(one, command=one.command._replace(hosts=(*one.command.hosts, *hosts.get(one.name, {}).items())))
-        for one in plan.deployment.services
-    )
-    return replace(plan, deployment=replace(plan.deployment, services=services))
+    def _watch(self) -> Discovery:
+        return self._redirections.learn(
+            partial(self._observe, self._plan, partial(Watcher, self._sample, self._candidates))
+        )
+
+    def _observe(
+        self, plan: Plan, new_observer: Callable[[LiveCluster, ProgressListener], Observer], deployment: Deployment
+    ) -> Discovery:
+        return observe(replace(plan, deployment=deployment), self._seed, new_observer, self._progress)
+
+    def _put_feed(self, feed: Feed) -> None:
+        """Add a feed, or let it replace the one with its name, whose rate stays."""
+        feeds = {old.topic: old for old in self._deployment.feeds}
+        feeds[feed.topic] = replace(
+            with_service(feed, self._deployment.services), per_second=feeds.get(feed.topic, feed).per_second
+        )
+        self._redirections.deployment = replace(self._deployment, feeds=tuple(feeds.values()))
+
+    def _use_given_input(self) -> None:
+        given = self._hints.given
+        if given.url:
+            self._put_feed(given.request_feed())
+        elif given.feed is not None:
+            for feed in self._deployment.feeds:
+                if not (feed.endpoint or feed.samples or feed.command):
+                    self._put_feed(replace(given.feed, topic=feed.topic))
+
+    def _record(self, plan: Plan, producer: Service, may_replace: Callable[[Feed], bool]) -> Discovery:
+        """Run a producer by itself, and make feeds of its records, unless that fails."""
+        alone = replace(
+            self._deployment,
+            services=(replace(producer, instances=1, pipelines=()),),
+            feeds=(),
+            expected=Expectations(),
+        )
+        redirections = Redirections(alone, replace(self._hints, databases=()), can_redirect() and not plan.is_exact)
+        # Its output may have the very secrets for which its records are not kept.
+        recorded = redirections.learn(partial(self._observe, replace(plan, output=None), Recorder))
+        kept = {feed.topic for feed in self._deployment.feeds if not may_replace(feed)}
+        for topic, recording in recorded.recordings.items():
+            if topic not in kept and not recorded.failures:
+                self._recordings[topic] = recording
+                self._put_feed(recording.feed())
+        return recorded
+
+    # Each of the next four returns whether it has changed the deployment.
+
+    def _use_found_request(self, discovery: Discovery) -> bool:
+        if discovery.requests is not None:
+            self._requests = discovery.requests
+            self._put_feed(discovery.requests.request_feed())
+        return discovery.requests is not None
+
+    def _replace_producers(self, discovery: Discovery) -> bool:
+        """Let feeds take the place of services that only write input. A feed can time its records to the faults."""
+        producers = [service for service in self._deployment.services if service.name in discovery.producers]
+        for producer in producers:
+            if self._hints.producer is None and (self._hints.given.feed is None or self._hints.given.url):
+                recorded = self._record(self._plan, producer, lambda feed: feed.is_made_up)
+                if recorded.failures:
+                    discovery.failures += recorded.failures
+                    discovery.output += recorded.output
+                    return False
+            self._replaced_producers.append(producer.name)
+            others = tuple(service for service in self._deployment.services if service.name != producer.name)
+            self._redirections.deployment = replace(self._deployment, services=others)
+        return bool(producers)
+
+    def _use_one_partition(self, discovery: Discovery) -> bool:
+        """Give one partition, Kafka's default, to each topic of which a program reads only partition 0."""
+        cluster = self._deployment.cluster
+        single = [
+            Topic(name, 1) for name in discovery.partly_read if all(topic.name != name for topic in cluster.topics)
+        ]
+        self._redirections.deployment = replace(
+            self._deployment, cluster=replace(cluster, topics=(*cluster.topics, *single))
+        )
+        return bool(single)
+
+    def _take_back_new_ids(self) -> bool:
+        changed = [feed for feed in self._deployment.feeds if feed.unique]
+        for feed in changed:
+            self._put_feed(replace(feed, unique=()))
+        if (unchanged := self._hints.given.unchanged) is not None:
+            self._sample = unchanged
+            self._hints = replace(self._hints, given=self._hints.given._replace(feed=unchanged))
+            self._use_given_input()
+        return bool(changed or unchanged)
+
+    def _requests_for_input(self, discovery: Discovery) -> list[str]:
+        """Return what the user must still say about the input."""
+        if topics := ", ".join(discovery.needs_sample):
+            name = self._hints.project and likely_producer(self._hints.project)
+            return [
+                f'the input of {topics} was made up, as {{"id": N}}, and was rejected or left no effect; run --init '
+                "--update with --sample JSON, or with --producer COMMAND"
+                + (f", such as that of {name}" if name else "")
+            ]
+        if discovery.read or discovery.written or discovery.failures:
+            return []
+        for service, ports in discovery.listening.items():
+            if ports and not self._deployment.endpoints:
+                return [
+                    f"{service or 'the command'} used no topic, and listens on port {ports[0]}; "
+                    "give it a request, with --url /PATH --sample JSON"
+                ]
+        return ["the application read and wrote no topic; the cluster's address is in KAFKA_BOOTSTRAP_SERVERS"]

@@ -45,7 +45,7 @@ class Candidate(NamedTuple):
     body: str
 
     def inputs(self, topics: Collection[str]) -> Iterator[GivenInput]:
-        """Yield it with a token in its id, then in a text, and then as it is, because a token may get it refused.
+        """Yield the request with a token in its id, then in a text, and then unchanged: a token may get it refused.
 
         topics: those that the application reads, for a path that names one.
         """
@@ -65,7 +65,7 @@ def candidates_in(folder: Path) -> list[Candidate]:
     """Return the requests of a project, those of curl first. A file that cannot be read has none."""
     of_curl: list[tuple[str, str, object]] = []
     of_openapi: list[tuple[str, str, object]] = []
-    for path in islice(_text_files(folder), _MOST_FILES):
+    for path in project_files(folder, _TEXT_FILE, _DEEPEST):
         with suppress(InputError):
             text = read_text(path)
             of_curl += _curl_requests(text.replace("\r\n", "\n"))
@@ -79,18 +79,23 @@ def candidates_in(folder: Path) -> list[Candidate]:
 
 
 def _is_usable(candidate: Candidate) -> bool:
-    """It is printed and written into the file, so it must have no secret. A variable has no value here."""
+    """Whether a request can be printed and sent: it has no secret, and no variable whose value we lack."""
     has_secret = any(may_be_secret(name, text) for name, text in fields_of(candidate.body).items())
     has_variable = "${" in _PARAMETER.sub("", candidate.path) + candidate.body
     is_path = re.fullmatch(r"/[!-~]*", candidate.path) is not None
     return is_path and len(candidate.body) <= _LONGEST and not (has_secret or has_variable)
 
 
-def _text_files(top: Path) -> Iterator[Path]:
+def project_files(top: Path, pattern: re.Pattern[str], deepest: int) -> Iterator[Path]:
+    """Yield the first files of a project whose names match, without those of libraries and builds."""
+    return islice(_matching_files(top, pattern, deepest), _MOST_FILES)
+
+
+def _matching_files(top: Path, pattern: re.Pattern[str], deepest: int) -> Iterator[Path]:
     for folder, folders, names in os.walk(top):
-        is_deep = len(Path(folder).relative_to(top).parts) >= _DEEPEST
+        is_deep = len(Path(folder).relative_to(top).parts) >= deepest
         folders[:] = sorted(name for name in folders if not (is_deep or name[0] == "." or name in _FOREIGN_FOLDERS))
-        paths = (Path(folder, name) for name in sorted(names) if _TEXT_FILE.fullmatch(name))
+        paths = (Path(folder, name) for name in sorted(names) if pattern.fullmatch(name))
         yield from (path for path in paths if path.is_file() and not path.is_symlink())
 
 

@@ -87,14 +87,14 @@ class Container:
 
     @property
     def hosts(self) -> list[str]:
-        """The names by which the others reach it."""
+        """The host names of the container."""
         own = self.definition
         aliases = [one for net in mapping_at(own.keys, "networks") for one in own.texts_at("networks", net, "aliases")]
         return list(dict.fromkeys([self.name, *own.texts_at("hostname"), *own.texts_at("container_name"), *aliases]))
 
     @property
     def ports(self) -> list[str]:
-        """Those on which it listens."""
+        """The ports on which the container listens."""
         listeners = " ".join(
             value for name, value in self.stage.environment.items() if name.endswith("ADVERTISED_LISTENERS")
         )
@@ -105,19 +105,19 @@ class Container:
 
     @property
     def published(self) -> list[str]:
-        """The ports under which the host reaches it."""
+        """The ports under which the host reaches the container."""
         return [
             port.published for port in self.definition.ports if port.published.isdecimal() and port.protocol == "tcp"
         ]
 
     @property
     def is_on_host(self) -> bool:
-        """Whether it reaches the others at their published ports."""
+        """Whether the container reaches the others at their published ports."""
         return self.definition.texts_at("network_mode") == ["host"]
 
     @property
     def has_code(self) -> bool:
-        """Whether its program is in the project, and not only in an image."""
+        """Whether the container's program is in the project, and not only in an image."""
         has_files = any(
             self.stage.outside(word) for word in self.stage.words if re.search(r"\.(?:py|js|jar|rb)$", word)
         )

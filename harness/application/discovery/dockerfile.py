@@ -23,7 +23,7 @@ _PART = re.compile(r""""((?:\\.|[^"\\])*+)"|'([^']*+)'|\\(.)""")
 
 @dataclass(slots=True)
 class BuildStage:
-    """An image.
+    """One stage of a Dockerfile, or the image that it builds.
 
     base: the image from which it is built.
     copies: each path in the container, with the file or the folder of the project that it has.
@@ -41,7 +41,7 @@ class BuildStage:
 
     @property
     def words(self) -> list[str]:
-        """Its entry point with its command."""
+        """The entry point, followed by the command."""
         return [*self.entrypoint, *self.command]
 
     def inside(self, path: str) -> str:

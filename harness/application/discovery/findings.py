@@ -4,6 +4,7 @@ from dataclasses import dataclass, field
 
 from fencepost.harness.application.deployment.description import Pipeline
 from fencepost.harness.application.deployment.feeds import Feed
+from fencepost.harness.application.discovery.recorded_file import Recording
 from fencepost.harness.application.discovery.sample import GivenInput
 from fencepost.harness.application.effects.expected import ExpectedEffects, ServiceInput
 from fencepost.harness.application.effects.places import Demands, Kind, kind_of, name_of
@@ -12,47 +13,69 @@ from fencepost.harness.wire.spec import Topic
 
 @dataclass(slots=True)
 class Discovery:
-    """What an application was seen to do.
+    """What an application was seen to do, and what it had to be given. Most dictionaries are by service."""
 
-    topics: those that must exist before it starts.
-    groups: the topics of each.
-    read, written: the topics that it has fetched and produced.
-    fed: those that needed input.
-    with_repeated_keys: those of them whose input has the same effects if its keys repeat.
-    effects: where the input ends; None if the services did not get that far.
-    same_keys: the topics of the setup, each with one that has got the same keys.
-    requests: those of the project's files that have reached Kafka.
-    errors: by service, those that it has logged since it got input.
-    restarted: the services that had to be started again.
-    hosts: by service, the fixed addresses that must lead to the servers of a run.
-    databases: by service, the kind of server at each address that it has tried in vain.
-    generators: the services that only make up input, each with the feeds that can take its place.
-    ports: by service, the fixed ports on which it listens, if a second instance may need them.
-    narrow: the topics with several partitions of which only the first was read.
-    has_ended: it ended by itself.
-    failures, output: how it has failed, and its last lines or errors.
-    """
-
+    #: The topics that must exist before the services start.
     topics: list[Topic] = field(default_factory=list)
+    #: By consumer group, its topics.
     groups: dict[str, set[str]] = field(default_factory=dict)
+    #: The topics that the services have fetched, and those that they have produced to.
     read: set[str] = field(default_factory=set)
     written: set[str] = field(default_factory=set)
-    fed: list[str] = field(default_factory=list)
-    with_repeated_keys: list[str] = field(default_factory=list)
-    effects: ExpectedEffects | None = None
-    same_keys: list[Pipeline] = field(default_factory=list)
-    requests: GivenInput | None = None
-    errors: dict[str, list[str]] = field(default_factory=dict)
-    restarted: list[str] = field(default_factory=list)
-    hosts: dict[str, dict[str, str]] = field(default_factory=dict)
-    databases: dict[str, dict[str, str]] = field(default_factory=dict)
-    ports: dict[str, list[int]] = field(default_factory=dict)
-    generators: dict[str, list[Feed]] = field(default_factory=dict)
-    narrow: list[str] = field(default_factory=list)
+    #: The topics with several partitions of which only the first was read.
+    partly_read: list[str] = field(default_factory=list)
     uses_transactions: bool = False
+
+    #: The topics that were given input, and those of them in which no group then committed an offset.
+    fed: list[str] = field(default_factory=list)
+    uncommitted: list[str] = field(default_factory=list)
+    #: All feeds that a test needs, the user's own among them.
+    feeds: list[Feed] = field(default_factory=list)
+    #: A request from the project's files that has reached Kafka.
+    requests: GivenInput | None = None
+    #: The services that only write input for the others.
+    producers: list[str] = field(default_factory=list)
+    #: By topic, what a producer wrote.
+    recordings: dict[str, Recording] = field(default_factory=dict)
+    #: The fed topics whose input was rejected or left no effect.
+    fruitless: list[str] = field(default_factory=list)
+
+    #: Where the input ends; None if the services did not get that far.
+    effects: ExpectedEffects | None = None
+    #: Each topic that the setup writes, with an output that has got the same keys.
+    same_keys: list[Pipeline] = field(default_factory=list)
+
+    #: The addresses outside the run that a service has tried, and those of them that the guard has refused.
+    tried: dict[str, list[str]] = field(default_factory=dict)
+    refused: dict[str, list[str]] = field(default_factory=dict)
+    #: The entries of `hosts` that lead such addresses to the servers of a run.
+    hosts: dict[str, dict[str, str]] = field(default_factory=dict)
+    #: By name, the table of each new dependency. It may have questions.
+    dependencies: dict[str, dict[str, object]] = field(default_factory=dict)
+    #: The ports on which a service listens, and those of them that must move so that a second instance can run.
+    listening: dict[str, list[int]] = field(default_factory=dict)
+    moved_ports: dict[str, list[int]] = field(default_factory=dict)
+
+    #: The services that never connected to the cluster, and those that had to be started again.
+    silent: list[str] = field(default_factory=list)
+    restarted: list[str] = field(default_factory=list)
+    #: The application ended by itself.
     has_ended: bool = False
+    #: For each service that was started, the first error that it logged after any input began; or no lines.
+    first_errors: dict[str, list[str]] = field(default_factory=dict)
+    #: Why the file is not ready for a test, and the lines of the services' output that explain it.
     failures: list[str] = field(default_factory=list)
     output: list[str] = field(default_factory=list)
+
+    @property
+    def has_tables(self) -> bool:
+        """Whether the input has reached a table. Then no further script needs to create one."""
+        return any(kind_of(place) is Kind.TABLE for _, place in self.work)
+
+    @property
+    def needs_sample(self) -> list[str]:
+        """The topics for which the user must say what a record looks like."""
+        return [feed.topic for feed in self.feeds if feed.is_made_up and feed.topic in self.fruitless]
 
     @property
     def work(self) -> list[tuple[ServiceInput, str]]:
@@ -67,13 +90,15 @@ class Discovery:
 
     @property
     def pipelines(self) -> list[Pipeline]:
-        """The same as `pipeline` would name it, in which an empty side is outside Kafka."""
-        found = (
+        """The work as values of `pipeline`, in which an empty side is outside Kafka."""
+        pipelines = (
             Pipeline(tuple(filter(None, [consumer.source])), (name_of(place),) if kind_of(place) is Kind.TOPIC else ())
             for consumer, place in self.work
         )
-        return [*filter(any, dict.fromkeys(found)), *self.same_keys]
+        return [*filter(any, dict.fromkeys(pipelines)), *self.same_keys]
 
     def hosts_of(self, service: str) -> dict[str, str]:
-        """Return the entries of `hosts` that a service needs for Kafka and for its own ports."""
-        return self.hosts.get(service, {}) | {f"localhost:{port}": "{port}" for port in self.ports.get(service, ())}
+        """Return the entries of `hosts` that a service needs for its servers and for its own ports."""
+        return self.hosts.get(service, {}) | {
+            f"localhost:{port}": "{port}" for port in self.moved_ports.get(service, ())
+        }

@@ -1,6 +1,6 @@
-"""The last step of `--init`: the two runs without faults that `exec` would make with the completed file.
+"""The last step of `--init`: finds where the input ends, as `exec` would with the completed file.
 
-A third shows whether the keys of its new feeds can repeat.
+Before that, `trials` chooses the ids of the input. A last run shows whether the keys of the new feeds can repeat.
 """
 
 from dataclasses import replace
@@ -12,64 +12,99 @@ from fencepost.harness.application.deployment.feeds import Feed
 from fencepost.harness.application.discovery.findings import Discovery
 from fencepost.harness.application.discovery.sample import with_repeating_key
 from fencepost.harness.application.discovery.toml_lines import RESTARTS
+from fencepost.harness.application.discovery.trials import Trial, run_trial, with_arriving_tokens
+from fencepost.harness.application.discovery.watching import NO_COMMIT
+from fencepost.harness.application.effects.expected import ExpectedEffects
+from fencepost.harness.application.effects.places import Demand
 from fencepost.harness.application.running.plan import Plan, Run
 from fencepost.harness.application.running.second_control import expected_effects
 from fencepost.harness.runtime.progress_listener import ProgressListener
 
 #: The slowest feed writes so many records.
 _RECORDS = 40
+#: The wait for a service that has only logged errors. It is longer than the default of auto.commit.interval.ms.
+_AFTER_ERRORS_US = 7_000_000
 
 
-def find_effects(plan: Plan, seen: Discovery, seed: int, sample: Feed, watch: ProgressListener) -> Discovery:
-    """Return the discovery with the places that the input reaches. Raises InputError."""
-    if not (seen.fed or plan.deployment.feeds) or seen.has_ended:
-        return seen
+def find_effects(plan: Plan, discovery: Discovery, seed: int, progress: ProgressListener) -> Discovery:
+    """Return the discovery with its final feeds, and the places that their input reaches. Raises InputError."""
+    if not discovery.feeds or discovery.has_ended:
+        return discovery
     declared = plan.deployment.expected
-    new_feeds = [topic for topic in seen.fed if topic not in plan.deployment.fed]
-    plan = replace(plan, deployment=_completed(plan.deployment, seen, sample))
+    # The user's own checks may see what a question is about, and may go by the ids and keys as they are.
+    has_own_check = bool(declared.verify or declared.output_ids or declared.needs_baseline)
+    may_change_input = not (has_own_check or declared.pipelines)
     run = Run("init", seed, is_quiet=True)
-    first = plan.run(run, watch)
-    if first.record.observed is None or first.record.failures:
-        return replace(seen, failures=[gap.message for gap in first.record.gaps], output=list(first.record.output))
-    effects = expected_effects(plan, run, first, watch)
-    # The user's own commands may see what a question is about.
-    failures = [] if declared.verify or declared.output_ids or declared.needs_baseline else list(effects.questions)
-    output = []
-    for consumer in effects.unchecked:
-        if errors := seen.errors.get(consumer.service):
-            failures = failures or [f"{consumer} had no output that can be seen, and only logged errors"]
-            output += errors
-    # The user's own checks may go by the key.
-    if not (failures or declared.pipelines or declared.verify) and with_repeating_key(sample) != sample:
-        compacted = ApplicationHeader.of(first.run.header).compacted
-        topics = [topic for topic in new_feeds if topic not in compacted]
-        if topics and _takes_repeating_keys(plan, run._replace(effects=effects), topics, watch):
-            seen = replace(seen, with_repeated_keys=topics)
-    return replace(seen, effects=effects, failures=failures, output=output)
+    errors = [line for lines in discovery.first_errors.values() for line in lines]
+    completed = replace(plan, deployment=_completed(plan.deployment, discovery))
+    trial = run_trial(completed, run, _AFTER_ERRORS_US if errors and discovery.uncommitted else None, progress)
+    record = trial.result.record
+    if record.observed is None or record.failures:
+        return replace(discovery, failures=[gap.message for gap in record.gaps], output=list(record.output)[-5:])
+    if errors and not trial.changed_places:
+        failure = "the input had no output that can be seen, and the application logged errors"
+        return replace(discovery, failures=[failure], output=errors, fruitless=discovery.fed)
+    if errors and discovery.uncommitted:  # it works after all, so it gets its usual time
+        trial = run_trial(completed, run, None, progress)
+    if may_change_input and trial.changed_places:
+        trial = with_arriving_tokens(trial, run, int(NO_COMMIT.patience_us), progress)
+    effects = expected_effects(trial.plan, run, trial.result, progress)
+    discovery = _with_effects(discovery, trial.plan.deployment, effects, has_own_check)
+    if may_change_input and not discovery.failures:
+        discovery.feeds = _with_repeating_keys(trial, run._replace(effects=effects), plan.deployment.fed, progress)
+    return discovery
 
 
-def _takes_repeating_keys(plan: Plan, run: Run, topics: list[str], watch: ProgressListener) -> bool:
-    """Whether each input still has its effects. It does not if the service takes the key for the id."""
-    if run.effects is None or not run.effects.effects:
-        return False
-    feeds = tuple(with_repeating_key(feed) if feed.topic in topics else feed for feed in plan.deployment.feeds)
-    run_record = replace(plan, deployment=replace(plan.deployment, feeds=feeds)).run(run, watch).record
-    if run_record.observed is None or run_record.failures:
-        return False
-    return not any(map(run_record.observed.compared(run.effects).missing, run.effects.effects))
+def _with_effects(
+    discovery: Discovery, deployment: Deployment, effects: ExpectedEffects, has_own_check: bool
+) -> Discovery:
+    """Return the discovery with the effects, and with the consumers that show none."""
+    discovery = replace(discovery, effects=effects, feeds=list(deployment.feeds))
+    if not has_own_check:
+        discovery.failures = list(effects.questions)
+        demands = deployment.expected.effects
+        is_answered = any(demand in (Demand.IGNORED, Demand.OPTIONAL) for _, demand in demands.given)
+        worked = {consumer.source for consumer, _ in discovery.work}
+        discovery.fruitless = [topic for topic in discovery.fed if topic not in worked and not is_answered]
+    for consumer in (*effects.unchecked, *effects.rejected):
+        if error := discovery.first_errors.get(consumer.service):
+            discovery.failures = discovery.failures or [
+                f"{consumer} had no output that can be seen, and only logged errors"
+            ]
+            discovery.output = discovery.output or error
+    return discovery
 
 
-def _completed(deployment: Deployment, seen: Discovery, sample: Feed) -> Deployment:
+def _with_repeating_keys(trial: Trial, run: Run, users_topics: list[str], progress: ProgressListener) -> list[Feed]:
+    """Return the feeds with repeating keys, unless effects are then missing: a service may take the key for the id."""
+    plan, effects = trial.plan, run.effects
+    kept = {*users_topics, *ApplicationHeader.of(trial.result.run.header).compacted}
+    before = plan.deployment.feeds
+    feeds = tuple(feed if feed.endpoint or feed.topic in kept else with_repeating_key(feed) for feed in before)
+    if feeds == before or effects is None or not effects.effects:
+        return list(before)
+    record = run_trial(
+        replace(plan, deployment=replace(plan.deployment, feeds=feeds)), run, None, progress
+    ).result.record
+    if (
+        record.observed is None
+        or record.failures
+        or any(map(record.observed.compared(effects).missing, effects.effects))
+    ):
+        return list(before)
+    return list(feeds)
+
+
+def _completed(deployment: Deployment, discovery: Discovery) -> Deployment:
     """Return the deployment with all that watching has found, and without pipelines."""
     services = []
     for service in deployment.services:
-        hosts = dict(service.command.hosts) | seen.hosts_of(service.name)
-        restarts = service.command.restarts or (RESTARTS if service.name in seen.restarted else 0)
+        hosts = dict(service.command.hosts) | discovery.hosts_of(service.name)
+        restarts = service.command.restarts or (RESTARTS if service.name in discovery.restarted else 0)
         command = service.command._replace(hosts=tuple(hosts.items()), restarts=restarts)
         services.append(replace(service, command=command, pipelines=()))
-    feeds = [with_service(feed, services) for feed in deployment.feeds]
-    feeds += [replace(sample, topic=topic) for topic in seen.fed if topic not in deployment.fed]
-    topics = {topic.name: topic for topic in (*seen.topics, *deployment.cluster.topics)}
+    feeds = [with_service(feed, services) for feed in discovery.feeds]
+    topics = {topic.name: topic for topic in (*discovery.topics, *deployment.cluster.topics)}
     expected = deployment.expected
     return replace(
         deployment,

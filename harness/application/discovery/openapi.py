@@ -22,7 +22,7 @@ _MALFORMED = (AttributeError, LookupError, TypeError, ValueError, RecursionError
 
 
 def example_requests(text: str) -> Iterator[tuple[str, str, object]]:
-    """Yield the method, the path and the body of each. Another document, or a malformed operation, gives none."""
+    """Yield the method, path and body of each writing request. Other documents and malformed operations give none."""
     if not re.search(r"""(?:openapi|swagger)["']?\s*:""", text):
         return
     with suppress(yaml.YAMLError, *_MALFORMED):
@@ -35,7 +35,10 @@ def example_requests(text: str) -> Iterator[tuple[str, str, object]]:
 
 
 def _parsed(text: str) -> Any:
-    """YAML's reader also takes JSON that was written by hand, such as with a comma after the last item."""
+    """Parse JSON or YAML.
+
+    YAML's reader also takes JSON that was written by hand, such as with a comma after the last item.
+    """
     try:
         return json.loads(text)
     except ValueError:
@@ -43,7 +46,7 @@ def _parsed(text: str) -> Any:
 
 
 class _Example:
-    """Its methods raise one of `_MALFORMED`."""
+    """Builds example values from the schemas of one document. Its methods raise one of `_MALFORMED`."""
 
     def __init__(self, document: Any) -> None:
         self._document = document

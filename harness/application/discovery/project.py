@@ -46,10 +46,11 @@ class Project:
         return [one for one in self.containers if one.role in roles]
 
 
-def read_project(files: Sequence[Path] = (), names: Sequence[str] = ()) -> Project:
+def read_project(files: Sequence[Path] = (), names: Sequence[str] = (), has_command: bool = False) -> Project:
     """Read these Compose files, or else the project in the current folder. Raises InputError.
 
     names: the services to test; by default, all of the user's that Compose starts.
+    has_command: the user has given the program, which may need any server that Compose starts.
     """
     sources = _sources(files or compose.default_files(Path()))
     path = sources[0][0]
@@ -64,6 +65,8 @@ def read_project(files: Sequence[Path] = (), names: Sequence[str] = ()) -> Proje
         every[name].role = Role.SERVICE
     started = [every[node.name] for node in nodes if node.replicas and not node.inactive_profiles]
     tested = [every[name] for name in names] or [container for container in started if container.role is Role.SERVICE]
+    if has_command:
+        tested = started
     tested = tested or [_program_on_the_host(path, list(every.values()))]
     needed = _needed(tested, started, list(every.values()))
     jobs = [container for container in needed if container.role is Role.JOB]

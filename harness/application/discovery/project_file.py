@@ -11,10 +11,10 @@ from pathlib import Path
 from fencepost.harness.application.deployment.dead_letters import USUAL_NAME
 from fencepost.harness.application.deployment.description import Pipeline
 from fencepost.harness.application.deployment.feeds import Feed
-from fencepost.harness.application.deployment.known_servers import SERVERS
-from fencepost.harness.application.deployment.questions import MARK
+from fencepost.harness.application.deployment.questions import MARK, SAMPLE_QUESTION
 from fencepost.harness.application.deployment.templates import Template
 from fencepost.harness.application.discovery.containers import Container, Role
+from fencepost.harness.application.discovery.databases import database_table, server_of
 from fencepost.harness.application.discovery.project import Project
 from fencepost.harness.application.discovery.sample import GivenInput
 from fencepost.harness.application.discovery.toml_lines import (
@@ -25,9 +25,8 @@ from fencepost.harness.application.discovery.toml_lines import (
     heading,
     setting,
 )
-from fencepost.harness.application.discovery.wiring import Wiring, as_reference, login_of, placeholder_of
+from fencepost.harness.application.discovery.wiring import Wiring, placeholder_of
 from fencepost.harness.cluster_files.described.images import image_of
-from fencepost.harness.formats.compose.interpolation import UNSET
 from fencepost.harness.wire.server import LOOPBACK
 from fencepost.nemesis.core.targets import is_topic
 
@@ -41,13 +40,13 @@ _NOT_APPLIED = {
     "pre_stop": "This hook is not run. Check that the program stops without it",
     "volumes_from": "These files exist only in the container. Tell the program where they are",
 }
-_SCRIPTS = "/docker-entrypoint-initdb.d"
 _WATCH = "--init --update finds that out"
-_SAMPLE = Feed("", value=Template(MARK + 'What does one look like? Such as {"order_id": "${id}"}'))
+_ASKED_REQUEST = Feed("", value=Template(SAMPLE_QUESTION))
+_ASKED_RECORD = Feed("", value=Template(f"{SAMPLE_QUESTION}. Or let --init --update record your producer"))
 
 
 class Draft:
-    """The file for a project.
+    """The first `fencepost.toml` for a project.
 
     services: by their names in the file.
     dependencies: the servers that they need.
@@ -81,7 +80,7 @@ class Draft:
 
     @property
     def omissions(self) -> list[str]:
-        """`left_out`, with one line for each reason."""
+        """The containers that the file lacks, with one line for each reason."""
         return [
             f"{', '.join(name for name, own in self.left_out.items() if own == reason)}: {reason}"
             for reason in dict.fromkeys(self.left_out.values())
@@ -100,10 +99,11 @@ class Draft:
         if not self._feed_lines:
             top["effects"] = f"{MARK}What is the input, and where must it end? {_WATCH}"
         yield from ("", *(setting(*pair) for pair in {**top, **typed}.items()))
-        yield from () if "allow" in typed else ALLOW_HINT
+        if "allow" not in typed:
+            yield from ALLOW_HINT
         yield from _setup_variables(self.jobs)
         for server in self.dependencies:
-            yield from _dependency(server)
+            yield from _dependency(server, has_setup="setup" in top or "setup" in typed)
             yield from (setting(*pair) for pair in self._fixed_port("proxy-port", [server]).items())
         yield from self._feed_lines
         for name, own in self.services.items():
@@ -148,12 +148,13 @@ class Draft:
         )
 
     def _feeds(self) -> Iterator[str]:
-        feed = self._given.feed or _SAMPLE
+        feed = self._given.feed or _ASKED_RECORD
         written = {topic for one in self.pipelines.values() for topic in one.outputs}
         for topic in dict.fromkeys(
             topic for one in self.pipelines.values() for topic in one.inputs if topic not in written
         ):
             yield from feed_table(replace(feed, topic=topic), None)
+        feed = self._given.feed or _ASKED_REQUEST
         for name in self._served[:1]:
             start = f"http://{LOOPBACK}:{self.services[name].port or '{port}'}"
             if others := self._served[1:]:
@@ -220,32 +221,20 @@ def _uses(own: Wiring, server: Container) -> bool:
 
 
 def _topics_of(own: Wiring) -> list[tuple[str, str]]:
-    """Return each topic that a variable names, after the name of that."""
+    """Return the variables that name topics, as pairs of a variable and a topic."""
     pairs = [(name, topic.strip()) for name, value in own.public_variables.items() for topic in value.split(",")]
     pairs = [(name, topic) for name, topic in pairs if not _NO_TOPIC.fullmatch(topic)]
     return [(name, topic) for name, topic in pairs if _OF_TOPICS.search(name) and is_topic(topic)]
 
 
-def _dependency(server: Container) -> Iterator[str]:
-    yield from heading("dependency", placeholder_of(server))
-    if server.role not in (Role.POSTGRESQL, Role.REDIS):
-        image = image_of(server.stage.base).name
-        kinds = [kind for kind in SERVERS if kind.removesuffix("db") in image]
-        instead = f'. Or write server = "{kinds[0]}" in place of this line' if kinds else ""
-        yield setting("address", f"{MARK}Where does a {server.name} for tests run? HOST:PORT{instead}")
-        return
-    yield setting("server", server.role.name.lower())
-    if server.role is Role.POSTGRESQL:
-        yield from map(setting, ("user", "database"), map(as_reference, login_of(server)))
-        if any(map(UNSET.search, login_of(server))):
-            paths = [*server.definition.scope.files, *(file.path for file in server.definition.env_files)]
-            yield setting("variables-file", list(dict.fromkeys(map(os.path.relpath, paths))))
-        mounted = [path for target, path in sorted(server.stage.copies.items()) if target.startswith(_SCRIPTS)]
-        files = [one for path in mounted for one in (sorted(path.iterdir()) if os.path.isdir(path) else [path])]
-        if other := next((one for one in files if one.suffix in (".sh", ".gz")), None):
-            yield setting("script", f"{MARK}Which files of SQL create its tables? {other} is none")
-        elif scripts := [one.as_posix() for one in files if one.suffix == ".sql"]:
-            yield setting("script", scripts)
+def _dependency(container: Container, has_setup: bool) -> Iterator[str]:
+    yield from heading("dependency", placeholder_of(container))
+    server = server_of(container)
+    if server and container.role in (Role.POSTGRESQL, Role.REDIS):
+        yield from (setting(*pair) for pair in database_table(server, container, Path(), has_setup).items())
+    else:
+        instead = f'. Or write server = "{server}" in place of this line' if server else ""
+        yield setting("address", f"{MARK}Where does a {container.name} for tests run? HOST:PORT{instead}")
 
 
 def _setup(jobs: Sequence[Wiring]) -> str:

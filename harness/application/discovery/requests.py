@@ -18,7 +18,7 @@ _RELAY_S = 12
 
 
 def send_requests(feed: Feed, address: Address, ids: range, server: WireServer) -> str | None:
-    """Return what to do if none has succeeded, or else None."""
+    """Send a feed's requests with these ids. Return None if any succeeds, and otherwise the reason, with advice."""
     assert feed.endpoint is not None
     why = None
     has_succeeded = False
@@ -44,8 +44,8 @@ def first_to_reach_kafka(
 ) -> tuple[GivenInput, int] | None:
     """Return the first candidate that makes the application write to a further topic, and the port that took it.
 
-    read: the topics that it consumes.
-    written: returns those with its work so far.
+    read: the topics that the application consumes.
+    written: returns the topics to which it has written so far.
     """
     before = written()
     inputs = [given for candidate in candidates for given in candidate.inputs(read)]

@@ -1,5 +1,6 @@
 """`--sample` and `--url`: makes a feed of one record or request of the user's, with a new id in each."""
 
+import json
 import os
 import re
 from collections.abc import Iterable
@@ -8,23 +9,32 @@ from dataclasses import replace
 from pathlib import Path
 from typing import NamedTuple
 
+from fencepost.harness.application.cluster.fed_input import ID_STEP
+from fencepost.harness.application.cluster.feed_tokens import ID_PLACEHOLDER, compared_fields, id_fields
 from fencepost.harness.application.deployment import sample_files
 from fencepost.harness.application.deployment.feed_tables import read_feeds
 from fencepost.harness.application.deployment.feeds import Feed
 from fencepost.harness.application.deployment.file_values import inside, read_text
+from fencepost.harness.application.deployment.renewal import Renewal
 from fencepost.harness.application.deployment.templates import Template
-from fencepost.harness.application.effects.items import ID_NAME, fields_of
+from fencepost.harness.application.effects.items import fields_of
+from fencepost.harness.application.effects.places import UUID
+from fencepost.harness.application.processes.command_secrets import secrets_in_command
 from fencepost.harness.application.processes.output_tail import secrets_of, without_passwords, without_secrets
-from fencepost.harness.wire.codec.batches import ClientRecord
-from fencepost.harness.wire.payloads.json_text import from_json, span_of, unquoted
+from fencepost.harness.wire.payloads.json_text import span_of, unquoted
 from fencepost.harness.wire.payloads.schemas import PayloadError
 from fencepost.harness.wire.server import LOOPBACK
 from fencepost.histories.errors import InputError
 
-_UUID = re.compile(r'"[0-9a-fA-F]{8}(?:-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}"')
 OWN_PORT = f"http://{LOOPBACK}:{{port}}"
-_MOST_BYTES = 4096
-_OWN_ID = re.compile(r"\$\{(?:id|uuid)\}")
+#: These names have a part that would suggest a secret.
+_HARMLESS_NAME = re.compile(
+    r"(?i)passenger|passed|author(?!i[sz])|keyword|(?:idempotency|partition|routing|message|dedup)_?key|(?:^|\.)key$"
+)
+#: A private key, and the keys of Stripe, AWS, GitHub and Slack.
+_KNOWN_KEY = re.compile(r"PRIVATE KEY-|\b(?:[sr]k_(?:live|test)_|AKIA|gh[pousr]_|xox[abp]-)[\w-]{10}")
+#: A shorter id may equal another field by chance.
+_SHORTEST_COPIED = 4
 
 
 class GivenInput(NamedTuple):
@@ -33,19 +43,21 @@ class GivenInput(NamedTuple):
     feed: without its topic. Its `key` makes the id.
     url: that of the requests, or only its path.
     service: the one that takes them, if that is known.
+    unchanged: the feed with the sample's own id, for a service that rejects a new one.
     """
 
     feed: Feed | None = None
     url: str | None = None
     method: str = "POST"
     service: str | None = None
+    unchanged: Feed | None = None
 
     def url_at(self, start: str) -> str | None:
         """Return the URL, with this scheme, host and port if it has none."""
         return start + self.url if self.url and self.url.startswith("/") else self.url
 
     def request_feed(self) -> Feed:
-        """Return the feed of its requests. Raises InputError."""
+        """Return the feed that posts the sample to the URL. Raises InputError."""
         sample = self.feed or Feed("")
         table = {
             "url": self.url_at(OWN_PORT),
@@ -69,64 +81,83 @@ def read_input(sample: str | None, url: str | None) -> GivenInput:
         return with_new_ids(first.text, first.key, first.headers)._replace(url=url)
 
 
-def feed_like(record: ClientRecord, topic: str) -> Feed | None:
-    """Return a feed of copies of a short record in JSON, with new ids if it has one.
-
-    Returns None for another record, and for one that may hold a secret, because the feed is printed.
-    """
-    with suppress(PayloadError, InputError, UnicodeError):
-        if (data := record.value or b"").startswith(b"{") and len(data) <= _MOST_BYTES:
-            key, value = record.key.decode() if record.key else None, data.decode()
-            headers = [(name.decode(), (own or b"").decode()) for name, own in record.headers]
-            named = [("", key or ""), ("", value), *headers, *fields_of(from_json(data)).items()]
-            if any(may_be_secret(*one) for one in named):
-                return None
-            with suppress(InputError):
-                if feed := with_new_ids(value, key, headers).feed:
-                    return replace(feed, topic=topic)
-            copied = tuple((name, Template(text)) for name, text in headers)
-            return Feed(topic, key=Template(key) if key else None, value=Template(value), headers=copied)
-    return None
-
-
 def may_be_secret(name: str, text: str) -> bool:
-    """The text's form alone does not count, because an id looks like a token."""
-    return (
-        bool(secrets_of(name.replace("-", "_"), ""))
-        or without_secrets(without_passwords(text.encode()).decode()) != text
-    )
+    """Return whether a field of a record may hold a secret. A random look does not count, because ids have it too."""
+    name = _HARMLESS_NAME.sub("", name.replace("-", "_"))
+    if secrets_of(name, "") or secrets_in_command([f"{name}=value"], {}) or _KNOWN_KEY.search(text):
+        return True
+    return without_secrets(without_passwords(text.encode(errors="replace")).decode()) != text
 
 
-def with_new_ids(value: str, key: object, given: Iterable[tuple[str, str | None]]) -> GivenInput:
-    """Return a feed of copies of a record. Raises InputError if it has no id."""
-    old = None
-    if found := _OWN_ID.search(value):
-        quoted = re.search(rf'"([^"\s]*{re.escape(found[0])}[^"\s]*)"\s*[,}}\]]', value)
-        new = quoted[1] if quoted and not re.search("[:,]", quoted[1]) else found[0]
-    else:
-        value = value.replace("${", "$${")
-        span = span_of(value, _id_field(value))
-        old, new = unquoted(value[span]), "${uuid}" if _UUID.fullmatch(value[span]) else "${id}"
-        value = value[: span.start] + (f'"{new}"' if value[span].startswith('"') else new) + value[span.stop :]
-    feed = Feed("", key=Template(new if key in (None, old) else str(key)), value=Template(value))
-    headers = tuple((name, Template(new if own == old else own or "")) for name, own in given)
-    return GivenInput(replace(feed, headers=headers or feed.headers))
+def with_new_ids(value: str, key: str | None, headers: Iterable[tuple[str, str | None]]) -> GivenInput:
+    """Return a feed of copies of a record, in which the likeliest id is new. Raises InputError if it has no id."""
+    templates = tuple((name, Template(text or "")) for name, text in headers)
+    feed = Feed("", key=None if key is None else Template(key), headers=templates or Feed("").headers)
+    if marked := ID_PLACEHOLDER.search(value):
+        quoted = re.search(rf'"([^"\s]*{re.escape(marked[0])}[^"\s]*)"\s*[,}}\]]', value)
+        new_id = quoted[1] if quoted and not re.search("[:,]", quoted[1]) else marked[0]
+        return GivenInput(replace(feed, key=feed.key or Template(new_id), value=Template(value)))
+    unchanged = replace(feed, value=Template(value.replace("${", "$${")))
+    if not (names := repeating_ids(unchanged)):
+        raise InputError('no field is named like an id; mark one, as in {"name": "order-${id}"}')
+    new_id = "${uuid}" if re.fullmatch(UUID, _fixed_fields(unchanged)[names[0]]) else "${id}"
+    feed = _with_field(unchanged, names[0], new_id)
+    return GivenInput(replace(feed, key=feed.key or Template(new_id)), unchanged=unchanged)
 
 
-def _id_field(text: str) -> str:
-    """Return the outermost field that is named like an id; `id` itself before others."""
-    with suppress(PayloadError):
-        if names := [
-            name for name, own in fields_of(from_json(text.encode())).items() if ID_NAME.search(name) and own != "null"
-        ]:
-            name = min(names, key=lambda name: (name.count("."), name != "id"))
-            span_of(text, name)  # it raises for a field inside a string
-            return name
-    raise InputError('no field is named like an id; mark one, as in {"name": "order-${id}"}')
+def repeating_ids(feed: Feed) -> list[str]:
+    """Return the fields of a feed that look like ids and are not unique, the likeliest first."""
+    if feed.unique is not None:
+        renewed = Renewal.of(feed.samples).fields
+        names = id_fields(compared_fields(feed.samples))
+        return [name for name in names if name not in feed.unique and f"value.{name}" not in renewed]
+    return id_fields([_fixed_fields(feed)])
+
+
+def with_unique(feed: Feed, name: str) -> Feed:
+    """Return the feed with a new id in one of its `repeating_ids`. The id keeps its prefix, and differs from others."""
+    if feed.unique is not None:
+        return replace(feed, unique=(*feed.unique, name))
+    old_id = _fixed_fields(feed)[name]
+    if re.fullmatch(UUID, old_id):
+        return _with_field(feed, name, old_id[: -len(str(ID_STEP))] + "${id}")
+    prefix = json.dumps(old_id.rstrip("0123456789"), ensure_ascii=False)[1:-1]
+    while re.search(rf'[":\s]{re.escape(prefix)}\$\{{id\}}', feed.value.text):
+        prefix += "1"
+    return _with_field(feed, name, prefix + "${id}")
+
+
+def _fixed_fields(feed: Feed) -> dict[str, str]:
+    """Return the fields of a feed's template that have no placeholder. One inside a string cannot be changed."""
+    document = sample_files.as_valid_json(feed.value.text)
+    fields = {}
+    for name in fields_of(document):
+        with suppress(PayloadError):
+            if "${" not in (written := feed.value.text[span_of(document, name)]) and not written.isalpha():
+                fields[name] = unquoted(written)
+    return fields
+
+
+def _with_field(feed: Feed, name: str, new_id: str) -> Feed:
+    """Put a template into a field, and into the key, headers and fields that had the same value."""
+    fields, value = _fixed_fields(feed), feed.value.text
+    old_id = fields[name]
+    for other, text in fields.items():
+        if other == name or (text == old_id and len(text) >= _SHORTEST_COPIED):
+            span = span_of(sample_files.as_valid_json(value), other)
+            value = (
+                value[: span.start] + (f'"{new_id}"' if value[span].startswith('"') else new_id) + value[span.stop :]
+            )
+
+    def renewed(template: Template) -> Template:
+        return Template(new_id) if template.text == old_id else template
+
+    headers = tuple((header, renewed(template)) for header, template in feed.headers)
+    return replace(feed, key=feed.key and renewed(feed.key), value=Template(value), headers=headers)
 
 
 def with_repeating_key(feed: Feed) -> Feed:
     """Return the feed with a few keys, if its key only copies an id of its value. Only equal keys have an order."""
     key = "${id}" if feed.key is None else feed.key.text
-    is_copy = key in feed.value.text and _OWN_ID.search(key) is not None
+    is_copy = key in feed.value.text and ID_PLACEHOLDER.search(key) is not None
     return replace(feed, key=Template("${id % 8}")) if is_copy else feed

@@ -44,7 +44,7 @@ def _key(name: str) -> str:
 
 
 def _value(value: object) -> str:
-    """JSON's texts, numbers and lists are TOML too, except for one control character."""
+    """Return a value as TOML. JSON's texts, numbers and lists are valid there, except for one control character."""
     if isinstance(value, dict):
         return f"{{ {', '.join(setting(*pair) for pair in value.items())} }}"
     if isinstance(value, str) and '"' in value and "'" not in value and value.isprintable():

@@ -4,7 +4,7 @@ import os
 import shutil
 import tempfile
 import tomllib
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Mapping, MutableMapping, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -27,11 +27,14 @@ def own_text(path: Path) -> str:
     return text
 
 
-def update(path: Path, lines: Sequence[str], replaced: Collection[str], has_answers: bool) -> None:
+def update(
+    path: Path, lines: Sequence[str], replaced: Collection[str], has_answers: bool, has_tables: bool = False
+) -> None:
     """Merge these lines of TOML into the file. Raises InputError.
 
     replaced: the services whose place a feed takes.
     has_answers: watching has succeeded, so the questions that it answers are removed.
+    has_tables: the databases need no script, so that question is removed too.
     """
     try:
         document = tomlkit.parse(own_text(path))
@@ -40,22 +43,41 @@ def update(path: Path, lines: Sequence[str], replaced: Collection[str], has_answ
         for name in replaced:
             del services[name]
         for table in (document, *services.values()):
-            for key in WATCHED_KEYS:
-                if str(table.get(key)).startswith(MARK) and (has_answers or key in new):
-                    del table[key]
+            _remove_questions(table, [key for key in WATCHED_KEYS if has_answers or key in new])
+        if has_tables:
+            for table in document.get("dependency", {}).values():
+                _remove_questions(table, ["script"])
+        _make_room_for_recordings(document.get("feed"), new.get("feed", {}))
         old_topics = document.get("topic", [])
         if "topic" in new:
             new["topic"] = [*([old_topics] if isinstance(old_topics, str) else old_topics), *new["topic"]]
         # As dotted keys, they leave room for the line that a later result asks the user to paste.
-        effects = [line for line in lines if line.removeprefix("# ").startswith("effects.")]
         is_dotted = "effects" not in document or "\neffects." in document.as_string()
+        top_lines = [line for line in lines if is_dotted and line.removeprefix("# ").startswith("effects.")]
+        if new.pop("never", None):  # its line keeps the comment that says why
+            document.pop("never", None)
+            top_lines += [line for line in lines if line.startswith("never =")]
         _merge(document, {key: value for key, value in new.items() if not (key == "effects" and is_dotted)})
-        text = _with_top_lines(document.as_string(), effects if is_dotted else ())
+        text = _with_top_lines(document.as_string(), top_lines)
         tomllib.loads(text)
         _replace(path.resolve(), text)
     except (OSError, TOMLKitError, ValueError) as error:
         why = getattr(error, "strerror", None) or error
         raise InputError(f"{path}: it was not changed: {why}; leave out --update, and add the lines yourself") from None
+
+
+def _remove_questions(table: Any, keys: Sequence[str]) -> None:
+    for key in keys:
+        if isinstance(table, MutableMapping) and str(table.get(key)).startswith(MARK):
+            del table[key]
+
+
+def _make_room_for_recordings(feeds: Any, new_feeds: Mapping[str, Any]) -> None:
+    """Remove the templates of each feed that gets a file, because they would override its records."""
+    for name, table in new_feeds.items():
+        if "file" in table and isinstance(feeds, Mapping) and name in feeds:
+            for key in ("key", "value", "headers", "command"):
+                feeds[name].pop(key, None)
 
 
 def _merge(table: Any, new: Mapping[str, Any]) -> None:

@@ -1,118 +1,202 @@
-"""Writes the lines of `fencepost.toml` that watching has found, and that the user has not given."""
+"""Writes what watching has found as lines of `fencepost.toml`: a whole new file, or what an existing one lacks."""
 
-from collections.abc import Iterator
-from dataclasses import replace
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
 
 from fencepost.checkers.kafka.application.effects import effects_line
+from fencepost.harness.application.deployment.config_file import SERVICE_NAME
 from fencepost.harness.application.deployment.description import Deployment, Service
 from fencepost.harness.application.deployment.feeds import Feed
-from fencepost.harness.application.deployment.questions import MARK
+from fencepost.harness.application.deployment.questions import MARK, SAMPLE_QUESTION
+from fencepost.harness.application.deployment.templates import Template
 from fencepost.harness.application.discovery.findings import Discovery
-from fencepost.harness.application.discovery.sample import with_repeating_key
-from fencepost.harness.application.discovery.toml_lines import RESTARTS, comment, feed_table, heading, setting
-from fencepost.harness.application.effects.places import Demand, Kind, kind_of
-
-_OF_SQL = {
-    "user": "As whom does the program log in?",
-    "database": "Which database does it use?",
-    "script": "Which file of SQL creates its tables? Or remove this line",
-}
-
-
-def top_lines(deployment: Deployment, seen: Discovery) -> Iterator[str]:
-    """Yield the keys before the first table, apart from the topics."""
-    yield from _effect_lines(deployment, seen)
-    if seen.same_keys and not deployment.expected.pipelines:
-        yield "# Each record of the setup must have exactly one output with the same key."
-        yield setting("pipeline", list(map(str, seen.same_keys)))
-    elif seen.read and not (seen.fed or deployment.feeds or deployment.expected.pipelines):
-        yield '# Without a feed, only pipeline = "INPUT:OUTPUT" checks what becomes of the input.'
-    if not (
-        seen.fed or seen.databases or seen.has_ended or deployment.runs_until_stopped or deployment.until_caught_up
-    ):
-        yield "# The command does not end by itself."
-        # One that writes its own input never catches up.
-        yield "until-caught-up = true" if seen.groups and not seen.read & seen.written else 'duration = "20s"'
+from fencepost.harness.application.discovery.toml_lines import (
+    ALLOW_HINT,
+    RESTARTS,
+    comment,
+    feed_table,
+    heading,
+    setting,
+)
+from fencepost.harness.application.discovery.updating import SIGNATURE
+from fencepost.harness.application.effects.places import Demand, Kind, kind_of, read_demands
 
 
-def _effect_lines(deployment: Deployment, seen: Discovery) -> Iterator[str]:
-    """A required place must still be reached after a later change of the program."""
-    if seen.effects is None:
-        return
-    expected = deployment.expected
-    said = {Kind.TOPIC.place(topic) for topic in expected.topics}
-    states = {state.place for state in seen.effects.states}
-    for consumer in seen.effects.consumers:
-        places = [place for own, place in seen.work if own == consumer]
-        if consumer in seen.effects.rejected:
-            yield comment(f"It seems that {consumer} rejects its input. Give the feed a real sample.")
-        elif not places:
-            yield comment(f"No lasting effect of {consumer} was found.")
-        elif new := [place for place in places if place not in said and expected.effects.of(place) is None]:
-            yield comment(f"The effects of {consumer}.")
-            said.update(new)
-            for place in new:
-                # Beside other effects, a call or a statistic may be meant to be inexact.
-                is_doubtful = bool(places[1:]) and (place in states or kind_of(place) is Kind.CALLS)
-                line = effects_line(place, Demand.REQUIRED)
-                yield comment(f'{line}  # or "optional"') if is_doubtful else line
+@dataclass(frozen=True, slots=True)
+class WatchedFile:
+    """The settings that a discovery adds to the user's own.
 
+    deployment: as the user has described it.
+    never: the user's values of `--never`.
+    url: that of a new feed of requests, without secrets.
+    recorded_files: by topic, the name of the file with its recording.
+    """
 
-def new_topics(deployment: Deployment, seen: Discovery) -> list[str]:
-    named = {topic.name for topic in deployment.cluster.topics}
-    return [f"{one.name}:{one.partitions}" for one in seen.topics if one.name not in named]
+    deployment: Deployment
+    discovery: Discovery
+    never: Sequence[str]
+    url: str | None
+    recorded_files: Mapping[str, str]
 
+    def whole(self, settings: Mapping[str, object], service_keys: Mapping[str, object]) -> Iterator[str]:
+        """Yield a new file for one command.
 
-def feed_lines(deployment: Deployment, seen: Discovery, sample: Feed, url: str | None) -> Iterator[str]:
-    """Yield the feeds for the topics that needed input, and for the requests to `url`."""
-    copies = {feed.topic: feed for own in seen.generators.values() for feed in own}
-    for topic in seen.fed:
-        own = with_repeating_key(sample) if topic in seen.with_repeated_keys else sample
-        yield from () if topic in deployment.fed else feed_table(copies.get(topic, replace(own, topic=topic)), None)
-    for feed in deployment.feeds[:1]:
-        if url is not None and feed.endpoint is not None:
-            yield from feed_table(replace(feed, key=sample.key), url, feed.endpoint.service)
-
-
-def start_lines(deployment: Deployment, seen: Discovery, service: Service) -> Iterator[str]:
-    """Yield the keys that one service needs to run."""
-    hosts = seen.hosts_of(service.name)
-    databases = seen.databases.get(service.name, {})
-    hosts |= {address: f"{{{_dependency_of(deployment, kind) or kind}}}" for address, kind in databases.items()}
-    if hosts:
+        settings: the options that the user has typed, by their keys.
+        service_keys: the command and its variables.
+        """
+        yield f"{SIGNATURE}, from a run without faults. Check it, and then run"
+        yield "# `fencepost exec --quick`. Each option of `fencepost exec` can be a key up here."
+        yield ""
+        yield setting("topic", [*_texts(settings.get("topic")), *self._new_topics()])
         yield from (
-            "# These addresses are fixed in the program.",
-            setting("hosts", dict(service.command.hosts) | hosts),
+            setting(key, value)
+            for key, value in settings.items()
+            if key not in ("topic", "pipeline", "effects", "never")
         )
-    if service.name in seen.restarted and not service.command.restarts:
-        yield from ("# It had to be started again after an error.", setting("restarts", RESTARTS))
+        yield from (effects_line(*pair) for pair in read_demands(_texts(settings.get("effects"))).items())
+        if self.never and not self._never_aborted():
+            yield setting("never", self.never)
+        yield from self._top_lines()
+        if not ("allow" in settings or self.discovery.uses_transactions):
+            yield from ALLOW_HINT
+        for feed in self.discovery.feeds:
+            yield from self._feed_table(feed)
+        yield from self._dependency_tables()
+        yield from self._only_service(service_keys)
+        if "pipeline" in settings:
+            yield setting("pipeline", settings["pipeline"])
+
+    def additions(self) -> Iterator[str]:
+        """Yield the lines to add to an existing file, below the names of their tables."""
+        if topics := self._new_topics():
+            yield setting("topic", topics) + ("  # beside yours" if self.deployment.cluster.topics else "")
+        yield from self._top_lines()
+        for service in self.deployment.services:
+            if service.name in self.discovery.producers:
+                yield ""
+                yield comment(f"Remove the tables of service.{service.name}. It was seen to have no input, so a")
+                yield "# feed takes its place, which can time the records to the faults."
+            elif lines := list(self._start_lines(service, is_new=False)):
+                if service.name:
+                    yield from heading("service", service.name)
+                yield from lines
+        for feed in self.discovery.feeds:
+            yield from self._feed_changes(feed)
+        yield from self._dependency_tables()
+
+    def _new_topics(self) -> list[str]:
+        named = {topic.name for topic in self.deployment.cluster.topics}
+        return [f"{topic.name}:{topic.partitions}" for topic in self.discovery.topics if topic.name not in named]
+
+    def _never_aborted(self) -> list[str]:
+        """Return the new values of `never` for the recorded topics, unless anything writes there in transactions."""
+        discovery = self.discovery
+        values = [
+            f"aborted:{topic}"
+            for topic, recording in discovery.recordings.items()
+            if not (recording.has_transactions or (discovery.uses_transactions and topic in discovery.written))
+        ]
+        return [value for value in values if value not in self.never]
+
+    def _top_lines(self) -> Iterator[str]:
+        """Yield the keys before the first table, apart from the topics."""
+        deployment, discovery = self.deployment, self.discovery
+        yield from self._effect_lines()
+        if values := self._never_aborted():
+            yield setting("never", [*self.never, *values]) + "  # the recorded producer uses no transactions"
+        if discovery.same_keys and not deployment.expected.pipelines:
+            yield "# Each record of the setup must have exactly one output with the same key."
+            yield setting("pipeline", list(map(str, discovery.same_keys)))
+        elif discovery.read and not (discovery.feeds or discovery.failures or deployment.expected.pipelines):
+            yield '# Without a feed, only pipeline = "INPUT:OUTPUT" checks what becomes of the input.'
+        has_end = discovery.feeds or discovery.has_ended or deployment.runs_until_stopped or deployment.until_caught_up
+        if not (has_end or discovery.failures):
+            yield "# The command does not end by itself."
+            # One that writes its own input never catches up.
+            can_catch_up = discovery.groups and not discovery.read & discovery.written
+            yield "until-caught-up = true" if can_catch_up else 'duration = "20s"'
+
+    def _effect_lines(self) -> Iterator[str]:
+        """Mark the places as required, so that a later version of the program cannot drop one and pass."""
+        if (effects := self.discovery.effects) is None:
+            return
+        expected = self.deployment.expected
+        named = {Kind.TOPIC.place(topic) for topic in expected.topics}
+        states = {state.place for state in effects.states}
+        for consumer in effects.consumers:
+            places = [place for worker, place in self.discovery.work if worker == consumer]
+            if consumer in effects.rejected:
+                yield comment(f"It seems that {consumer} rejects its input. Give the feed a real sample.")
+            elif not places:
+                yield comment(f"No lasting effect of {consumer} was found.")
+            elif new := [place for place in places if place not in named and expected.effects.of(place) is None]:
+                yield comment(f"The effects of {consumer}.")
+                named.update(new)
+                for place in new:
+                    # Beside other effects, a call or a statistic may be meant to be inexact.
+                    is_doubtful = bool(places[1:]) and (place in states or kind_of(place) is Kind.CALLS)
+                    line = effects_line(place, Demand.REQUIRED)
+                    yield comment(f'{line}  # or "optional"') if is_doubtful else line
+
+    def _feed_table(self, feed: Feed) -> Iterator[str]:
+        if feed.topic in self.recorded_files:
+            yield from heading("feed", feed.topic)
+            yield f"rate = {feed.per_second:g}  # per second"
+            yield setting("file", self.recorded_files[feed.topic])
+            yield setting("unique", feed.unique) + "  # the fields that get a new id in every record"
+        elif feed.endpoint is not None:
+            own_id = feed.endpoint.id if isinstance(feed.endpoint.id, Template) else None
+            yield from feed_table(replace(feed, key=own_id), self.url, feed.endpoint.service)
+        elif feed.topic in self.discovery.needs_sample:
+            yield from feed_table(replace(feed, value=Template(SAMPLE_QUESTION)), None)
+        else:
+            yield from feed_table(feed, None)
+
+    def _feed_changes(self, feed: Feed) -> Iterator[str]:
+        old = next((old for old in self.deployment.feeds if old.topic == feed.topic), None)
+        if (
+            old is None
+            or feed.topic in self.recorded_files
+            or (feed.endpoint and self.url and feed.topic == "requests")
+        ):
+            yield from self._feed_table(feed)
+        elif feed.unique != old.unique:
+            yield from (*heading("feed", feed.topic), setting("unique", feed.unique))
+        elif feed.value != old.value and feed.endpoint is not None:
+            yield from (*heading("feed", feed.topic), setting("body", feed.value.text))
+        elif feed.value != old.value:
+            yield from self._feed_table(feed)
+
+    def _dependency_tables(self) -> Iterator[str]:
+        for name, table in self.discovery.dependencies.items():
+            yield from heading("dependency", name)
+            for key, value in table.items():
+                if not (str(value).startswith(MARK) and self.discovery.has_tables):
+                    yield setting(key, value)
+
+    def _only_service(self, keys: Mapping[str, object]) -> Iterator[str]:
+        groups = self.discovery.groups
+        yield from heading("service", min(filter(SERVICE_NAME.fullmatch, groups), key=len, default="app"))
+        yield from (
+            comment(f"Group {name} reads {', '.join(sorted(topics))}.") for name, topics in groups.items() if topics
+        )
+        for key, value in keys.items():
+            if isinstance(value, dict):
+                yield from (f"{key}.{setting(*pair)}" for pair in value.items())
+            else:
+                yield setting(key, value)
+        yield from self._start_lines(self.deployment.services[0], is_new=True)
+
+    def _start_lines(self, service: Service, is_new: bool) -> Iterator[str]:
+        """Yield the keys that one service needs to run."""
+        new_hosts = self.discovery.hosts_of(service.name)
+        if new_hosts or (is_new and service.command.hosts):
+            yield "# These addresses are fixed in the program."
+            yield setting("hosts", dict(service.command.hosts) | new_hosts)
+        if service.name in self.discovery.restarted and not service.command.restarts:
+            yield "# It had to be started again after an error."
+            yield setting("restarts", RESTARTS)
 
 
-def _dependency_of(deployment: Deployment, kind: str) -> str | None:
-    return next((one.name for one in deployment.dependencies if one.address.scheme == kind), None)
-
-
-def dependency_lines(deployment: Deployment, seen: Discovery) -> Iterator[str]:
-    """Yield a table for each kind of database that a service has missed."""
-    for kind in sorted({kind for own in seen.databases.values() for kind in own.values()}):
-        if _dependency_of(deployment, kind) is None:
-            yield from (*heading("dependency", kind), setting("server", kind))
-            yield from (setting(key, MARK + text) for key, text in _OF_SQL.items() if kind in ("postgresql", "mysql"))
-
-
-def additions(deployment: Deployment, seen: Discovery, sample: Feed, url: str | None) -> Iterator[str]:
-    """Yield the lines to add to an existing file, below the names of their tables."""
-    if topics := new_topics(deployment, seen):
-        yield setting("topic", topics) + ("  # beside yours" if deployment.cluster.topics else "")
-    yield from top_lines(deployment, seen)
-    for service in deployment.services:
-        if service.name in seen.generators:
-            yield from ("", comment(f"Remove the tables of service.{service.name}. It was seen to have no input, so a"))
-            yield "# feed takes its place, which can time the records to the faults."
-        elif lines := list(start_lines(deployment, seen, service)):
-            yield from (*(heading("service", service.name) if service.name else ()), *lines)
-    for feed in deployment.feeds:
-        is_replaced = sample != Feed("") and feed.endpoint is None and feed.value == sample.value
-        yield from feed_table(feed, None) if is_replaced else ()
-    yield from feed_lines(deployment, seen, sample, url)
-    yield from dependency_lines(deployment, seen)
+def _texts(value: object) -> list[str]:
+    return list(map(str, value)) if isinstance(value, list) else []

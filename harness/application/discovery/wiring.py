@@ -57,10 +57,13 @@ def as_reference(template: str) -> str:
 
 
 def login_of(database: Container) -> tuple[str, str]:
-    """Return the user and the database that an image of PostgreSQL creates, with marks for the values of files."""
+    """Return the user and the database that an image of PostgreSQL or MySQL creates, with marks for files' values."""
     templates = database.templates.environment | {name: marked(name) for name in database.definition.file_variables}
     variables = database.stage.environment.items()
     own = {name: templates[name] for name, value in variables if value and not UNSET.search(value)}
+    if database.role is not Role.POSTGRESQL:
+        user = own.get("MYSQL_USER") or own.get("MARIADB_USER") or "root"
+        return user, own.get("MYSQL_DATABASE") or own.get("MARIADB_DATABASE") or user
     user = own.get("POSTGRES_USER") or own.get("POSTGRESQL_USERNAME") or "postgres"
     return user, own.get("POSTGRES_DB") or own.get("POSTGRESQL_DATABASE") or user
 
@@ -76,13 +79,14 @@ def _secrets_in(name: str, value: str) -> list[str]:
 class Wiring:
     """One of the user's containers as a process.
 
+    directory: where it runs; by default, the folder that its working directory comes from.
     servers: the containers whose addresses it has.
     environment: the variables to write. Its `env_file` has the others.
     replacements: by variable, each address in a value from a file, with its new text.
     port: the one on which it takes requests, `{port}` if that can be chosen; None without one.
     """
 
-    def __init__(self, own: Container, project: Project) -> None:
+    def __init__(self, own: Container, project: Project, directory: Path | None = None) -> None:
         self.container, self._project = own, project
         self.servers: list[Container] = []
         self.replacements: dict[str, dict[str, str]] = {}
@@ -98,7 +102,9 @@ class Wiring:
         )
         self._secrets = {one for pair in pairs for one in _secrets_in(*pair) if len(one) >= _SHORTEST_SECRET} - public
         context = own.definition.context
-        self.directory = own.stage.outside(".") or (context if context and os.path.isdir(context) else Path())
+        self.directory = (
+            directory or own.stage.outside(".") or (context if context and os.path.isdir(context) else Path())
+        )
         self.environment = self._environment()
         #: Its command for a shell, also where `command` is a question. It is empty if it would show a secret.
         self.line = ""

@@ -1,4 +1,4 @@
-"""Keeps one account of each input of a consumer over all its places, and says what a missing effect means."""
+"""Tracks which outputs each input of a consumer must reach and has reached, and says what a missing one means."""
 
 from collections.abc import Mapping, Set
 from dataclasses import dataclass, field
@@ -21,7 +21,7 @@ from fencepost.harness.application.effects.traces import REQUESTS, Traces
 
 @dataclass(slots=True)
 class InputAccount:
-    """What has become of one input. Places that form one output go by the first of them.
+    """What has become of one input. Alternative outputs are listed under the name of the first.
 
     due, reached: the places that it must reach, and those that have it.
     aside: a place that has it as a dead letter, although it is not due there.
@@ -41,7 +41,7 @@ class InputAccount:
 
 @dataclass(frozen=True)
 class RunView:
-    """One run beside what the controls have shown.
+    """The traces of one run, together with what the runs without faults have shown.
 
     read_topics: those that the application consumes.
     spoilt: the inputs that Fencepost has damaged, which need no effect.
@@ -116,7 +116,7 @@ class ConsumerAccounts:
         return {number for number, account in self.inputs.items() if place in account.missing}
 
     def holder_of(self, numbers: Set[int]) -> str | None:
-        """Return a place of the consumer's work that has all these inputs."""
+        """Return an output of the consumer that has all these inputs, or None. Logs and dead letters do not count."""
         places = (effect.place for effect in self._effects if self._run.demands.is_work(effect.place))
         return next(
             (place for place in places if all(place in self.inputs[number].reached for number in numbers)), None
@@ -135,7 +135,7 @@ class ConsumerAccounts:
 
     @cached_property
     def places_of_requests(self) -> list[Effect]:
-        """The effects that a failed request must have together, or not at all."""
+        """The effects of which a failed HTTP request must have all or none."""
         run = self._run
         needs_demand = self._consumer.is_declared or run.demands.of(self._consumer.setting) is Demand.OPTIONAL
         return [
@@ -169,7 +169,7 @@ class ConsumerAccounts:
                     account.aside = place
 
     def _keeper_of(self, account: InputAccount) -> str | None:
-        """Return a place that still has an input which is set aside without faults too."""
+        """Return a place that still has a rejected input, if the runs without faults reject that input too."""
         for_some = {effect.place for effect in self._effects if not effect.is_for_all}
         own = set(filter(self._run.demands.counts, account.due & for_some))
         is_set_aside = any(
@@ -178,7 +178,7 @@ class ConsumerAccounts:
         return min(own & account.reached, default=None) if is_set_aside else None
 
     def _are_oldest(self, effect: Effect, missing: Set[int]) -> bool:
-        """Whether they precede all other inputs of their partitions. Partitions are read in any order."""
+        """Whether the missing inputs are the oldest of their partitions, so that a cleanup may have deleted them."""
         traces = self._run.traces
         begun = set()
         for number, (record, *_) in traces.given(self._consumer.source).items():

@@ -1,4 +1,4 @@
-"""Compares the traces of a run with the expected effects.
+"""Compares where the inputs of a run have ended with where they end without faults.
 
 Whether an input is lost or repeated is left to the checker, which gets each place as a `FoundPipeline`. Values never
 reach the history, so they are compared here.
@@ -24,10 +24,10 @@ from fencepost.histories.text.plurals import count
 
 
 class Comparison(RunView):
-    """Decides from the accounts of the inputs what each difference from the controls means."""
+    """Decides whether each difference from the runs without faults is a violation, a question or a note."""
 
     def pipelines(self, hashed: Callable[[int], str], before_stop: Traces | None = None) -> Iterator[FoundPipeline]:
-        """Yield one for each expected effect, and for each doubt.
+        """Yield a pipeline for the checker for each expected effect, and for each place that gets only some inputs.
 
         hashed: gives the id of an input.
         before_stop: the places when Fencepost decided to stop the application.
@@ -49,7 +49,7 @@ class Comparison(RunView):
             yield self._pipeline(effect, hashed)._replace(missing=Severity.NOTE, extra=Severity.NOTE, question=question)
 
     def partial_requests(self, hashed: Callable[[int], str]) -> Iterator[PartialRequest]:
-        """Yield the failed requests that have some of their effects."""
+        """Yield the failed HTTP requests that have only some of their effects."""
         for accounts in self._accounts.values():
             for number, missing in self._unmatched(accounts)[0].items():
                 reached = accounts.inputs[number].reached & accounts.inputs[number].due
@@ -74,13 +74,13 @@ class Comparison(RunView):
         return [effect for effect in self.expected.effects if self.counts(effect) or effect.place in self.declared]
 
     def counts(self, expected: Effect | State) -> bool:
-        """Return whether a difference there matters. Beside a declared pipeline, only the user can say so."""
+        """Return whether a place matters for the verdict. Beside a declared pipeline, it must be marked as required."""
         if expected.consumer.is_declared or self.demands.of(expected.consumer.setting) is Demand.OPTIONAL:
             return self.is_required(expected.place)
         return self.demands.counts(expected.place)
 
     def differences(self) -> Iterator[Difference]:
-        """Yield what differs from the controls, apart from lost and repeated input."""
+        """Yield what differs from the runs without faults, apart from lost and repeated input."""
         for effect in filter(self.counts, self.expected.effects):
             yield from self._doubtful_dead_letters(effect)
             yield from self._other_items(effect)
@@ -120,7 +120,10 @@ class Comparison(RunView):
         )
 
     def _is_counted(self, effect: Effect) -> bool:
-        """A repeated call may have an idempotency key, and a repeated log line does no harm."""
+        """Whether duplicates in a place matter.
+
+        A repeated call may have an idempotency key, and a repeated log line does no harm.
+        """
         return kind_of(effect.place) not in (Kind.CALLS, Kind.QUERIES, Kind.LOG, Kind.CACHE)
 
     def _has_same_input(self, consumer: ServiceInput) -> bool:
@@ -201,7 +204,10 @@ class Comparison(RunView):
     # --- input that is set aside --------------------------------------------------------------------------------------
 
     def _doubtful_dead_letters(self, effect: Effect) -> Iterator[Difference]:
-        """A key in Redis may hold dead letters, or a lock that was left. A topic that is read may be for retries."""
+        """Ask about missing input that is in a place which may or may not hold dead letters.
+
+        A key in Redis may hold dead letters, or a lock that was left. A topic that is read may be for retries.
+        """
         lacking = effect.due(self.traces).difference(effect.reached(self.traces), self.spoilt)
         places = Counter(place for number, place in self._aside(effect.consumer).items() if number in lacking)
         for place, inputs in sorted(places.items()):
@@ -244,7 +250,10 @@ class Comparison(RunView):
                 yield self._difference(name, what, Demand.IGNORED)
 
     def _further_inputs(self, effect: Effect) -> Iterator[Difference]:
-        """A filter that has forgotten its state lets more pass. An input that lacks another effect is set aside."""
+        """Yield a difference if a place has inputs that it does not get without faults.
+
+        A filter that has forgotten its state lets more pass. An input that lacks another effect is set aside.
+        """
         usual = set(self.expected.inputs[effect.consumer.source])
         if (
             self.has_odd_input
@@ -261,7 +270,7 @@ class Comparison(RunView):
             yield self._difference(effect.place, what, Demand.OPTIONAL)
 
     def _is_batched(self, effect: Effect) -> bool:
-        """Whether an item has several inputs. Its fields then belong to none of them."""
+        """Whether a place has a row or record with several inputs. Its fields then belong to none of them."""
         return effect.place in self._batched_places
 
     @cached_property

@@ -12,12 +12,12 @@ _SEPARATOR = "\0"
 
 
 def location_of(place: str, server: str, database: str) -> str:
-    """Return the key under which a dump has a place until it is named. SQLite has no server."""
+    """Return the full name of a table or key, with its server and database. SQLite has no server."""
     return _SEPARATOR.join((place, server, database))
 
 
 def names_of(locations: Iterable[str], known: Mapping[str, str], demands: Demands) -> dict[str, str]:
-    """Return the `known` names, and one for each further location. Other keys of a dump are left out."""
+    """Return the name that results show for each full name of a table or key. The `known` names stay."""
     homes: dict[str, list[tuple[str, str]]] = {}
     for location in sorted({*locations, *known}):
         if location.count(_SEPARATOR) > 1:

@@ -25,7 +25,7 @@ class ServiceInput(NamedTuple):
 
     @property
     def setting(self) -> str:
-        """Its name in the table `effects`."""
+        """The consumer's name in the table `effects`."""
         return Kind.CONSUMER.place("/".join(filter(None, (self.service, self.source or "requests"))))
 
     def __str__(self) -> str:
@@ -74,11 +74,11 @@ class Effect(NamedTuple):
         return self.only is None and self.condition is None
 
     def applies_to(self, records: Iterable[Item]) -> bool:
-        """Return whether the records of an input meet its condition, if it has one."""
+        """Return whether the records of an input meet the effect's condition, if there is one."""
         return self.condition is None or self.condition[1] in values_in(records).get(self.condition[0], ())
 
     def due(self, traces: Traces) -> set[int]:
-        """Return the inputs of a run that must reach it."""
+        """Return the inputs of a run that must reach the place."""
         given = traces.given(self.consumer.source)
         if self.keeps_last:
             return {numbers[-1] for numbers in traces.by_key(self.consumer.source)}
@@ -129,7 +129,7 @@ class Doubt(NamedTuple):
 
 
 class ExpectedEffects(NamedTuple):
-    """All that the controls have shown.
+    """All that the runs without faults, the controls, have shown about where the input must end.
 
     usual_places: those that an input has reached at any time. It is not set aside there.
     inputs: by source, those of the first control.
@@ -167,7 +167,7 @@ class ExpectedEffects(NamedTuple):
 
 
 def effects_from_json(data: Sequence[Any]) -> ExpectedEffects:
-    """Return what JSON has turned into lists. Raises TypeError or ValueError for other data."""
+    """Restore expected effects from their form in JSON. Raises TypeError or ValueError for other data."""
     plain = ExpectedEffects(*data)
     return plain._replace(
         consumers=[ServiceInput(*fields) for fields in plain.consumers],

@@ -85,7 +85,10 @@ def _files_in(directory: Path) -> Iterator[Path]:
 
 
 def _tables_of(path: Path) -> Dump:
-    """Read a copy, because a reader locks the database, and rolls back the journal of a killed process."""
+    """Return the rows of each table of an SQLite file.
+
+    Read a copy, because a reader locks the database, and rolls back the journal of a killed process.
+    """
     with tempfile.TemporaryDirectory() as folder:
         for suffix in ("", *_JOURNALS):
             with suppress(FileNotFoundError):

@@ -33,7 +33,7 @@ _LONGEST_TOKEN = 128
 
 @dataclass(frozen=True, eq=False)
 class Item:
-    """One thing in a place.
+    """One record of a topic, row of a table, key of Redis, line of a file or call to a dependency.
 
     context: further text that may name its input, such as headers or a file's name. It is never compared.
     writer: the service that has written it, if that is known.
@@ -71,7 +71,7 @@ class Item:
 
     @cached_property
     def content(self) -> tuple[object, ...]:
-        """It is equal for the same item in two dumps."""
+        """A value that is equal for the same item in two dumps."""
         return self.position, self.context, *sorted(self.fields.items())
 
 

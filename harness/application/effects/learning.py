@@ -54,7 +54,7 @@ class Stage(NamedTuple):
 
 
 class Surroundings(NamedTuple):
-    """What else a control has shown of one service.
+    """What a run without faults has shown of one service, apart from its effects.
 
     stores: its dependencies and the data files, a phrase each.
     opaque: the dependencies that it calls, and that have no dump.
@@ -174,7 +174,10 @@ class _Learner:
             self._partial.append(effect)
 
     def _learn_last_inputs(self, stage: Stage, effect: Effect) -> None:
-        """A number beside the last input may be a sum over the earlier ones, so it is compared as a state."""
+        """Learn a place that keeps only the last input of each key.
+
+        A number beside the last input may be a sum over the earlier ones, so it is compared as a state.
+        """
         traces, place = self._first.traces, effect.place
         detailed = self._with_details(effect)
         self._effects.append(detailed._replace(keeps_last=True, values={}))
@@ -192,7 +195,10 @@ class _Learner:
             self._unsteady.pop((effect.consumer, place), None)
 
     def _learn_alternatives(self, consumer: ServiceInput) -> None:
-        """Join the places that together get each input once. One that is left over must get all, or is a question."""
+        """Treat the places that together get each input once as one output.
+
+        Any other place with only some inputs must get all if it is required, and otherwise raises a question.
+        """
         partial = [effect for effect in self._partial if effect.consumer == consumer]
         by_reader = {effect.place for effect in partial if is_decided_by_reader(effect, self._both)}
         ends = [
@@ -226,7 +232,7 @@ class _Learner:
                 self._unsteady[consumer, effect.place] = f"gets only some inputs ({', then '.join(shares)}), and {how}"
 
     def _is_late_work(self, effect: Effect, given: set[int]) -> bool:
-        """Whether an earlier consumer owes these very items. It may have flushed the last of them only now."""
+        """Whether an effect is really an earlier consumer's, which has flushed its last output only now."""
         return any(
             (known.place, known.writers, known.earlier, known.untouched)
             == (effect.place, effect.writers, effect.earlier, effect.untouched)
@@ -252,7 +258,7 @@ class _Learner:
         return all(effect.due(traces) == effect.reached(traces).keys() & traces.given(source) for traces in self._both)
 
     def _is_aggregate(self, place: str) -> bool:
-        """Whether only headers have tokens. Kafka Streams gives a sum those of the last input before each flush."""
+        """Whether a topic has tokens only in headers. Kafka Streams gives a sum the headers of its last input."""
         traces = self._first.traces
         own = {token for fed in traces.inputs for token in fed.item.tokens | fed.item.context_tokens}
         records = traces.dump.get(place, ())
@@ -373,7 +379,7 @@ class _Learner:
         self._questions.append("; ".join(parts))
 
     def _ask_about_failing_store(self, consumer: ServiceInput, places: Sequence[str], around: Surroundings) -> None:
-        """If each input gives an error and the database stays as it was, a file or a topic may only report that."""
+        """Ask whether a file or a topic only reports errors, if each input logs one and no database changes."""
         work = list(filter(self._demands.is_work, places))
         may_only_report = all(
             kind_of(place) in (Kind.FILE, Kind.TOPIC) and self._demands.of(place) is None for place in work
@@ -386,7 +392,10 @@ class _Learner:
             )
 
     def _ask_about_hidden_calls(self, around: Surroundings) -> None:
-        """What can be seen may be only a mark against duplicates, before the real work."""
+        """Ask about each dependency whose data cannot be seen.
+
+        The visible effect may be only a mark against duplicates, which the service sets before its real work.
+        """
         for name in around.opaque:
             place = Kind.CALLS.place(name)
             if self._demands.of(place) is None and not self._first.traces.at(place):
@@ -419,7 +428,7 @@ def _has_changed(stage: Stage, place: str) -> bool:
 
 
 def _change_in(stage: Stage, place: str, inputs: set[int]) -> Effect | None:
-    """Return how a stage has changed the items of these inputs in a place, if it has."""
+    """Return what a released consumer has added or updated for these inputs in a place, or None."""
     before = stage.before.at(place)
     after = {number: items for number, items in stage.after.at(place).items() if number in inputs}
     if grown := [number for number, items in after.items() if len(items) > len(before.get(number, ()))]:

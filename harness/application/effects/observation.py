@@ -15,7 +15,7 @@ from fencepost.harness.wire.contents import ContentSpec
 
 @dataclass(frozen=True, repr=False)
 class Observation:
-    """It has the application's data, and is never stored.
+    """Where the input of one run has ended. It holds the application's data, so it is never stored.
 
     control: what can be learnt from it, if it had no faults.
     batches: the key and the item of each record that was sent, committed or not.

@@ -6,7 +6,10 @@ from fencepost.harness.application.effects.places import Kind, kind_of, name_of
 
 
 def held_inputs(observation: Observation, expected: ExpectedEffects) -> list[str]:
-    """Return their tokens. An outbox is a table that is named so, or that inputs leave again in a run without faults.
+    """Return the tokens of the inputs that wait in an outbox.
+
+    An outbox is a table that is named so, or that inputs leave again in a run without faults.
+
 
     A row in another table promises nothing: a service that stores an order and then sends it has no relay.
     """

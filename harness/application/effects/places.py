@@ -24,7 +24,7 @@ _DATABASE = re.compile(r"(?<=^table:)[^#]*/|(?<=^redis:|^cache:)(?:[^/]+/)?\d+/"
 
 
 class Kind(StrEnum):
-    """The start of a place's name."""
+    """The kind of a place, which is the start of its name."""
 
     TOPIC = "topic"
     TABLE = "table"
@@ -45,7 +45,7 @@ class Kind(StrEnum):
 
 
 class Demand(StrEnum):
-    """A value of `effects`."""
+    """How the user wants a place to be checked: a value of the table `effects`."""
 
     REQUIRED = "required"
     OPTIONAL = "optional"
@@ -82,7 +82,10 @@ def without_database(place: str) -> str:
 
 
 def matches(place: str, name: str) -> bool:
-    """A single star is part of a place's name, so that `redis:order:*` says nothing about `redis:order:*:lock`."""
+    """Return whether a name in the table `effects` means a place. `**` stands for any text.
+
+    A single star is part of a place's name, so that `redis:order:*` says nothing about `redis:order:*:lock`.
+    """
     pattern = "*".join(map(glob.escape, name.split("**")))
     return fnmatchcase(place, pattern) or fnmatchcase(without_database(place), pattern)
 

@@ -62,7 +62,7 @@ def _fields_of_line(line: str) -> dict[str, str]:
 
 
 def read_dump(text: str, dependency: str) -> Dump:
-    """Return the items in the output of a dependency's `dump`. Tables and keys go by their locations."""
+    """Return the rows and keys that a dependency's `dump` has printed, by their full names from `location_of`."""
     dump: Dump = {}
     database = ""
 
@@ -109,7 +109,10 @@ def read_dump(text: str, dependency: str) -> Dump:
 
 
 def _fields_of_key(row: str) -> dict[str, str]:
-    """A dump of Redis has each binary text in hex, also where it names a field."""
+    """Return the fields of a Redis key and its value.
+
+    A dump of Redis has each binary text in hex, also where it names a field.
+    """
 
     def decoded(match: re.Match[str]) -> str:
         return json.dumps(text_of(bytes.fromhex(match[1])))

@@ -32,7 +32,7 @@ class Probed(NamedTuple):
 
 
 def unproven(expected: ExpectedEffects, demands: Demands, fed: Collection[str]) -> list[ServiceInput]:
-    """Return the consumers of fed topics of which the user has not said what their work is."""
+    """Return the consumers of fed topics for which the user has named no pipeline and no required place."""
     return [
         consumer
         for consumer in expected.consumers

@@ -32,7 +32,7 @@ def is_decided_by_reader(effect: Effect, controls: Sequence[Traces]) -> bool:
 
 
 def alternatives_of(effect: Effect, others: Sequence[Effect], controls: Sequence[Traces]) -> list[Effect]:
-    """Return the places among `others` that together have just the inputs which this one lacks, each once; or none."""
+    """Return the `others` that together have exactly the inputs which an effect's place lacks; or none."""
     given = {(run, number) for run, traces in enumerate(controls) for number in traces.given(effect.consumer.source)}
 
     def inputs_at(candidate: Effect) -> set[tuple[int, int]]:

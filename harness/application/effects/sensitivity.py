@@ -11,7 +11,7 @@ from fencepost.harness.application.effects.traces import Traces
 
 
 def relied_on(expected: ExpectedEffects, demands: Demands) -> list[State]:
-    """Return the states that count as the work of a consumer without a pipeline."""
+    """Return the places without tokens, such as sums, by which consumers without a pipeline are checked."""
     return [
         state
         for state in expected.states
@@ -20,7 +20,7 @@ def relied_on(expected: ExpectedEffects, demands: Demands) -> list[State]:
 
 
 def with_sensitivity(expected: ExpectedEffects, half: Traces, demands: Demands) -> ExpectedEffects:
-    """Add a question for each state that half of the input gives too; a note if its consumer has other work."""
+    """Add a question for each place that ends the same after half of the input; a note if there is other output."""
     insensitive = [
         state
         for state in relied_on(expected, demands)
@@ -43,5 +43,5 @@ def with_sensitivity(expected: ExpectedEffects, half: Traces, demands: Demands) 
 
 
 def _had_all_input(source: str, expected: ExpectedEffects, half: Traces) -> bool:
-    """A short feed that does not repeat may be whole in that run too."""
+    """Whether the run with half of the input has got all of it, as with a short feed that does not repeat."""
     return 0 < len(expected.inputs[source]) == len(half.given(source))

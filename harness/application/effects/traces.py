@@ -1,4 +1,4 @@
-"""Finds the input that each item belongs to.
+"""Finds the input that each row, record, line or call belongs to.
 
 An input's tokens are those that no other input has. A token that appears beside just one input, such as a UUID that
 the service has made, is its *alias*, and leads to it too.
@@ -37,7 +37,7 @@ class Delivery(NamedTuple):
 
 
 class Traces:
-    """Where each input is in one dump.
+    """Where each input is, in the contents of all places at one moment (a dump).
 
     before: the dump from before the first input. Its items are no traces.
     deliveries: those of each batch, in their order.
@@ -69,7 +69,7 @@ class Traces:
 
     @property
     def places(self) -> list[str]:
-        """Those that some input has reached."""
+        """The places that some input has reached."""
         return sorted(place for place, by_input in self._at.items() if by_input)
 
     def at(self, place: str) -> Mapping[int, Sequence[Item]]:
@@ -113,7 +113,7 @@ class Traces:
         return {self._owner[token] for token in tokens if token in self._owner}
 
     def _learn_aliases(self, items: Sequence[Item], taken: set[str]) -> None:
-        """Each round follows the ids through one more service."""
+        """Assign each id that a service has made to its input. Each round follows the ids through one more service."""
         while True:
             beside = defaultdict[str, set[int]](set)
             for item in items:
@@ -129,7 +129,10 @@ class Traces:
             taken.update(beside)
 
     def _follow_short_ids(self, new: Dump) -> None:
-        """A response may have a row number as its id. That is too short to search for, so a whole field must match."""
+        """Assign items to HTTP requests by a short id in the responses.
+
+        A response may have a row number as its id. That is too short to search for, so a whole field must match.
+        """
         responses = {fed.number: fed.response.fields for fed in self.inputs if fed.response is not None}
         names = [name for name in next(iter(responses.values()), ()) if ID_NAME.search(name)]
         choices = (
@@ -160,7 +163,7 @@ class Traces:
         return found
 
     def _split(self, batch: Item, owners: set[int]) -> dict[int, list[Item]]:
-        """Return an empty item for each time that a list has an input. Its neighbours differ from run to run."""
+        """Split an item with several inputs into an empty item for each. Batches differ from run to run."""
         times = {number: Counter[str]() for number in owners}
         for name, tokens in batch.tokens_by_field.items():
             for number in self._owners_of(tokens):

@@ -10,6 +10,7 @@ from pathlib import Path
 from tempfile import NamedTemporaryFile
 from typing import NamedTuple
 
+from fencepost.harness.application.processes.connection_guard import ConnectionGuard
 from fencepost.harness.application.processes.output_tail import STDOUT, Guard, secrets_of
 from fencepost.harness.application.processes.replacements import replaced, unreplaced_parts
 from fencepost.harness.runtime.shell import ShellCommand
@@ -137,6 +138,7 @@ class Command(NamedTuple):
     must_stay_up: an exit with code 0 is a failure too.
     hosts: each address that is fixed in the program, with the placeholder of the one that it is to reach.
     settings: the files that are written before each start.
+    connections: refuses its connections to servers outside the run. Only `--init` sets it.
     """
 
     words: Sequence[str] | ShellCommand
@@ -155,6 +157,7 @@ class Command(NamedTuple):
     must_stay_up: bool = False
     hosts: Sequence[tuple[str, str]] = ()
     settings: Sequence[SettingsFile] = ()
+    connections: ConnectionGuard | None = None
 
     @property
     def takes_port(self) -> bool:

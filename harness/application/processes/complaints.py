@@ -24,6 +24,9 @@ _FILLER = re.compile(r"[\s\]\[{}(),;^~]*|\s+at \S.*|\s*\.\.\. \d+ .*|Node\.js v[
 _FIELD = re.compile(r"\s+[a-z]\w*: ")
 #: The ports that Kafka usually has, such as 9092 and 29093. Higher ones may be free ports.
 KAFKA_PORT = re.compile(r"[12]?9[0-3]9[2-7]")
+#: The ports that databases usually have, each with the name of its server.
+DATABASE_PORTS = dict.fromkeys((*range(5432, 5440), 6432, 15432), "postgresql") | dict.fromkeys((6379, 6380), "redis")
+DATABASE_PORTS |= {3306: "mysql", 3307: "mysql", 27017: "mongodb"}
 _TRACEBACK = "Traceback (most recent call last):"
 _CONTINUATION = re.compile(
     r"[\s}\]]|Traceback |During handling |The above exception |Caused by|(?:\w+\.){2,}\w+(?::|$)"

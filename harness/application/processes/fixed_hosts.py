@@ -12,13 +12,13 @@ import socket
 import subprocess
 import threading
 from collections.abc import Mapping, Sequence
-from functools import cache, cached_property
+from functools import cache
 from importlib.util import find_spec
 from os import environ
 from pathlib import Path
 from tempfile import NamedTemporaryFile
 
-from fencepost.harness.application.processes.socket_trap import Redirection, SocketTrap, can_trap
+from fencepost.harness.application.processes.socket_trap import Redirection, can_trap
 from fencepost.harness.wire.server import LOOPBACK
 from fencepost.histories.errors import InputError
 
@@ -76,12 +76,10 @@ class FixedHosts:
             own["GODEBUG"] = ",".join(filter(None, (known.get("GODEBUG"), "netdns=cgo")))
         return {**variables, **own}
 
-    @cached_property
-    def trap(self) -> SocketTrap | None:
-        """The one for a Go program; None if it needs none, or if the system forbids it."""
-        if not (self._unnamed and can_trap()):
-            return None
-        return self._closing.enter_context(contextlib.closing(SocketTrap(self._unnamed)))
+    @property
+    def redirections(self) -> list[Redirection]:
+        """The addresses that a `SocketTrap` must move for a Go program; none if the system forbids that."""
+        return self._unnamed if self._unnamed and can_trap() else []
 
     def launcher(self) -> list[str]:
         """Return the words that start a Go program with its own /etc/hosts; none if the system forbids that."""

@@ -39,6 +39,7 @@ from fencepost.harness.application.processes.output_tail import LinePipe, Output
 from fencepost.harness.application.processes.probe.sitecustomize import CALL_SITES
 from fencepost.harness.application.processes.signalled import Miss, Signalled
 from fencepost.harness.application.processes.socket_holders import peers_of, ports_of
+from fencepost.harness.application.processes.socket_trap import Redirection, SocketTrap
 from fencepost.harness.application.processes.stack_dumps import dump_stacks, is_go, with_probe
 from fencepost.harness.application.processes.survivors import SurvivorWatch, instance_holding
 from fencepost.harness.runtime.signals import deferred
@@ -78,6 +79,7 @@ class RealSupervisor(Supervisor):
                 server.watchers.setdefault(index, []).append(watch)
         self._tail = OutputTail(command.output, command.guard, self._read_output)
         self._hosts: dict[int, FixedHosts] = {}
+        self._traps: dict[int, SocketTrap] = {}
         self._sites_file = NamedTemporaryFile(prefix="fencepost-calls-")  # noqa: SIM115
         self._lines: dict[int, LinePipe] = {}
         #: The instances that were asked for their stacks.
@@ -163,6 +165,8 @@ class RealSupervisor(Supervisor):
                     self._call_sites += read_call_sites(file.read().decode(errors="replace"), self._server.execution)
             while self._hosts:
                 self._hosts.popitem()[1].close()
+            while self._traps:
+                self._traps.popitem()[1].close()
 
     def _ask_for_stacks(self) -> None:
         if self._command.controls.kill is not None:  # only the launcher of a container would answer
@@ -257,8 +261,17 @@ class RealSupervisor(Supervisor):
         if instance is not None and event.f in HOST_EVENTS:
             self._is_due.set()
 
+    def _trap_of(self, instance: Instance, redirections: Sequence[Redirection]) -> SocketTrap | None:
+        """Return an instance's trap, if it needs one. Linux allows only one, so it both redirects and guards."""
+        guard = self._command.connections
+        if instance.number not in self._traps and (redirections or guard):
+            permits = None if guard is None else partial(guard.permits, self.service)
+            self._traps[instance.number] = SocketTrap(redirections, permits)
+        return self._traps.get(instance.number)
+
     def _spawn(self, instance: Instance, words: list[str], variables: Mapping[str, str]) -> SupervisedProcess:
         inherited: list[int] = []
+        redirections: list[Redirection] = []
         if self.hosts:
             if instance.number not in self._hosts:
                 self._hosts[instance.number] = FixedHosts(self.hosts, placeholders_in(variables))
@@ -266,8 +279,10 @@ class RealSupervisor(Supervisor):
             variables = hosts.with_library(variables)
             if starts_go := is_go(Path(self._command.find(words[0]) or "")):
                 words = [*hosts.launcher(), *words]
-            if (starts_go or Path(self._command.directory or "", "go.mod").is_file()) and (trap := hosts.trap):
-                words, inherited = [*trap.launcher, *words], [trap.descriptor]
+            if starts_go or Path(self._command.directory or "", "go.mod").is_file():
+                redirections = hosts.redirections
+        if trap := self._trap_of(instance, redirections):
+            words, inherited = [*trap.launcher, *words], [trap.descriptor]
         if self._command.listener is None:  # a library under test stays as it is
             variables = {CALL_SITES: self._sites_file.name, **variables}
         # Piped input can be read only once, so only the first process of a lone command inherits it.

@@ -1,7 +1,8 @@
-"""Moves the fixed ports of a program that calls the kernel without libc, as Go does.
+"""Intercepts bind and connect in the kernel, to move the fixed ports of a Go program or to refuse a connection.
 
 Linux stops the program at each bind and connect, and tells a thread of ours (seccomp_unotify(2)). That changes the
-address in the program's memory, and lets the call go on. Go fills in that memory again for each call.
+address in the program's memory, and lets the call go on. Go fills in that memory again for each call. Programs that
+use libc are redirected by a preloaded library instead.
 """
 
 import contextlib
@@ -16,7 +17,7 @@ import struct
 import subprocess
 import sys
 import threading
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from functools import cache
 from typing import NamedTuple
 
@@ -24,10 +25,10 @@ from fencepost.harness.application.processes import trapped
 from fencepost.harness.wire.server import LOOPBACK
 
 _RECEIVE, _SEND, _CONTINUE = 0xC0502100, 0xC0182101, 1
-#: Of `struct seccomp_notif`: the id, the thread, the call's number, and its second and third arguments.
-_CALL = struct.Struct("=QI4xi20xQI28x")
+#: Of `struct seccomp_notif`: the id, the thread, the call's number, and its first three arguments.
+_CALL = struct.Struct("=QI4xi12xi4xQI28x")
 _ANSWER = struct.Struct("=Q8xiI")
-_V4_BYTES, _V6_BYTES = 16, 28
+_V4_BYTES, _V6_BYTES, _MOST_BYTES = 16, 28, 128
 _MAPPED, _V6_LOOPBACK = bytes(10) + b"\xff\xff", bytes(15) + b"\x01"
 #: Earlier releases do not say when the last trapped process has ended.
 _OLDEST_LINUX = [5, 8]
@@ -42,11 +43,29 @@ class Redirection(NamedTuple):
     is_own: bool
 
 
-class SocketTrap:
-    """Redirects the programs that are started with `launcher` before their words, and inherit `descriptor`."""
+class SocketCall(NamedTuple):
+    """A bind or a connect that waits for our answer.
 
-    def __init__(self, redirections: Sequence[Redirection]) -> None:
+    address: its `struct sockaddr`, after any redirection.
+    """
+
+    thread: int
+    is_bind: bool
+    descriptor: int
+    address: bytes
+
+
+class SocketTrap:
+    """Intercepts the programs that are started with `launcher` before their words, and inherit `descriptor`.
+
+    permits: decides whether a call goes on. Otherwise it fails with ECONNREFUSED.
+    """
+
+    def __init__(
+        self, redirections: Sequence[Redirection], permits: Callable[[SocketCall], bool] | None = None
+    ) -> None:
         self._redirections = redirections
+        self._permits = permits
         self._ours, self._theirs = socket.socketpair()
         self.descriptor = self._theirs.fileno()
         self.launcher = [sys.executable, "-I", "-S", trapped.__file__, str(self.descriptor)]
@@ -68,18 +87,24 @@ class SocketTrap:
             with contextlib.suppress(OSError):  # a signal has interrupted the call, which then comes again
                 call, *details = _CALL.unpack(fcntl.ioctl(listener, _RECEIVE, bytes(_CALL.size)))
                 try:
-                    self._redirect(*details)
-                    answer = _ANSWER.pack(call, 0, _CONTINUE)
-                except (OSError, OverflowError):  # it must not reach whatever listens at the old address
+                    socket_call = self._redirect(*details)
+                    if self._permits is None or self._permits(socket_call):
+                        answer = _ANSWER.pack(call, 0, _CONTINUE)
+                    else:
+                        answer = _ANSWER.pack(call, -errno.ECONNREFUSED, 0)
+                except (OSError, OverflowError, ValueError):  # it must not reach whatever listens at the old address
                     answer = _ANSWER.pack(call, -errno.EFAULT, 0)
                 fcntl.ioctl(listener, _SEND, answer)
         os.close(listener)
 
-    def _redirect(self, thread: int, number: int, pointer: int, size: int) -> None:
+    def _redirect(self, thread: int, number: int, descriptor: int, pointer: int, size: int) -> SocketCall:
         is_bind = number == trapped.SYSTEM_CALLS[platform.machine()].bind
         with open(f"/proc/{thread}/mem", "r+b", buffering=0) as memory:
-            if new := self._redirected(os.pread(memory.fileno(), min(size, _V6_BYTES), pointer), is_bind):
+            address = os.pread(memory.fileno(), min(size, _MOST_BYTES), pointer)
+            if new := self._redirected(address[:_V6_BYTES], is_bind):
                 os.pwrite(memory.fileno(), new, pointer)
+                address = new + address[len(new) :]
+        return SocketCall(thread, is_bind, descriptor, address)
 
     def _redirected(self, address: bytes, is_bind: bool) -> bytes | None:
         """Return the new start of a `struct sockaddr`, or None if it stays."""

@@ -43,7 +43,7 @@ def _install_filter(calls: SystemCalls) -> int:
     libc, whole = ctypes.CDLL(None, use_errno=True), struct.pack("HP", len(program), ctypes.addressof(code))
     libc.prctl(*map(ctypes.c_long, (_SET_NO_NEW_PRIVS, 1, 0, 0, 0)))
     if (listener := libc.syscall(*map(ctypes.c_long, (calls.seccomp, _SET_MODE_FILTER, _NEW_LISTENER)), whole)) < 0:
-        raise OSError(ctypes.get_errno(), "the system refuses seccomp, which `hosts` needs for Go")
+        raise OSError(ctypes.get_errno(), "the system refuses seccomp, which --init and `hosts` for Go need")
     return int(listener)
 
 

@@ -3,10 +3,6 @@
 from fencepost.harness.application.processes.cluster_server import ClusterServer
 from fencepost.harness.application.processes.complaints import KAFKA_PORT
 from fencepost.harness.application.processes.instances import Supervisor
-from fencepost.harness.wire.server import LOOPBACK
-
-DATABASE_PORTS = dict.fromkeys((*range(5432, 5440), 6432, 15432), "postgresql") | dict.fromkeys((6379, 6380), "redis")
-DATABASE_PORTS |= {3306: "mysql", 3307: "mysql", 27017: "mongodb"}
 
 
 def _tried(server: ClusterServer, supervisor: Supervisor) -> list[str]:
@@ -21,17 +17,6 @@ def _tried(server: ClusterServer, supervisor: Supervisor) -> list[str]:
 def tried_brokers(server: ClusterServer, supervisor: Supervisor) -> list[str]:
     """Return the addresses in its output or its sockets that look like Kafka's, and are not the cluster's."""
     return [one for one in _tried(server, supervisor) if KAFKA_PORT.fullmatch(one.rpartition(":")[2])]
-
-
-def tried_databases(supervisor: Supervisor) -> dict[str, str]:
-    """Return the addresses in its errors that have a usual port of a database, with the kind of each."""
-    found = {
-        f"{host}:{port}": DATABASE_PORTS[port]
-        for host, port in supervisor.complaints.addresses
-        if port in DATABASE_PORTS
-    }
-    known = {address.replace(LOOPBACK, "localhost") for address, _ in supervisor.hosts}
-    return {address: kind for address, kind in found.items() if address.replace(LOOPBACK, "localhost") not in known}
 
 
 def wrong_address(server: ClusterServer, supervisor: Supervisor, is_sure: bool = False) -> str | None:

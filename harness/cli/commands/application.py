@@ -198,6 +198,13 @@ SCENARIO_LIST = "\b\nScenarios:\n" + "\n".join(
     "only printed.",
 )
 @Option("--sample", Text("JSON|FILE"), "With --init: a record or a request that the service accepts.")
+@Option("--producer", Text("COMMAND"), "With --init: run this producer of yours, and take its records as the input.")
+@Option(
+    "--allow-address",
+    Text("HOST:PORT|PATH|all"),
+    "With --init: let the services connect to this server outside the run.",
+    multiple=True,
+)
 @Option("--url", Text("PATH|URL"), "With --init: post the sample there, such as /orders on the service's {port}.")
 @declared(*CLUSTER)
 @Option("--setup", Text("COMMAND"), "Run this shell command before each run, without faults, such as to write input.")
@@ -284,8 +291,8 @@ def exec_command(options: ExecOptions) -> int:
     if options.init:
         return _init(options)
     refuse(["compose_file", "service"], "use it with --init")
-    refuse(["update"], "use it with --init")
-    refuse(["sample", "url"], "use it with --init; a test takes its input from a [feed.NAME] in the file")
+    refuse(["update", "allow_address"], "use it with --init")
+    refuse(["sample", "url", "producer"], "use it with --init; a test takes its input from a [feed.NAME] in the file")
     if (file := file_of(options.config, bool(options.words))) is not None:
         options = replace(options, **options_in(file))
     options = with_quick_settled(

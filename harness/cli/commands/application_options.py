@@ -64,6 +64,8 @@ class ExecOptions(ApplicationOptions):
     service: tuple[str, ...]
     update: bool
     sample: str | None = None
+    producer: str | None = None
+    allow_address: tuple[str, ...]
     url: str | None = None
     setup: str | None = None
     expect: str

@@ -65,7 +65,7 @@ def described(fencepost: Command, monkeypatch: pytest.MonkeyPatch) -> Described:
 
 def test_the_keys_are_the_options() -> None:
     options = {one.opts[0].removeprefix("--") for one in application.exec_command.params}
-    of_init = {"init", "update", "compose-file", "service", "sample", "url"}
+    of_init = {"init", "update", "compose-file", "service", "sample", "url", "producer"}
     assert options - {"words", "config", "feed", *of_init} == KEYS.keys() - {"command"}
 
 

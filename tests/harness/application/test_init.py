@@ -13,11 +13,9 @@ from command_line import Command, in_process
 from fencepost.harness.application.dependencies.own_server import free_port
 from fencepost.harness.application.discovery import wiring
 from fencepost.harness.application.discovery.candidates import candidates_in
-from fencepost.harness.application.discovery.sample import feed_like
 from fencepost.harness.application.discovery.updating import SIGNATURE, update
 from fencepost.harness.application.processes.fixed_hosts import can_redirect
 from fencepost.harness.application.virtual.launch import close_fork_servers
-from fencepost.harness.wire.codec.batches import ClientRecord
 
 COMPOSE = """
 services:
@@ -313,7 +311,7 @@ def test_a_feed_takes_the_place_of_a_service_that_makes_up_input(fencepost: Comm
     seen = json.loads(fencepost("exec", "--init", "--json", "--virtual-time", *WATCHED[:2])[1])
     added = tomllib.loads("\n".join(seen["add"]))
     assert (seen["remove"], seen["pipelines"]) == (["source"], ["in:out"])
-    assert added["feed"]["in"]["value"] == '{"order": {"orderId": ${id}}}'
+    assert added["feed"]["in"] == {"rate": 10, "file": "fencepost-in.jsonl", "unique": ["order.orderId"]}
 
 
 @pytest.mark.soak
@@ -408,14 +406,6 @@ def test_an_openapi_file_with_a_trailing_comma_gives_its_requests(tmp_path: Path
         "/pay": {"post": {"requestBody": {"content": {"application/json": {"example": {"cents": 5,}}}}}},
     }}""")
     assert candidates_in(tmp_path) == [("POST", "/pay", '{"cents": 5}')]
-
-
-def test_a_record_is_copied_whole_unless_it_has_a_secret() -> None:
-    record = ClientRecord(0, 0, b"s1", b'{"temp": 3}', ((b"type", b"reading"),))
-    feed = feed_like(record, "in")
-    assert (feed.key.text, feed.value.text, dict(feed.headers)["type"].text) == ("s1", '{"temp": 3}', "reading")
-    assert feed_like(record._replace(headers=((b"x-api-key", b"s3cr3tvalue99"),)), "in") is None
-    assert feed_like(record._replace(value=b'{"id": 1, "password": "hunter2hunter2"}'), "in") is None
 
 
 def test_a_failed_start_is_the_first_reason_of_a_first_run(fencepost: Command) -> None:

@@ -1,0 +1,74 @@
+"""Puts the services of `--init` under a `ConnectionGuard`, and says where that is not possible."""
+
+import contextlib
+import errno
+import os
+import re
+import socket
+from collections.abc import Iterable, Sequence
+from dataclasses import replace
+
+from fencepost.harness.application.deployment.addresses import read_address
+from fencepost.harness.application.deployment.description import Deployment, Service
+from fencepost.harness.application.deployment.file_values import inside
+from fencepost.harness.application.processes.connection_guard import ConnectionGuard, is_usual_port
+from fencepost.harness.application.processes.listeners import tcp_listeners
+from fencepost.harness.application.processes.socket_holders import PROC
+from fencepost.harness.application.processes.socket_trap import can_trap
+from fencepost.harness.wire.server import LOOPBACK
+
+#: The value of `--allow-address` that switches the guard off.
+ALL = "all"
+#: These leave the work to a process that does not descend from ours, or need rights that the guard takes away.
+_LAUNCHER = re.compile(
+    r"(?:^|[;&|(]|\bexec )\s*(?:\w+=\S* )*(?:\S*/)?((?:docker|podman)(?:-compose)?|nerdctl|kubectl|sudo|ssh) "
+)
+
+
+def named_addresses(allowed: Iterable[str], deployment: Deployment) -> list[str]:
+    """Return the values of `--allow-address`, and the addresses of dependencies and the registry. Raises InputError."""
+    servers = [deployment.schema_registry, *(dependency.address for dependency in deployment.dependencies)]
+    named = [str(address) for address in servers if address is not None and address.port]
+    with inside("--allow-address"):
+        return named + [
+            text if text == ALL or text.startswith(("/", ".", "@")) else str(read_address(text)) for text in allowed
+        ]
+
+
+def why_unguarded(service: Service) -> str | None:
+    """Return why the connections of a service cannot be refused, or None if they can."""
+    words = service.command.words_with({})
+    is_script = words[1:2] == ["-c"] and os.path.basename(words[0]) in ("sh", "bash")
+    if launcher := _LAUNCHER.search(" ".join(words[2:] if is_script else words)):
+        return f"{service.name or 'the command'} runs through {launcher[1]}"
+    if any(service.command.controls):
+        return f"{service.name} has its own kill or pause, as a container does"
+    return None if can_trap() else "that needs Linux 5.8 with seccomp"
+
+
+def guarded(service: Service, guard: ConnectionGuard | None) -> Service:
+    """Return a service under the guard, if that is possible."""
+    if guard is None or why_unguarded(service):
+        return service
+    return replace(service, command=service.command._replace(connections=guard))
+
+
+def ports_at_risk(named: Sequence[str]) -> list[int]:
+    """Return the usual ports of Kafka and databases at which something listens here, apart from the named ones."""
+    usual = [port for port in range(1 << 16) if is_usual_port(port)]
+    unnamed = [port for port in usual if f"localhost:{port}" not in named and f"{LOOPBACK}:{port}" not in named]
+    if (PROC / "net/tcp").exists():
+        return sorted({port for _, port, _ in tcp_listeners()}.intersection(unnamed))
+    return list(filter(_is_taken, unnamed))
+
+
+def _is_taken(port: int) -> bool:
+    """Try to bind the port, because even an empty connection would disturb its server."""
+    for family, host in (socket.AF_INET, LOOPBACK), (socket.AF_INET6, "::1"):
+        with contextlib.suppress(OSError), socket.socket(family) as probe:
+            try:
+                probe.bind((host, port))
+            except OSError as error:
+                if error.errno == errno.EADDRINUSE:
+                    return True
+    return False

@@ -1,0 +1,144 @@
+"""Learns which addresses a program tries, and gives it servers of the run in their place."""
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
+
+from fencepost.harness.application.deployment.dependencies import read_dependencies
+from fencepost.harness.application.deployment.description import Deployment
+from fencepost.harness.application.deployment.questions import WATCHED_KEYS, take_questions
+from fencepost.harness.application.discovery.beside_command import container_at
+from fencepost.harness.application.discovery.containers import Container, Role
+from fencepost.harness.application.discovery.databases import database_table, server_of
+from fencepost.harness.application.discovery.findings import Discovery
+from fencepost.harness.application.discovery.hints import Hints
+from fencepost.harness.application.discovery.observer import port_of
+from fencepost.harness.application.discovery.wiring import placeholder_of
+from fencepost.harness.application.processes.complaints import DATABASE_PORTS, KAFKA_PORT
+from fencepost.harness.application.processes.connection_guard import is_usual_port
+from fencepost.histories.errors import InputError
+
+#: The default of most clients. It is tried for a program that fails without showing an address.
+_USUAL_BROKER = "localhost:9092"
+_MOST_ATTEMPTS = 6
+
+
+class Redirections:
+    """Leads the addresses that programs have tried to the servers of a run, and adds the databases for that.
+
+    deployment: with all that was added so far.
+    hosts, dependencies: the additions, as in a `Discovery`.
+    obstacles: why a server cannot be supplied.
+    """
+
+    def __init__(self, deployment: Deployment, hints: Hints, can_redirect: bool) -> None:
+        self.deployment = deployment
+        self.hosts: dict[str, dict[str, str]] = {}
+        self.dependencies: dict[str, dict[str, object]] = {}
+        self.obstacles: list[str] = []
+        self._hints = hints
+        self._can_redirect = can_redirect
+        for container in hints.databases:
+            self._add_dependency(placeholder_of(container), server_of(container) or "", container)
+
+    def learn(self, run_once: Callable[[Deployment], Discovery]) -> Discovery:
+        """Repeat a run until its programs try no further address that a server of the run can take."""
+        discovery = Discovery()
+        for _ in range(_MOST_ATTEMPTS):
+            if self.obstacles:
+                break
+            discovery = run_once(self.deployment)
+            new_hosts = {service: self._targets(service, tried) for service, tried in discovery.tried.items()}
+            if not (any(new_hosts.values()) or self.obstacles):
+                return self._with_usual_broker(discovery, run_once)
+            self._add_hosts(new_hosts)
+            for service, refused in discovery.refused.items():
+                refused[:] = [address for address in refused if address not in new_hosts[service]]
+        return replace(
+            discovery,
+            failures=self.obstacles
+            or discovery.failures
+            or ["the application tries ever new addresses; name them in hosts"],
+        )
+
+    def _with_usual_broker(self, discovery: Discovery, run_once: Callable[[Deployment], Discovery]) -> Discovery:
+        """Try the default address for the services that fail without connecting. Keep it only where it helps."""
+        unexplained = [
+            service.name
+            for service in self.deployment.services
+            if service.name in discovery.silent
+            and discovery.first_errors[service.name]
+            and not (service.command.hosts or discovery.refused[service.name])
+        ]
+        if not (unexplained and self._can_redirect):
+            return discovery
+        guess = {name: {_USUAL_BROKER: "{kafka}"} for name in unexplained}
+        again = run_once(_with_hosts(self.deployment, guess))
+        if not (helped := {name: hosts for name, hosts in guess.items() if name not in again.silent}):
+            return discovery
+        self._add_hosts(helped)
+        return self.learn(run_once) if any(again.tried.values()) else again
+
+    def _add_hosts(self, new_hosts: Mapping[str, dict[str, str]]) -> None:
+        for service, hosts in new_hosts.items():
+            self.hosts[service] = self.hosts.get(service, {}) | hosts
+        self.deployment = _with_hosts(self.deployment, new_hosts)
+
+    def _targets(self, service: str, tried: Sequence[str]) -> dict[str, str]:
+        """Return the entries of `hosts` for the addresses that belong to Kafka, a registry or a database."""
+        targets = {}
+        for address in tried:
+            who = f"{service or 'the command'} tried {address}"
+            if not port_of(address) or (address[0] == "[" and is_usual_port(port_of(address))):
+                self.obstacles.append(f"{who}, which cannot lead to a server of the run; give it localhost:PORT")
+            elif name := self._server_at(address):
+                targets[address] = f"{{{name}}}"
+                if not self._can_redirect:
+                    self.obstacles.append(
+                        f"{who}, and hosts cannot redirect that here; give it {{{name}}} in a variable"
+                    )
+        return targets
+
+    def _server_at(self, address: str) -> str | None:
+        """Return the placeholder of the server that an address stands for, or None if that is not known."""
+        container = container_at(self._hints.project, address) if self._hints.project else None
+        if container and container.role in (Role.BROKER, Role.REGISTRY):
+            return placeholder_of(container)
+        server = server_of(container) if container else DATABASE_PORTS.get(port_of(address))
+        if server is None:
+            return "kafka" if KAFKA_PORT.fullmatch(str(port_of(address))) else None
+        name = placeholder_of(container) if container else server
+        existing = {dependency.name: dependency.address.scheme for dependency in self.deployment.dependencies}
+        if name in existing or name in self.dependencies:
+            return name
+        # The user may have given it another name. But two containers of one kind are two databases.
+        for other, scheme in existing.items():
+            if scheme == server and not (container and other in self.dependencies):
+                return other
+        self._add_dependency(name, server, container)
+        return name
+
+    def _add_dependency(self, name: str, server: str, container: Container | None) -> None:
+        deployment = self.deployment
+        self.dependencies[name] = database_table(server, container, self._hints.folder, deployment.setup is not None)
+        table = dict(self.dependencies[name])
+        try:
+            take_questions(table, WATCHED_KEYS)
+        except InputError:
+            self.obstacles.append(
+                f"the application needs {server}; complete dependency.{name}, and run --init --update"
+            )
+            return
+        try:
+            added = read_dependencies({name: table}, str(self._hints.folder))
+        except InputError as error:  # the server is not installed, but the file is still of use
+            self.obstacles.append(str(error))
+            return
+        self.deployment = replace(deployment, dependencies=(*deployment.dependencies, *added))
+
+
+def _with_hosts(deployment: Deployment, hosts: Mapping[str, Mapping[str, str]]) -> Deployment:
+    services = []
+    for service in deployment.services:
+        entries = (*service.command.hosts, *hosts.get(service.name, {}).items())
+        services.append(replace(service, command=service.command._replace(hosts=entries)))
+    return replace(deployment, services=tuple(services))
