@@ -55,7 +55,12 @@ class _Attempts:
             # It may be written in any language, so it cannot run in virtual time.
             plan = replace(self._plan, time=Time(), is_exact=False) if self._plan.is_exact else self._plan
             if (recorded := self._record(plan, self._hints.producer, lambda _: True)).failures:
-                return Discovery(failures=recorded.failures, output=recorded.output, refused=recorded.refused)
+                return Discovery(
+                    failures=recorded.failures,
+                    output=recorded.output,
+                    refused=recorded.refused,
+                    dependencies=recorded.dependencies,
+                )
         discovery = self._find_effects()
         # The service may reject only the new ids that the first attempt gave its input.
         if discovery.fruitless and self._take_back_new_ids() and not (again := self._find_effects()).fruitless:
@@ -63,6 +68,7 @@ class _Attempts:
         discovery = replace(
             discovery,
             hosts=self._redirections.hosts,
+            refused_earlier=self._redirections.refused,
             dependencies=self._redirections.dependencies,
             requests=self._requests,
             producers=self._replaced_producers,
@@ -132,6 +138,8 @@ class _Attempts:
         redirections = Redirections(alone, replace(self._hints, databases=()), can_redirect() and not plan.is_exact)
         # Its output may have the very secrets for which its records are not kept.
         recorded = redirections.learn(partial(self._observe, replace(plan, output=None), Recorder))
+        if redirections.obstacles:  # the file must ask about the producer's database
+            recorded.dependencies = self._redirections.dependencies | redirections.dependencies
         kept = {feed.topic for feed in self._deployment.feeds if not may_replace(feed)}
         for topic, recording in recorded.recordings.items():
             if topic not in kept and not recorded.failures:

@@ -7,7 +7,14 @@ from fencepost.harness.application.deployment.feeds import Feed
 from fencepost.harness.application.discovery.recorded_file import Recording
 from fencepost.harness.application.discovery.sample import GivenInput
 from fencepost.harness.application.effects.expected import ExpectedEffects, ServiceInput
-from fencepost.harness.application.effects.places import Demands, Kind, kind_of, name_of
+from fencepost.harness.application.effects.places import (
+    INTERNAL_TOPIC,
+    Demands,
+    Kind,
+    is_for_failures,
+    kind_of,
+    name_of,
+)
 from fencepost.harness.wire.spec import Topic
 
 
@@ -29,6 +36,8 @@ class Discovery:
     #: The topics that were given input, and those of them in which no group then committed an offset.
     fed: list[str] = field(default_factory=list)
     uncommitted: list[str] = field(default_factory=list)
+    #: The topics that the setup or Fencepost has written.
+    filled: set[str] = field(default_factory=set)
     #: All feeds that a test needs, the user's own among them.
     feeds: list[Feed] = field(default_factory=list)
     #: A request from the project's files that has reached Kafka.
@@ -50,6 +59,8 @@ class Discovery:
     refused: dict[str, list[str]] = field(default_factory=dict)
     #: The entries of `hosts` that lead such addresses to the servers of a run.
     hosts: dict[str, dict[str, str]] = field(default_factory=dict)
+    #: The addresses that the guard had refused before they got such an entry.
+    refused_earlier: list[str] = field(default_factory=list)
     #: By name, the table of each new dependency. It may have questions.
     dependencies: dict[str, dict[str, object]] = field(default_factory=dict)
     #: The ports on which a service listens, and those of them that must move so that a second instance can run.
@@ -66,6 +77,14 @@ class Discovery:
     #: Why the file is not ready for a test, and the lines of the services' output that explain it.
     failures: list[str] = field(default_factory=list)
     output: list[str] = field(default_factory=list)
+
+    @property
+    def without_input(self) -> list[str]:
+        """The topics that are read and that get no records, beside a feed for another."""
+        idle = self.read - self.written - {feed.topic for feed in self.feeds} - self.filled
+        return sorted(
+            topic for topic in idle if self.feeds and not (INTERNAL_TOPIC.search(topic) or is_for_failures(topic))
+        )
 
     @property
     def has_tables(self) -> bool:

@@ -6,6 +6,7 @@ Before that, `trials` chooses the ids of the input. A last run shows whether the
 from dataclasses import replace
 
 from fencepost.checkers.kafka.application.header import ApplicationHeader
+from fencepost.harness.application.cluster.feeder import FEED_US
 from fencepost.harness.application.deployment.building import with_service
 from fencepost.harness.application.deployment.description import Deployment, Expectations
 from fencepost.harness.application.deployment.feeds import Feed
@@ -38,14 +39,15 @@ def find_effects(plan: Plan, discovery: Discovery, seed: int, progress: Progress
     errors = [line for lines in discovery.first_errors.values() for line in lines]
     completed = replace(plan, deployment=_completed(plan.deployment, discovery))
     trial = run_trial(completed, run, _AFTER_ERRORS_US if errors and discovery.uncommitted else None, progress)
+    if errors and discovery.uncommitted and trial.changed_places:  # it may work after all, and commit seldom
+        trial = run_trial(completed, run, int(NO_COMMIT.patience_us), progress)
     record = trial.result.record
     if record.observed is None or record.failures:
         return replace(discovery, failures=[gap.message for gap in record.gaps], output=list(record.output)[-5:])
-    if errors and not trial.changed_places:
-        failure = "the input had no output that can be seen, and the application logged errors"
+    if errors and not (trial.changed_places and trial.has_finished):
+        what = "was not committed" if trial.changed_places else "had no output that can be seen"
+        failure = f"the input {what}, and the application logged errors"
         return replace(discovery, failures=[failure], output=errors, fruitless=discovery.fed)
-    if errors and discovery.uncommitted:  # it works after all, so it gets its usual time
-        trial = run_trial(completed, run, None, progress)
     if may_change_input and trial.changed_places:
         trial = with_arriving_tokens(trial, run, int(NO_COMMIT.patience_us), progress)
     effects = expected_effects(trial.plan, run, trial.result, progress)
@@ -106,6 +108,9 @@ def _completed(deployment: Deployment, discovery: Discovery) -> Deployment:
     feeds = [with_service(feed, services) for feed in discovery.feeds]
     topics = {topic.name: topic for topic in (*discovery.topics, *deployment.cluster.topics)}
     expected = deployment.expected
+    input_us = round(_RECORDS / min(feed.per_second for feed in feeds) * 1_000_000)
+    if any(len(feed.samples) > 1 for feed in feeds):  # a later sample may overwrite a row that seemed to be required
+        input_us = max(input_us, FEED_US)
     return replace(
         deployment,
         cluster=replace(deployment.cluster, topics=tuple(topics.values())),
@@ -114,5 +119,5 @@ def _completed(deployment: Deployment, discovery: Discovery) -> Deployment:
         ),
         services=tuple(services),
         feeds=tuple(feeds),
-        duration_us=deployment.duration_us or round(_RECORDS / min(feed.per_second for feed in feeds) * 1_000_000),
+        duration_us=deployment.duration_us or input_us,
     )

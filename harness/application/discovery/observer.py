@@ -3,6 +3,7 @@
 `watching` does that with an application, and `recording` with a producer.
 """
 
+import re
 from abc import ABC, abstractmethod
 from collections.abc import Callable
 from contextlib import ExitStack, closing
@@ -23,6 +24,8 @@ from fencepost.harness.application.running.real_time import set_up
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.wire.server import LOOPBACK
 
+#: Clients log routine answers at these levels, such as "INFO Failed to join group: MemberIdRequiredError".
+_LOW_LEVEL = re.compile(r"^(?:(?!ERROR|WARN|FATAL).){0,100}\b(?:INFO|DEBUG|TRACE)\b")
 _MOST_STARTS = 4
 _BACKOFF_US = 1_000_000
 
@@ -158,9 +161,8 @@ class Observer(ABC):
 
     def _first_error(self, supervisor: Supervisor) -> list[str]:
         """Return the first error since the input began, without the frames of its stack."""
-        lines = next(
-            (error.lines for error in supervisor.complaints.logged if error.time_us >= self._input_from_us), []
-        )
+        errors = (error.lines for error in supervisor.complaints.logged if error.time_us >= self._input_from_us)
+        lines = next((lines for lines in errors if lines and not _LOW_LEVEL.search(lines[0])), [])
         messages = lines[:1] + [line for line in lines[1:] if line[0] not in " \t}]"]
         messages = [
             line[:LINE_LENGTH] for line in messages if not line.startswith(("Traceback ", "During ", "The above "))

@@ -4,7 +4,7 @@ import base64
 import json
 import os
 import re
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from itertools import accumulate, count
@@ -49,10 +49,15 @@ class Recording:
         return next(name for name in names if not os.path.lexists(folder / name))
 
 
-def recording_of(topic: str, records: Sequence[ClientRecord], has_transactions: bool) -> Recording:
-    """Return as many of the records as fit into a feed's file. Raises InputError if they cannot be stored."""
+def recording_of(
+    topic: str, records: Sequence[ClientRecord], has_transactions: bool, public: Collection[str] = ()
+) -> Recording:
+    """Return as many of the records as fit into a feed's file. Raises InputError if they cannot be stored.
+
+    public: the values that are no secret, although output masks them. An event's type is often its topic's name.
+    """
     try:
-        lines = list(map(_line_of, records))
+        lines = [_line_of(record, {topic, *public}) for record in records]
     except UnicodeError:
         raise InputError("a key or a header is not text") from None
     sizes = accumulate(len(line.encode()) + 1 for line in lines)
@@ -61,13 +66,13 @@ def recording_of(topic: str, records: Sequence[ClientRecord], has_transactions: 
     return Recording(topic, tuple(kept), has_transactions)
 
 
-def _line_of(record: ClientRecord) -> str:
+def _line_of(record: ClientRecord, public: Collection[str]) -> str:
     if framing.is_framed(record.value or b""):
         raise InputError("they refer to a schema that a later run would lack; name its file in [schema.TOPIC]")
     key = None if record.key is None else record.key.decode()
     headers = [(name.decode(), None if data is None else data.decode()) for name, data in record.headers]
     for name, text in (*fields_of(key).items(), *headers, *fields_of(record.value).items()):
-        if may_be_secret(name, text or ""):
+        if may_be_secret(name, "" if text is None or text in public else text):
             raise InputError(
                 "they may hold a secret" + (f" in {name:.60}" if not may_be_secret("", name) and name else "")
             )

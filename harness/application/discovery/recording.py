@@ -9,6 +9,7 @@ from fencepost.harness.application.cluster.watch import WATCH_S
 from fencepost.harness.application.discovery.observer import Observer
 from fencepost.harness.application.discovery.recorded_file import recording_of
 from fencepost.harness.application.effects.places import INTERNAL_TOPIC
+from fencepost.harness.application.processes.output_tail import secrets_of
 from fencepost.harness.application.results.wrong_address import tried_brokers
 from fencepost.harness.wire.codec.batches import ClientRecord
 from fencepost.histories.errors import InputError
@@ -51,10 +52,14 @@ class Recorder(Observer):
             self._note_failure(
                 producer, [*producer.failures, "the producer wrote no record; correct it, or give --sample JSON"]
             )
+        # These values stand in fencepost.toml anyway.
+        public = [
+            text for name, text in self._deployment.services[0].command.environment.pairs if not secrets_of(name, "")
+        ]
         for topic in topics:
             try:
                 self._discovery.recordings[topic] = recording_of(
-                    topic, self._first_records(topic), self._traffic.uses_transactions
+                    topic, self._first_records(topic), self._traffic.uses_transactions, public
                 )
             except InputError as error:
                 self._discovery.failures.append(

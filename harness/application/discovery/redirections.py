@@ -27,6 +27,7 @@ class Redirections:
 
     deployment: with all that was added so far.
     hosts, dependencies: the additions, as in a `Discovery`.
+    refused: the addresses among those hosts that were learnt from the guard.
     obstacles: why a server cannot be supplied.
     """
 
@@ -34,6 +35,7 @@ class Redirections:
         self.deployment = deployment
         self.hosts: dict[str, dict[str, str]] = {}
         self.dependencies: dict[str, dict[str, object]] = {}
+        self.refused: list[str] = []
         self.obstacles: list[str] = []
         self._hints = hints
         self._can_redirect = can_redirect
@@ -46,13 +48,19 @@ class Redirections:
         for _ in range(_MOST_ATTEMPTS):
             if self.obstacles:
                 break
-            discovery = run_once(self.deployment)
+            try:
+                discovery = run_once(self.deployment)
+            except InputError as error:
+                if not self.dependencies:
+                    raise
+                self.obstacles.append(str(error))  # the script may be the wrong one, so the user needs the file
+                break
             new_hosts = {service: self._targets(service, tried) for service, tried in discovery.tried.items()}
             if not (any(new_hosts.values()) or self.obstacles):
                 return self._with_usual_broker(discovery, run_once)
             self._add_hosts(new_hosts)
             for service, refused in discovery.refused.items():
-                refused[:] = [address for address in refused if address not in new_hosts[service]]
+                self.refused += [address for address in refused if address in new_hosts[service]]
         return replace(
             discovery,
             failures=self.obstacles

@@ -122,7 +122,8 @@ class WatchedFile:
             return
         expected = self.deployment.expected
         named = {Kind.TOPIC.place(topic) for topic in expected.topics}
-        states = {state.place for state in effects.states}
+        inexact = {state.place for state in effects.states}
+        inexact.update(effect.place for effect in effects.effects if effect.only is not None)
         for consumer in effects.consumers:
             places = [place for worker, place in self.discovery.work if worker == consumer]
             if consumer in effects.rejected:
@@ -133,8 +134,8 @@ class WatchedFile:
                 yield comment(f"The effects of {consumer}.")
                 named.update(new)
                 for place in new:
-                    # Beside other effects, a call or a statistic may be meant to be inexact.
-                    is_doubtful = bool(places[1:]) and (place in states or kind_of(place) is Kind.CALLS)
+                    # Beside other effects, a call, a statistic or an alert may be meant to be inexact.
+                    is_doubtful = bool(places[1:]) and (place in inexact or kind_of(place) is Kind.CALLS)
                     line = effects_line(place, Demand.REQUIRED)
                     yield comment(f'{line}  # or "optional"') if is_doubtful else line
 

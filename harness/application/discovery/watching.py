@@ -118,8 +118,11 @@ class Watcher(Observer):
 
     def _has_given_up(self, ended: Supervisor) -> bool:
         """Whether a service has ended before its work was done. Many catch a fatal error, and exit with 0."""
-        has_output = any(not is_for_failures(topic) for topic in self._traffic.writes[ended.service])
-        return bool(ended.failures or (self._first_error(ended) and not has_output))
+        traffic = self._traffic
+        read = traffic.reads[ended.service]
+        has_output = any(not is_for_failures(topic) for topic in traffic.writes[ended.service])
+        is_batch_job = bool(read & traffic.inputs.difference(self._discovery.fed))  # the setup has written its input
+        return bool(ended.failures) or (bool(read or self._first_error(ended)) and not (has_output or is_batch_job))
 
     def _misdirected(self, is_sure: bool) -> list[str]:
         advice = {
@@ -267,6 +270,7 @@ class Watcher(Observer):
         discovery, traffic = self._discovery, self._traffic
         discovery.read = traffic.read
         discovery.written = traffic.written
+        discovery.filled = traffic.inputs
         discovery.groups = dict(traffic.groups)
         discovery.uses_transactions = traffic.uses_transactions
         used = {topic for topic in traffic.read | traffic.written if not INTERNAL_TOPIC.search(topic)}
@@ -316,7 +320,8 @@ class Watcher(Observer):
             discovery.fruitless += [topic for topic in discovery.fed if topic in self._traffic.reads[name]]
         if supervisor.failures or supervisor in self._given_up:
             self._note_failure(
-                supervisor, supervisor.failures or [f"{name or 'the command'} logged an error, and ended"]
+                supervisor,
+                supervisor.failures or [f"{name or 'the command'} ended, but a service must run until it is stopped"],
             )
         elif name in self._restarted:
             discovery.restarted.append(name)

@@ -123,7 +123,7 @@ def _complete_file(path: Path, options: ExecOptions, plan_of: PlanOf) -> int:
         config.path.parent, read_input(options.sample, options.url), project=_project_beside(config.path, options)
     )
     discovery = _watch(plan, hints, options)
-    if not discovery.first_errors:  # no service was started
+    if not (discovery.tried or discovery.dependencies):  # no service was started, so nothing was learnt
         return show_discovery(config.path, discovery, options, additions=[])
 
     file = _store_recordings(plan.deployment, discovery, hints, options)

@@ -3,6 +3,7 @@
 import shlex
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
+from itertools import chain
 from pathlib import Path
 
 from fencepost.harness.application.deployment.config_file import DEFAULT_FILE
@@ -45,7 +46,9 @@ def show_draft(path: Path, project: Project, draft: Draft, options: ExecOptions)
             screen.listed(label, [", ".join(names)])
     screen.listed("left out", draft.omissions)
     screen.listed("answer", _questions_in(path))
-    again = " with your --producer" if options.producer else ""
+    again = ""
+    if options.producer or (options.sample and "\n[feed." not in read_text(path)):
+        again = f" with your --{'producer' if options.producer else 'sample'}"
     screen.listed("then", [f"run --init --update{again}, which watches the services and adds what the file lacks"])
     _add_next_steps(screen, path, options)
     screen.show()
@@ -109,23 +112,28 @@ def _questions_in(path: Path) -> list[str]:
 
 
 def _refused(discovery: Discovery) -> list[str]:
-    return list(dict.fromkeys(address for addresses in discovery.refused.values() for address in addresses))
+    return list(dict.fromkeys(chain(discovery.refused_earlier, *discovery.refused.values())))
+
+
+def _add_addresses(screen: Screen, discovery: Discovery) -> None:
+    redirected = {address: target for hosts in discovery.hosts.values() for address, target in hosts.items()}
+    screen.listed("redirected", [f"{address} to {target} of the run" for address, target in redirected.items()])
+    refused = _refused(discovery)
+    if unknown := [address for address in refused if address not in redirected]:
+        warning = f"{', '.join(unknown)} is outside the run. A test would reach it, so first make it a dependency"
+        screen.listed(
+            "refused", [warning, "to allow it, give --allow-address, or add", setting("allow-address", unknown)]
+        )
+    elif refused:
+        advice = "to reach your own server at such an address, take it out of hosts, and add"
+        screen.listed("note", [advice, setting("allow-address", refused[-1:])])
 
 
 def _add_observations(screen: Screen, discovery: Discovery, recorded_files: Mapping[str, str]) -> None:
     screen.listed("failed", discovery.failures)
     screen.quote("output", discovery.output, Rank.ALWAYS)
-    if refused := _refused(discovery):
-        screen.listed(
-            "refused",
-            [
-                f"{', '.join(refused)}: outside the run. Only --init refuses that, so give a test a "
-                "[dependency] in its place. To allow it, give --allow-address, or add:",
-                setting("allow-address", refused),
-            ],
-        )
-    redirected = {address: target for hosts in discovery.hosts.values() for address, target in hosts.items()}
-    screen.listed("redirected", [f"{address} to {target} of the run" for address, target in redirected.items()])
+    _add_addresses(screen, discovery)
+    screen.listed("no input", [f"{topic} is read, but untested; give it a feed" for topic in discovery.without_input])
     screen.listed(
         "listens",
         [
