@@ -14,8 +14,9 @@ from itertools import chain
 
 from fencepost.checkers.kafka.application.groups import GroupLag
 from fencepost.checkers.kafka.application.logins import first_expiry_us
-from fencepost.checkers.kafka.application.progress import ApplicationProgress, end_of
+from fencepost.checkers.kafka.application.progress import ApplicationProgress
 from fencepost.checkers.kafka.application.queries import ApplicationReader
+from fencepost.checkers.kafka.application.recovery_timeout import end_of
 from fencepost.checkers.kafka.guarantees.losses import Losses
 from fencepost.checkers.kafka.guarantees.traffic import Partition, Send
 from fencepost.histories.event import FAIL

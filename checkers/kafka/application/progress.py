@@ -24,7 +24,7 @@ offset commit shows a group's progress for certain.
 """
 
 from dataclasses import dataclass, field
-from itertools import pairwise, takewhile
+from itertools import pairwise
 from statistics import median
 
 from fencepost.checkers.core.details import Details
@@ -36,9 +36,10 @@ from fencepost.checkers.kafka.application.logins import blame_of, open_refusals
 from fencepost.checkers.kafka.application.loops import LateOutput, Loop
 from fencepost.checkers.kafka.application.queries import ApplicationReader
 from fencepost.checkers.kafka.application.readers import last_work_us, unread_outside_groups
-from fencepost.checkers.kafka.application.requests import Window
+from fencepost.checkers.kafka.application.recovery_timeout import end_of, limit_us
 from fencepost.checkers.kafka.application.rules import CONSUMER_PROGRESS, OUTPUT_ENDS, PRODUCER_PROGRESS
 from fencepost.checkers.kafka.application.stall_causes import CRASH_ROUNDS, why_stalled
+from fencepost.checkers.kafka.application.writers import FINAL_ERRORS, sends_of, unacknowledged_tail
 from fencepost.checkers.kafka.guarantees.damage import Damage, Party, reference
 from fencepost.checkers.kafka.guarantees.traffic import Send
 from fencepost.histories.partition_names import topic_of
@@ -47,33 +48,11 @@ from fencepost.histories.text.durations import rough_duration, seconds
 from fencepost.histories.text.plurals import count
 from fencepost.histories.vocabulary import AppProduce
 
-#: For a client's backoff and the start of a process.
-_MARGIN_MS = 10_000
-#: A host without power closes no connection, so clients wait for their socket timeout, which they do not send.
-_SOCKET_TIMEOUT_MS = 60_000
-_CLUSTER_TIMEOUTS = {"kraft": "broker.session.timeout.ms", "zk": "zookeeper.session.timeout.ms"}
 #: A group that has moved on within this time, or within twice its usual time, is still working.
 _WORKING_US = 1_000_000
 #: A producer that has not repeated a refused record for this long has given it up.
 _RETRY_PAUSE_US = 35_000_000
 _SEND_AGAIN = "Send again, with a new producer after a fatal error, or exit"
-#: A write that fails with one of these errors is not meant to be repeated.
-_FINAL_ERRORS = frozenset(
-    {
-        "MESSAGE_TOO_LARGE",
-        "RECORD_LIST_TOO_LARGE",
-        "INVALID_RECORD",
-        "INVALID_TIMESTAMP",
-        "INVALID_TOPIC_EXCEPTION",
-        "CORRUPT_MESSAGE",
-        "INVALID_REQUIRED_ACKS",
-        "UNSUPPORTED_COMPRESSION_TYPE",
-        "TOPIC_AUTHORIZATION_FAILED",
-        "TRANSACTIONAL_ID_AUTHORIZATION_FAILED",
-        "PRODUCER_FENCED",
-        "INVALID_PRODUCER_EPOCH",
-    }
-)
 
 
 @dataclass(slots=True)
@@ -121,7 +100,7 @@ class ApplicationProgress:
         self.limit_us = limit_us(self.reader)
         self.replaced = [change.old.key for change in group_changes(self.reader)]
         for group in self.reader.groups.values():
-            if group.name in self.replaced:
+            if group.name in self.replaced:  # a restart has changed the `group.id`, so nobody reads for it any more
                 continue
             group_lag = lag_of(self.reader, group, self.now_us, self.healed_us)
             self.group_lags.append(group_lag)
@@ -357,7 +336,7 @@ class ApplicationProgress:
         return [
             send.answer.time_us
             for instance in group_lag.group.instances
-            for send in self._sends_of(instance)
+            for send in sends_of(self.reader, instance, self.now_us)
             if send.answer is not None and send.is_acknowledged
         ]
 
@@ -401,27 +380,18 @@ class ApplicationProgress:
 
     # --- producers ----------------------------------------------------------------------------------------------------
 
-    def _sends_of(self, instance: int) -> list[Send]:
-        """Return the sends of the instance's latest process, in their order."""
-        life = len([stop for stop in self.reader.stops.get(instance, ()) if stop.time_us <= self.now_us])
-        sends = (
-            send
-            for partition in self.reader.partitions.values()
-            for send in partition.sends
-            if send.owner == instance and send.life == life and not partition.is_deleted
-        )
-        return sorted(sends, key=lambda send: send.number)
-
     def _check_producers(self, instance: int) -> None:
         """Report an instance whose writes to a topic keep failing, or else check its unfinished write."""
         sends = [
-            send for send in self._sends_of(instance) if send.answer is None or send.answer.error not in _FINAL_ERRORS
+            send
+            for send in sends_of(self.reader, instance, self.now_us)
+            if send.answer is None or send.answer.error not in FINAL_ERRORS
         ]
         by_topic: dict[str, list[Send]] = {}
         for send in sends:
             by_topic.setdefault(topic_of(str(send.sent.key)), []).append(send)
         for topic, listed in by_topic.items():
-            failed = _unacknowledged_tail(listed)
+            failed = unacknowledged_tail(listed)
             since_us = max(self.healed_us, failed[0].sent.time_us) if failed else self.now_us
             if failed and failed[-1].sent.time_us - since_us >= self.limit_us:
                 error = next((send.answer.error for send in reversed(failed) if send.answer), "no response")
@@ -432,7 +402,8 @@ class ApplicationProgress:
                 )
                 return
         groups = [group_lag for group_lag in self.group_lags if instance in group_lag.group.instances]
-        unfinished = next(iter(_unacknowledged_tail(sends)), self.reader.open_transactions.get(instance))
+        unfinished = next(iter(unacknowledged_tail(sends)), self.reader.open_transactions.get(instance))
+        # A consumer that has caught up has nothing left to write. If it has dropped a record, that is a skipped input.
         if unfinished is not None and (not groups or any(group.left for group in groups)):
             self._check_unfinished(unfinished, sends)
 
@@ -443,7 +414,7 @@ class ApplicationProgress:
         """
         app_header = self.reader.app_header
         is_consumer = any(instance in group_lag.group.instances for group_lag in self.group_lags)
-        if is_consumer or app_header.requests or not (sends := self._sends_of(instance)):
+        if is_consumer or app_header.requests or not (sends := sends_of(self.reader, instance, self.now_us)):
             return
         written_us = max((send.sent.time_us for send in sends if send.is_acknowledged), default=0)
         refusals = [login for login in open_refusals(self.reader, [instance]) if login.time_us > written_us]
@@ -480,6 +451,7 @@ class ApplicationProgress:
         )
         is_overdue = self.now_us - since_us >= self.limit_us
         if is_overdue and self.may_hold_input and not send.is_acknowledged:
+            # The relay of an outbox may send this row again only when its claim on the row has expired.
             self.gaps.append(
                 f"the {send.producer} {what}, and had not tried again when the run ended; give {flags.RECOVER_WITHIN} "
                 "the time after which the relay takes a row again"
@@ -504,28 +476,3 @@ class ApplicationProgress:
         blame = blame_of(refusals[-1]) if is_locked_out else Party.APPLICATION_OR_LIBRARY.blamed(evidence, advice)
         damage = Damage(what, blame, last, send.events, send.sent.key, records=[reference(send, 0)])
         self.stalls.append((PRODUCER_PROGRESS, damage))
-
-
-def end_of(window: Window, reader: ApplicationReader) -> int:
-    """Return when a fault ends: by itself, or because the user has ended all faults."""
-    heals_us = [time_us for time_us in reader.app_header.healed_us if time_us >= window.event.time_us]
-    return max(window.held_us, min([window.end_us, *heals_us]))
-
-
-def _unacknowledged_tail(sends: list[Send]) -> list[Send]:
-    return list(takewhile(lambda send: not send.is_acknowledged, reversed(sends)))[::-1]
-
-
-def limit_us(reader: ApplicationReader) -> int:
-    """Return the time within which the clients must make progress."""
-    return reader.app_header.recover_within_us or 1000 * _limit_ms(reader)
-
-
-def _limit_ms(reader: ApplicationReader) -> int:
-    header, timeouts_ms = reader.header, reader.timeouts_ms
-    names = [_CLUSTER_TIMEOUTS.get(header.mode, ""), "replica.lag.time.max.ms"]
-    if reader.groups and not timeouts_ms.get("session"):
-        names.append("group.consumer.session.timeout.ms")  # with KIP-848 the broker sets it
-    cluster_ms = sum(int(header.properties.get(name) or 0) for name in names)
-    is_silent = any(fault.event.f == "power-loss" for fault in reader.faults.values())
-    return sum(timeouts_ms.values()) + cluster_ms + _MARGIN_MS + (_SOCKET_TIMEOUT_MS if is_silent else 0)

@@ -9,7 +9,7 @@ join or a pause between calls that took 4 s of the session's 6 s.
 from collections.abc import Iterator
 from itertools import pairwise
 
-from fencepost.checkers.kafka.application.progress import end_of
+from fencepost.checkers.kafka.application.recovery_timeout import end_of
 from fencepost.checkers.kafka.client_library.closing import closes_of
 from fencepost.checkers.kafka.client_library.conditions import AFTERMATH_US
 from fencepost.checkers.kafka.client_library.facts import SESSION_TIMEOUT_MS

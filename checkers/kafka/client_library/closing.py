@@ -7,7 +7,7 @@ driver printed `alive` count, so a busy machine does not break the rule.
 """
 
 from fencepost.checkers.core.details import Details
-from fencepost.checkers.kafka.application.progress import end_of
+from fencepost.checkers.kafka.application.recovery_timeout import end_of
 from fencepost.checkers.kafka.client_library.facts import TRANSACTION_TIMEOUT_MS
 from fencepost.checkers.kafka.client_library.reports import Call, Comparison, Instance, Reports
 from fencepost.checkers.kafka.client_library.rules import CLOSES, Role

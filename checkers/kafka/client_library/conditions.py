@@ -6,7 +6,7 @@ Only the time up to that moment counts: a library may not give up in the first s
 
 from itertools import pairwise
 
-from fencepost.checkers.kafka.application.progress import end_of
+from fencepost.checkers.kafka.application.recovery_timeout import end_of
 from fencepost.checkers.kafka.client_library.reports import Reports
 from fencepost.checkers.kafka.client_library.rules import Role
 from fencepost.histories.vocabulary import Injected

@@ -14,7 +14,7 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from fencepost.checkers.core.details import Details
-from fencepost.checkers.kafka.application.progress import end_of
+from fencepost.checkers.kafka.application.recovery_timeout import end_of
 from fencepost.checkers.kafka.client_library.conditions import AFTERMATH_US, SHORT_US, condition_name, short_condition
 from fencepost.checkers.kafka.client_library.facts import GROUPS, REQUEST_TIMEOUT_MS, TRANSACTION_TIMEOUT_MS
 from fencepost.checkers.kafka.client_library.reports import Comparison, Instance, Reports

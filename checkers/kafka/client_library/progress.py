@@ -15,7 +15,7 @@ from collections.abc import Iterator, Sequence
 from itertools import pairwise
 from typing import NamedTuple
 
-from fencepost.checkers.kafka.application.progress import end_of, limit_us
+from fencepost.checkers.kafka.application.recovery_timeout import end_of, limit_us
 from fencepost.checkers.kafka.application.requests import Window
 from fencepost.checkers.kafka.client_library.facts import FED, GROUPS, INPUT, OUTPUT, PRODUCED, partitions_of
 from fencepost.checkers.kafka.client_library.reports import Call, Instance, Reports

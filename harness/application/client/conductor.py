@@ -14,7 +14,7 @@ from collections.abc import Sequence
 from dataclasses import asdict, replace
 from enum import Enum, auto
 
-from fencepost.checkers.kafka.application.progress import end_of, limit_us
+from fencepost.checkers.kafka.application.recovery_timeout import end_of, limit_us
 from fencepost.checkers.kafka.client_library.facts import ClientFacts
 from fencepost.checkers.kafka.client_library.progress import Period, RemainingWork, is_outage, periods
 from fencepost.checkers.kafka.client_library.reports import Reports

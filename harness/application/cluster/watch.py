@@ -16,7 +16,8 @@ from typing import NamedTuple
 
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.kafka.application.groups import GroupLag
-from fencepost.checkers.kafka.application.progress import ApplicationProgress, end_of
+from fencepost.checkers.kafka.application.progress import ApplicationProgress
+from fencepost.checkers.kafka.application.recovery_timeout import end_of
 from fencepost.harness.application.cluster.live_history import LiveHistory
 from fencepost.harness.application.cluster.run_context import RunContext
 from fencepost.harness.application.cluster.waiting import State, Wait, awaited

@@ -18,13 +18,12 @@ that name has hit.
 
 from collections.abc import Callable, Sequence
 from dataclasses import replace
-from itertools import pairwise
 from typing import Any, NamedTuple
 
-from fencepost.histories.event import OK, Event
+from fencepost.harness.application.deployment.scenario_evidence import has_passed_a_consumer, has_rebalanced
+from fencepost.histories.event import Event
 from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.text.durations import read_duration
-from fencepost.histories.vocabulary import OWN_CLIENT_ID, AppFetchOffsets, AppRequest, GroupGeneration, Injected
 from fencepost.model.protocol.errors import NOT_LEADER_OR_FOLLOWER
 from fencepost.nemesis.core.events import APPLICATION, EXITED
 from fencepost.nemesis.core.faults import Fault, Trigger, triggered
@@ -328,31 +327,6 @@ def _lost_answers(layout: RunLayout) -> Faults:
     return faults
 
 
-def _has_rebalanced(events: Sequence[Event]) -> bool:
-    """Whether the late instance joined a group while another instance still worked."""
-    if any(isinstance(event, GroupGeneration) and len(event.members) > 1 for event in events):
-        return True
-    answers = [event for event in events if event.type == OK and isinstance(event, AppRequest)]
-    instances = [event.instance for event in answers if event.client_id != OWN_CLIENT_ID]
-    # The late instance has the highest number, so this is an answer to an earlier instance after one to it.
-    return any(earlier > other for earlier, other in pairwise(instances))
-
-
-def _has_passed_a_consumer(events: Sequence[Event]) -> bool:
-    """Whether a consumer resumed before the log's start. A commit on its way can prevent that."""
-    starts: dict[str, int] = {}
-    for event in events:
-        if isinstance(event, Injected) and event.f == "retention" and not event.error:
-            starts.update(event.log_starts)
-        elif (
-            isinstance(event, AppFetchOffsets)
-            and event.type == OK
-            and any(max(0, offset) < starts.get(key, 0) for key, offset in event.offsets.items())
-        ):
-            return True
-    return False
-
-
 _CALLS_AT_WORK = "call a dependency while it works"
 SCENARIOS = {
     "lost-ack": Scenario(
@@ -390,7 +364,7 @@ SCENARIOS = {
         "consume in a group until a second instance has joined",
         _late_instance,
         2,
-        _has_rebalanced,
+        has_rebalanced,
         requires=GROUPS,
     ),
     "crash-before-send": Scenario(
@@ -452,7 +426,7 @@ SCENARIOS = {
         "An instance is down while retention deletes half of the records that it has yet to commit.",
         "commit an offset while it has several records of a partition left",
         _retention,
-        has_happened=_has_passed_a_consumer,
+        has_happened=has_passed_a_consumer,
         aftermath_us=2_000_000,
         requires=COMMITTING,
         kills=True,

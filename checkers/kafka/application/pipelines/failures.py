@@ -7,7 +7,8 @@ because clients can fail without a request. `--allow duplicates-after-failure` a
 """
 
 from fencepost.checkers.core.observations import NEVER
-from fencepost.checkers.kafka.application.progress import ApplicationProgress, end_of
+from fencepost.checkers.kafka.application.progress import ApplicationProgress
+from fencepost.checkers.kafka.application.recovery_timeout import end_of
 from fencepost.histories.event import Event
 
 

@@ -1,0 +1,32 @@
+"""Reads from a history whether a scenario has had its effect, where its faults alone do not prove that."""
+
+from collections.abc import Sequence
+from itertools import pairwise
+
+from fencepost.histories.event import OK, Event
+from fencepost.histories.vocabulary import OWN_CLIENT_ID, AppFetchOffsets, AppRequest, GroupGeneration, Injected
+
+
+def has_rebalanced(events: Sequence[Event]) -> bool:
+    """Whether the late instance joined a group while another instance still worked."""
+    if any(isinstance(event, GroupGeneration) and len(event.members) > 1 for event in events):
+        return True
+    answers = [event for event in events if event.type == OK and isinstance(event, AppRequest)]
+    instances = [event.instance for event in answers if event.client_id != OWN_CLIENT_ID]
+    # The late instance has the highest number, so this is an answer to an earlier instance after one to it.
+    return any(earlier > other for earlier, other in pairwise(instances))
+
+
+def has_passed_a_consumer(events: Sequence[Event]) -> bool:
+    """Whether a consumer resumed before the log's start. A commit on its way can prevent that."""
+    starts: dict[str, int] = {}
+    for event in events:
+        if isinstance(event, Injected) and event.f == "retention" and not event.error:
+            starts.update(event.log_starts)
+        elif (
+            isinstance(event, AppFetchOffsets)
+            and event.type == OK
+            and any(max(0, offset) < starts.get(key, 0) for key, offset in event.offsets.items())
+        ):
+            return True
+    return False
