@@ -15,23 +15,26 @@ from fencepost.histories.vocabulary import DriverError
 
 
 def sightings_of(result: ApplicationResult, waste: Sequence[Waste]) -> dict[str, Any]:
-    """Return those of one run, as JSON data."""
+    """Return the fatal errors, request storms, busy loops and tolerated flaws of one run, as JSON data."""
     roles = ClientFacts.of(result.run.header).roles
     fatal = {
-        (roles[one.instance], error_kind(one.message)): {"role": roles[one.instance], "message": one.message}
-        for one in result.events
-        if isinstance(one, DriverError) and one.is_fatal
+        (roles[event.instance], error_kind(event.message)): {"role": roles[event.instance], "message": event.message}
+        for event in result.events
+        if isinstance(event, DriverError) and event.is_fatal
     }
-    worst = {(one.role, one.request): one for one in sorted(waste, key=lambda one: one.rate * one.duration_us)}
+    worst = {
+        (episode.role, episode.request): episode
+        for episode in sorted(waste, key=lambda episode: episode.rate * episode.duration_us)
+    }
     return {
         "fatal_errors": list(fatal.values()),
-        "waste": [one._asdict() for one in worst.values()],
-        "has_flaw": any(one["reason"] == DELAYED_END.name for one in result.report["excused"]),
+        "waste": [episode._asdict() for episode in worst.values()],
+        "has_flaw": any(violation["reason"] == DELAYED_END.name for violation in result.report["excused"]),
     }
 
 
 class Sightings:
-    """Adds up equal sightings.
+    """Adds up a library's fatal errors, request storms and busy loops over its runs.
 
     runs: the name of each, with what `sightings_of` has returned for it.
     """
@@ -40,35 +43,38 @@ class Sightings:
         #: (role, kind of error) -> its first message, and the runs that had it
         self._fatal: dict[tuple[str, str], tuple[str, list[str]]] = {}
         self._flawed: list[str] = []
-        found: list[tuple[Waste, str]] = []
+        episodes: list[tuple[Waste, str]] = []
         for name, run in runs:
             for error in run.get("fatal_errors", ()):
                 kind = error["role"], error_kind(error["message"])
                 self._fatal.setdefault(kind, (error["message"], []))[1].append(name)
-            found += [(Waste(**one), name) for one in run.get("waste", ())]
+            episodes += [(Waste(**waste_data), name) for waste_data in run.get("waste", ())]
             if run.get("has_flaw"):
                 self._flawed.append(name)
         #: (role, request) -> the worst, and the runs that had one, beginning with that
         self._waste: dict[tuple[str, str | None], tuple[Waste, list[str]]] = {}
-        for one, name in sorted(found, key=lambda pair: -pair[0].rate * pair[0].duration_us):
-            self._waste.setdefault((one.role, one.request), (one, []))[1].append(name)
+        for episode, name in sorted(episodes, key=lambda pair: -pair[0].rate * pair[0].duration_us):
+            self._waste.setdefault((episode.role, episode.request), (episode, []))[1].append(name)
 
     def to_data(self) -> dict[str, Any]:
-        """Return the fields of `--json`."""
+        """Return the fatal errors, request storms and busy loops as fields of `--json`."""
         return {
             "fatal_errors": [
                 {"role": role, "message": message, "runs": runs} for (role, _), (message, runs) in self._fatal.items()
             ],
-            "waste": [one._asdict() | {"runs": runs} for one, runs in self._waste.values()],
+            "waste": [episode._asdict() | {"runs": runs} for episode, runs in self._waste.values()],
         }
 
     def add_rows(self, screen: Screen, has_failed: bool) -> None:
-        """Add the first of each sort, and the others if there is room. A failure needs the room of fatal errors."""
+        """Print the first fatal error, request storm and busy loop, and the others if there is room.
+
+        After a failure, the fatal errors give up their room.
+        """
         if self._flawed:
             screen.caveats("by design", [f"KAFKA-17754, a flaw of the protocol{_where(self._flawed)}"])
         sorts: dict[str, list[str]] = {}
-        for one, runs in self._waste.values():
-            sorts.setdefault("storm" if one.request else "busy", []).append(one.words + _where(runs))
+        for episode, runs in self._waste.values():
+            sorts.setdefault("storm" if episode.request else "busy", []).append(episode.words + _where(runs))
         for (role, _), (message, runs) in self._fatal.items():
             sorts.setdefault("fatal", []).append(f"{role}: {message}{_where(runs)}")
         for label, lines in sorts.items():

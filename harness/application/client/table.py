@@ -24,17 +24,20 @@ _MOST_NAMED = 1
 
 
 def outcomes_of(run: RunResult) -> dict[str, Any]:
-    """Return what a run adds to the table, as JSON data.
+    """Return which guarantees of the library one run has checked or seen violated, as JSON data.
 
     compared: by rule, the number of reports that could have broken it.
     """
-    facts, own = ClientFacts.of(run.header), next(one for one in run.results if one.checker == ClientLibrary.name)
+    facts, checker_result = (
+        ClientFacts.of(run.header),
+        next(result for result in run.results if result.checker == ClientLibrary.name),
+    )
     return {
         "library": {"name": facts.library, "version": facts.version, "unsupported": list(facts.unsupported)},
         "roles": list(facts.roles),
         "documented": facts.documented_error,
-        "violated": list(own.counts),
-        "compared": own.compared,
+        "violated": list(checker_result.counts),
+        "compared": checker_result.compared,
         "not_applicable": {rule.name: why for rule in GUARANTEES if (why := facts.why_not_applicable(rule))},
     }
 
@@ -81,7 +84,7 @@ class Table:
         self.rows = [_row(rule, known) for rule in GUARANTEES]
 
     def to_data(self) -> dict[str, Any]:
-        """Return the fields of `--json`."""
+        """Return the library and its guarantees as fields of `--json`."""
         return {
             "library": self._library,
             "guarantees": [row._asdict() for row in self.rows],
@@ -89,7 +92,10 @@ class Table:
         }
 
     def add_rows(self, screen: Screen) -> None:
-        """Add the library, a line for each role, and why some guarantees do not apply. With --verbose, add all."""
+        """Print the library, a line for each of its clients, and why some guarantees do not apply.
+
+        With --verbose, print each guarantee.
+        """
         has_failed = any(row.violated for row in self.rows)
         if self._library is not None:
             screen.listed("library", [f"{self._library['name']} {self._library['version']}"], Rank.OTHER_OUTCOMES)
@@ -147,10 +153,10 @@ def _role_words(rows: Sequence[GuaranteeRow]) -> str:
     results = [row.result for row in rows]
     compared = sum(row.compared for row in rows if row.result == HELD)
     effort = f" in {count(compared, 'comparison')}" if compared else ""
-    words = [f"{results.count(HELD)} of {len(rows)} guarantees held{effort}"]
-    words += [f"{row.rule} {row.words}" for row in rows if row.violated]
+    phrases = [f"{results.count(HELD)} of {len(rows)} guarantees held{effort}"]
+    phrases += [f"{row.rule} {row.words}" for row in rows if row.violated]
     if unchecked := [row.rule for row in rows if row.result == NOT_CHECKED]:
-        words.append(f"not checked: {', '.join(unchecked) if len(unchecked) <= _MOST_NAMED else len(unchecked)}")
+        phrases.append(f"not checked: {', '.join(unchecked) if len(unchecked) <= _MOST_NAMED else len(unchecked)}")
     if NOT_APPLICABLE in results:
-        words.append(f"{results.count(NOT_APPLICABLE)} not applicable")
-    return "; ".join(words)
+        phrases.append(f"{results.count(NOT_APPLICABLE)} not applicable")
+    return "; ".join(phrases)

@@ -40,13 +40,13 @@ def partitions_of(execution: WireExecution) -> dict[str, Any]:
     """
     state = _state(execution)
     partitions = {
-        one.name: {
-            "leader": None if one.leader < 0 else one.leader,
-            "leader_epoch": one.leader_epoch,
-            "isr": one.isr,
-            "replicas": one.replicas,
+        partition.name: {
+            "leader": None if partition.leader < 0 else partition.leader,
+            "leader_epoch": partition.leader_epoch,
+            "isr": partition.isr,
+            "replicas": partition.replicas,
         }
-        for one in (state.partition(name) for name in state.partitions if not name.startswith("__"))
+        for partition in (state.partition(name) for name in state.partitions if not name.startswith("__"))
     }
     return {"partitions": partitions}
 
@@ -77,19 +77,24 @@ def groups_of(execution: WireExecution) -> dict[str, Any]:
 
 def _group(execution: WireExecution, shard: GroupPartition, group: AnyGroup, partitions: list[str]) -> dict[str, Any]:
     # `stable` has the committed offsets by (group id, partition), without those of open transactions.
-    committed = {partition_name(key[1]): one.offset for key, one in shard.stable.items() if key[0] == group.group_id}
+    committed = {
+        partition_name(key[1]): committed.offset for key, committed in shard.stable.items() if key[0] == group.group_id
+    }
     subscribed = {topic for member in group.members.values() for topic in member.topics}
     positions = {
         name: {"committed": committed.get(name), "lag": _lag(execution, name, committed.get(name, 0))}
         for name in partitions
         if name in committed or topic_of(name) in subscribed
     }
-    lag = sum(one["lag"] or 0 for one in positions.values())
+    lag = sum(position["lag"] or 0 for position in positions.values())
     return {"state": group.state, "members": len(group.members), "lag": lag, "partitions": positions}
 
 
 def _lag(execution: WireExecution, partition: str, offset: int) -> int:
-    """Count only what a consumer would get, so that markers and aborted records leave no lag for ever."""
+    """Return how many records after this offset a consumer with read_committed would get.
+
+    Transaction markers and aborted records do not count, because they would leave a lag for ever.
+    """
     try:
         log = [batch for batch in execution.committed_batches(partition) if batch.end_offset > offset]
     except LookupError as error:

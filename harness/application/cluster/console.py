@@ -32,7 +32,7 @@ _MOST_SHOWN = 10
 
 
 def status(cluster: LiveCluster, most: int | None = None) -> list[str]:
-    """Return a line for the brokers, and one for each of the first partitions."""
+    """Return the console's status: a line for the brokers, and a line for each of the first `most` partitions."""
     with cluster.server.locked() as execution:
         state = ClusterState(execution)
         nodes = map(execution.cluster.node, execution.cluster.brokers)
@@ -47,9 +47,10 @@ def status(cluster: LiveCluster, most: int | None = None) -> list[str]:
             return [*lines, str(error)]
     width = max((len(partition.name) for partition in partitions), default=0)
     lines += [
-        f"{one.name:<{width}}  leader {'none' if one.leader < 0 else one.leader}  ISR {','.join(map(str, one.isr))}  "
-        f"replicas {','.join(map(str, one.replicas))}"
-        for one in partitions
+        f"{partition.name:<{width}}  leader {'none' if partition.leader < 0 else partition.leader}  "
+        f"ISR {','.join(map(str, partition.isr))}  "
+        f"replicas {','.join(map(str, partition.replicas))}"
+        for partition in partitions
     ]
     return lines + ([f"and {len(names) - len(partitions)} more partitions"] if len(names) > len(partitions) else [])
 
@@ -81,7 +82,7 @@ def obey(cluster: LiveCluster, line: str, say: Callable[..., None]) -> bool:
 
 
 def converse(cluster: LiveCluster, page: Printer) -> None:
-    """Take lines until `quit` or KeyboardInterrupt; on a terminal also until Ctrl-D."""
+    """Read and carry out the console's commands until `quit` or Ctrl-C; on a terminal also until Ctrl-D."""
 
     def say(*lines: str) -> None:
         page.fit()
@@ -109,7 +110,10 @@ def converse(cluster: LiveCluster, page: Printer) -> None:
 
 
 def _converse_in_pipe(cluster: LiveCluster, say: Callable[..., None]) -> None:
-    """Print each line of the status that changes. At the end of the input, the cluster keeps running."""
+    """Run the console without a terminal, and print each line of the cluster's status when it changes.
+
+    At the end of the standard input, the cluster keeps running.
+    """
     # A job in the background would be stopped if it read its terminal.
     is_readable = not sys.stdin.isatty() or os.tcgetpgrp(0) == os.getpgrp()
     inputs = [0] if is_readable else []  # the file descriptor of stdin, until it ends

@@ -32,7 +32,7 @@ class SkippedFaultError(InputError):
 
 
 class Controlled(Protocol):
-    """The members of `LiveCluster` that the port uses."""
+    """The members of `LiveCluster` that the HTTP control port uses."""
 
     diagnostics: Diagnostics
 
@@ -47,9 +47,9 @@ class Controlled(Protocol):
 
 
 def routes_of(cluster: Controlled, locked: Locked) -> Routes:
-    """Return the requests.
+    """Return the handlers of the HTTP control port, by method and path.
 
-    locked: holds the cluster's run.
+    locked: returns a context that holds the simulation still.
     """
     refused: dict[str, Gap] = {}
     return {

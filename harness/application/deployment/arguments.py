@@ -66,7 +66,7 @@ def used_settings(given: GivenProperties, path: str) -> tuple[dict[str, str], li
 
 
 def several(given: Iterable[str]) -> Sequence[str]:
-    """Return a list, also for a single text."""
+    """Return an argument as a list of strings, also if the user gave a single string."""
     return [given] if isinstance(given, str) else list(given)
 
 
@@ -115,20 +115,24 @@ def read_pipeline(text: str) -> Pipeline:
 
 
 def read_id_places(given: Iterable[str] | Mapping[str, str]) -> dict[str, str]:
-    """Read texts as for `--key`, or a mapping from topics to places. The place for all other topics is under ""."""
+    """Parse `--key`, and return where each topic's records have their id. The default for all topics is under ""."""
     places: dict[str, str] = {}
-    for text in [f"{topic}={one}" for topic, one in given.items()] if isinstance(given, Mapping) else several(given):
-        topic, equals, place = map(str.strip, text.partition("="))
+    for text in (
+        [f"{topic}={id_location}" for topic, id_location in given.items()]
+        if isinstance(given, Mapping)
+        else several(given)
+    ):
+        topic, equals, id_location = map(str.strip, text.partition("="))
         if not (equals and is_topic(topic)):
-            topic, place = "", text
-        read_place(place)
-        if places.setdefault(topic, place) != place:
+            topic, id_location = "", text
+        read_place(id_location)
+        if places.setdefault(topic, id_location) != id_location:
             raise InputError(f"key: there are two places for {topic or 'all topics'}; write TOPIC=PLACE once for each")
     return places
 
 
 def read_allowances(allow: Iterable[str]) -> list[str]:
-    """Read names such as `duplicates` and `duplicates:TOPIC`."""
+    """Parse the values of `--allow`, such as `duplicates` and `duplicates:TOPIC`."""
     names = [name.strip() for text in several(allow) for name in text.split(",")]
     for name in names:
         kind, colon, topic = name.partition(":")
@@ -140,7 +144,10 @@ def read_allowances(allow: Iterable[str]) -> list[str]:
 
 
 def wire_spec_of(deployment: Deployment, seed: int) -> WireSpec:
-    """Return the spec of a run, with a new salt for its hashes. Raises InputError if a shape or a bug does not fit."""
+    """Return the specification of the simulated cluster, with a new salt for the hashes of records.
+
+    Raises InputError if the topology or a known bug does not fit.
+    """
     cluster, expected = deployment.cluster, deployment.expected
     spec = wire_spec(
         seed,
@@ -162,7 +169,7 @@ def wire_spec_of(deployment: Deployment, seed: int) -> WireSpec:
     related = tuple(dict.fromkeys([*expected.topics, *deployment.fed]))
     contents = ContentSpec(secrets.token_hex(16), expected.key, related, has_bodies=True, id_fields=expected.topic_keys)
     # Records without a schema registry's header do not name their schema, so the spec must have it.
-    unframed = {one.subject: normalized(one.schema) for one in deployment.schemas if not one.is_framed}
+    unframed = {schema.subject: normalized(schema.schema) for schema in deployment.schemas if not schema.is_framed}
     return replace(
         spec, run=run, contents=contents, users=cluster.users.passwords, oauth=cluster.oauth, schemas=unframed
     )
