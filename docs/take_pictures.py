@@ -12,7 +12,7 @@ from docs.transcripts import ROOT, follow, in_shell
 
 DOCS = ROOT / "docs"
 RECORDING = "recording.svg"
-#: The commands of the README's recording. They run in examples/pipeline.
+#: The commands of the recording in examples/README.md. They run in examples/pipeline.
 RECORDED = (
     'fencepost exec --topic orders:2 --setup "python orders.py" \\\n'
     "    --pipeline orders:invoices --schedule crash-after-commit \\\n"

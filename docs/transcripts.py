@@ -3,7 +3,7 @@
 It goes through the fenced blocks of a page, in a new folder that has a copy of `examples/`:
 
 - In a `console` block, each line with `$` is run, and must print what is below it. `...` stands for an omission, and
-  white space does not matter. The exit code must fit the verdict that is shown.
+  white space does not matter. An omission may not hide "not tried". The exit code must fit the verdict that is shown.
 - A command with fixed input, such as a history or a named schedule, must print the same numbers too, because the page
   explains them. Generated faults and real time give other numbers with each version or run. There the page teaches
   that something happened, so a count may change, but must not drop to zero.
@@ -36,6 +36,9 @@ _VARIES = re.compile(r"\b(?:exec|client|real|campaign|shrink|hunt|pytest|sh)\b|-
 _BEFORE_NAME = re.compile(r"(?:\b(?:instance|broker|offset|epoch|seed)\s+|-)\Z")
 #: The command itself decides how many runs there are, and the page is about how many scenarios pass.
 _TOTAL = re.compile(r"^VALID: \d+ run|\d+ of \d+ scenario")
+_NOT_TRIED = re.compile(r"not\s+tried")
+#: Variables that change what Python, pytest or Fencepost does. A reader has only those that the page sets.
+_SETTING = re.compile(r"(?:_?PYTHON|_?PYTEST|HYPOTHESIS|FENCEPOST|KAFKA)\w*|CI|\w+_COLOR")
 _EXIT_CODES = {"VALID": 0, "INVALID": 1, "UNKNOWN": 2}
 
 #: Runs a command line in a folder, and returns its exit code and output.
@@ -56,7 +59,8 @@ class Step(NamedTuple):
         verdict = self.shown.partition("\n")[0].partition(" ")[0].removesuffix(":")
         fits = self.code == _EXIT_CODES[verdict] if verdict in _EXIT_CODES else self.code in _EXIT_CODES.values()
         renewed = with_numbers_of(self.output, self.shown)
-        if not fits or renewed is None:
+        hides_untried = len(_NOT_TRIED.findall(self.output)) > len(_NOT_TRIED.findall(self.shown))
+        if not fits or renewed is None or hides_untried:
             return False
         return _teaches_the_same(self.shown, renewed) if _VARIES.search(self.command) else renewed == self.shown
 
@@ -96,9 +100,8 @@ def _teaches_the_same(shown: str, renewed: str) -> bool:
 def in_shell(command: str, folder: Path) -> tuple[int, str]:
     """Run a command line as on a terminal of 80 columns. Standard error counts only if nothing else is printed."""
     path = os.pathsep.join([str(Path(sys.executable).parent), os.environ["PATH"]])
-    variables = {**os.environ, "PATH": path, "COLUMNS": "80", "PYTHONHASHSEED": "0"}
-    # Hypothesis does not shrink every failure to the same example.
-    variables["PYTEST_ADDOPTS"] = "--hypothesis-seed=1"
+    variables = {name: value for name, value in os.environ.items() if not _SETTING.fullmatch(name)}
+    variables |= {"PATH": path, "COLUMNS": "80"}
     done = subprocess.run(
         command, shell=True, cwd=folder, env=variables, stdin=subprocess.DEVNULL, capture_output=True, text=True
     )

@@ -24,14 +24,14 @@ def paste(folder: Path, source: str, examples: int | None = None) -> tuple[int, 
 
 @pytest.mark.soak
 def test_the_readmes_property_test_passes_as_it_is(tmp_path: Path) -> None:
-    (source,) = (one for one in python_files(ROOT / "README.md") if "virtual_cluster" not in one)
+    (source,) = python_files(ROOT / "README.md")
     assert len(source.splitlines()) <= 20
     code, output = paste(tmp_path, source, examples=8)
     assert (code, "1 passed" in output) == (0, True), output
 
 
 def test_the_readmes_property_test_fails_with_the_bug(tmp_path: Path) -> None:
-    (source,) = (one for one in python_files(ROOT / "README.md") if "virtual_cluster" not in one)
+    (source,) = python_files(ROOT / "README.md")
     page = (ROOT / "README.md").read_text(encoding="utf-8")
     found = re.search(r"With `(bug=\"[\w-]+\")` beside `(brokers=3)` it fails", page)
     assert found is not None

@@ -12,7 +12,7 @@ from docs import build_site
 from docs.generate.markdown import from_docstring
 from docs.recording import svg_of
 from docs.take_pictures import RECORDED, RECORDING
-from docs.transcripts import Step, follow, renew
+from docs.transcripts import Step, follow, in_shell, renew
 from fencepost.checkers.core.gaps import GapKind
 
 PAGES = sorted((ROOT / "docs").rglob("*.md"))
@@ -71,6 +71,18 @@ def test_generated_runs_may_have_other_counts_but_must_show_the_same(output: str
     assert Step("fencepost campaign --runs 2", shown, (0, 0), 0, output).is_as_shown == is_as_shown
 
 
+@pytest.mark.parametrize(("shown", "is_as_shown"), [("VALID ...\n", False), ("VALID ... not tried ...\n", True)])
+def test_an_omission_may_not_hide_what_was_not_tried(shown: str, is_as_shown: bool) -> None:
+    assert (
+        Step("fencepost run", shown, (0, 0), 0, "VALID\n fencing not\n tried: no failover").is_as_shown == is_as_shown
+    )
+
+
+def test_a_command_gets_no_variable_of_the_test_run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("PYTHONHASHSEED", "0")
+    assert in_shell('echo "[$PYTHONHASHSEED$PYTEST_CURRENT_TEST]"', tmp_path) == (0, "[]\n")
+
+
 def test_an_example_that_no_longer_shows_anything_is_not_renewed(tmp_path: Path) -> None:
     page = tmp_path / "page.md"
     text = "```console\n$ echo 0 elections\n9 elections\n```\n"
@@ -97,8 +109,8 @@ def test_the_recording_keeps_text_and_colours() -> None:
     assert ["fill" in span.attrib for span in lines[1]] == [True, False]
 
 
-def test_the_readme_shows_the_command_that_was_recorded() -> None:
-    assert RECORDED[0] in (ROOT / "README.md").read_text(encoding="utf-8")
+def test_the_index_of_examples_shows_the_command_that_was_recorded() -> None:
+    assert RECORDED[0] in (ROOT / "examples" / "README.md").read_text(encoding="utf-8")
     picture = ElementTree.parse(ROOT / "docs" / "pictures" / RECORDING)
     text = "\n".join("".join(line.itertext()) for line in picture.findall("{*}text"))
     assert [command for command in RECORDED if command not in text] == []

@@ -11,6 +11,7 @@ import threading
 from pathlib import Path
 
 import pytest
+from documents import python_files
 from locations import ROOT
 from plugged_pytest import draw_less, run_pytest
 
@@ -312,12 +313,11 @@ def test_bad_arguments(virtual_cluster) -> None:
 
 
 @pytest.mark.soak
-@pytest.mark.parametrize("is_idempotent", [True, False])
-def test_the_test_of_the_readme(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, is_idempotent: bool) -> None:
-    monkeypatch.setenv("PYTHONHASHSEED", "0")
-    blocks = re.findall(r"```python\n(.*?)```", (ROOT / "README.md").read_text(), re.DOTALL)
-    (source,) = (block for block in blocks if "virtual_cluster" in block)
+def test_the_test_of_the_guide_passes_with_idempotence_where_warnings_are_errors(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.delenv("PYTHONHASHSEED", raising=False)
+    (source,) = (block for block in python_files(ROOT / "docs/applications/pytest.md") if "virtual_cluster" in block)
     draw_less(tmp_path, max_examples=15)
-    done = run_pytest(tmp_path, source.replace("idempotence=True", f"idempotence={is_idempotent}"))
-    assert done.returncode == (not is_idempotent), done.stdout
-    assert is_idempotent or re.search(r"faults=\[Fault\(.reset.[^\n]*draws=0\)\],\n", done.stdout)
+    done = run_pytest(tmp_path, source.replace('acks="all"', "enable_idempotence=True"), "-W", "error")
+    assert done.returncode == 0, done.stdout
