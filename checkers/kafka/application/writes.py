@@ -107,7 +107,7 @@ class ApplicationWrites(Guarantees):
             super().cannot_tell_duplicates(topic, records)
 
     def _note_unchecked_writes(self, losses: Mapping[Partition, Losses]) -> None:
-        """Add a gap for writes that could not be checked, and a note for records that the producer gave up on."""
+        """Make the verdict UNKNOWN for writes that could not be checked, and note those that the producer gave up."""
         given_up: dict[str, set[str]] = {}
         for partition, partition_losses in losses.items():
             if partition_losses.unchecked[NOT_READ]:
@@ -172,7 +172,7 @@ class ApplicationWrites(Guarantees):
             ]
 
     def _attribute(self, rule: Rule, damage: Damage, subjects: Sequence[str]) -> None:
-        """Report a finding, and name the known bug of a client library behind it. An accepted bug gives only a gap."""
+        """Report a finding, and name the known client bug behind it. With `--accept`, that bug gives only UNKNOWN."""
         bug = None if damage.cause.is_flaw else bug_behind(self._app_header, rule, damage, subjects)
         if bug is None:
             super().found(rule, damage)

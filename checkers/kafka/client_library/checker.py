@@ -254,7 +254,7 @@ class ClientLibrary(BaseChecker):
                 )
 
     def _on_stall(self, rule: Rule, remaining: RemainingWork, stall: Wait) -> None:
-        """Report a stall as a violation, or as a gap if the machine, the driver or another role may be its cause."""
+        """Report a stall as a violation, or as UNKNOWN if the machine, the driver or another client may cause it."""
         period = remaining.period
         wire = self._reports.wire
         what = (

@@ -75,7 +75,9 @@ class _Partition:
         self._start_offset = max([0 if self._partition.log is None else self._partition.log.start_offset, *starts])
         self._offsets = [offset for offset in self._records if offset >= self._start_offset]
         self._commits = self._partition.commits.get(GROUPS[Role.CONSUMER], [])
-        prepared = (one.offset for one in self._commits if one.event.index < reports.wire.app_header.first_event)
+        prepared = (
+            commit.offset for commit in self._commits if commit.event.index < reports.wire.app_header.first_event
+        )
         #: What the group had committed before the drivers began.
         self._first_offset = max(prepared, default=0)
         self._returned: dict[int, DriverRecord] = {}

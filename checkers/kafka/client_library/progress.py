@@ -127,7 +127,7 @@ class RemainingWork:
         return not self.waits and not self.lacks_input and all(instance.alive_us for instance in self.instances)
 
     def why_not_the_library(self, wait: Wait) -> str | None:
-        """Return why the driver, the machine or another role may be the cause of a stall."""
+        """Return why a stall may be the fault of the test driver, the machine or another client, not the library."""
         end_us = self.period.end_us
         waiting = self.instances if wait.instance is None else [wait.instance]
         for instance in waiting:

@@ -1,4 +1,4 @@
-"""The guarantees of a client library, by the role in which a driver tests them."""
+"""The guarantees of a client library: for its producer, its consumer and its transactions."""
 
 from enum import StrEnum
 from typing import NamedTuple

@@ -97,7 +97,7 @@ class ClientPlan(Plan):
         return violation.rule, violation.client_bug or "", *violation.details.symptom
 
     def parts(self, run: Run, rule: str) -> dict[str, list[int]]:
-        """For shrinking: return the instances of the role that this rule is about, if the run has others too."""
+        """For shrinking: return the instances of the client that this rule is about, if the run has others too."""
         role = next((guarantee.role for known, guarantee in GUARANTEES.items() if known.name == rule), None)
         roles = [] if role is None or run.only else [job["role"] for job in self.jobs(run)]
         instances = [index for index, instance_role in enumerate(roles) if instance_role == role]

@@ -141,7 +141,7 @@ def _row(rule: Rule, runs: Sequence[Mapping[str, Any]]) -> GuaranteeRow:
 
 
 def _why_not_applicable(rule: Rule, runs: Sequence[Mapping[str, Any]]) -> str | None:
-    """Return a reason if the rule applies in no run. That of a run which had the rule's role says most."""
+    """Return why a guarantee applies in no run, or None. A run that had its client gives the best reason."""
     if not runs or not all(run["not_applicable"].get(rule.name) for run in runs):
         return None
     with_role = (run for run in runs if GUARANTEES[rule].role in run.get("roles", ()))

@@ -64,7 +64,7 @@ class ControlPort(socketserver.ThreadingTCPServer):
         self._thread.start()
 
     def close(self) -> None:
-        """Stop listening."""
+        """Stop the HTTP server of the control port."""
         if self._thread.is_alive():
             self.shutdown()
         self.server_close()

@@ -32,7 +32,7 @@ def with_gap_if_not_connected(server: ClusterServer, run_record: RunRecord, has_
 
 
 def with_gap_if_cluster_was_late(server: ClusterServer, run_record: RunRecord) -> RunRecord:
-    """Return the record with a gap if the simulation could not keep up with the real clock."""
+    """Add a reason for UNKNOWN to a run's record if the simulation could not keep up with the real clock."""
     why = load.why_cluster_was_late(server.execution, run_record, server.lag)
     if why is None:
         return run_record

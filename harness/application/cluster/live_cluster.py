@@ -466,7 +466,7 @@ class LiveCluster:
             raise AssertionError(result.words())
 
     def _completed(self, run_record: RunRecord) -> RunRecord:
-        """Return the application's record with the cluster's own gaps and notes. Subclasses add their clock."""
+        """Add the cluster's own notes and reasons for UNKNOWN to a run's record. Subclasses add their clock."""
         run_record = run_record.with_gaps(*(Gap(GapKind.NOT_CHECKED, why) for why in self.gaps + self.unknown_topics))
         run_record = ending.with_gap_if_not_connected(self.server, run_record, self.has_processes)
         if self.refusal is not None:

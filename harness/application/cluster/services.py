@@ -238,7 +238,7 @@ class RunningServices:
         return [number for _, supervisor in self._started for number in supervisor.running]
 
     def _may_answer_again(self, status: Status) -> bool:
-        """Whether the requests of a feed fail after a fault, and the service still has time to recover."""
+        """Whether the test's HTTP requests fail after a fault, and the service still has time to recover."""
         healed_us = self._progress.healed_us
         has_time = healed_us > 0 and status.time_us < healed_us + status.limit_us
         return has_time and self._sender is not None and self._sender.is_failing

@@ -1,4 +1,7 @@
-"""Follows the input of one run into all places, and says when no more effects are to be expected."""
+"""Follows the test input into all topics, tables and files, and says when no more output is to be expected.
+
+Such a destination is a *place*, what an input leaves there is its *effect*, and a *dump* is a snapshot of all places.
+"""
 
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
@@ -34,9 +37,11 @@ _LEAST_INTERVAL_US = 1_000_000
 
 
 class Tracer:
-    """Create it after the setup. Its methods are in the order of a run.
+    """Takes snapshots of all topics, tables and files during a run, to see where each input arrives.
 
-    supervisors: the list to which the run adds them.
+    Create it after the setup. Its methods are in the order of a run.
+
+    supervisors: the run's own list, which grows as services start.
     """
 
     def __init__(
@@ -70,13 +75,13 @@ class Tracer:
         self.begin_waiting()
 
     def begin(self) -> None:
-        """Note what is there before the first input. It is no effect."""
+        """Take a snapshot before the first input, so that old data does not count as the application's output."""
         dependencies = self._plan.deployment.dependencies
         self._dependencies.calls.wanted = [dependency.name for dependency in dependencies if dependency.dump is None]
         self._before = self.dump()
 
     def dump(self) -> Dump:
-        """Return all places, those in databases by location. One that is being written may be missing."""
+        """Return a snapshot of all topics, tables and files. One that is being written may be missing."""
         with self._server.locked():
             committed = self._topics.committed(is_final=False)
         return (
@@ -85,22 +90,22 @@ class Tracer:
         )
 
     def begin_stage(self, consumer: ServiceInput, dump: Dump | None = None) -> None:
-        """Take all changes since this dump, or since the start, as the work of one consumer."""
+        """Attribute all output since this snapshot, or since the start, to one consumer."""
         self._releases.append((consumer, dump or self._before or {}))
 
     def begin_waiting(self) -> None:
-        """Let `is_settled` start afresh."""
+        """Restart the wait for the application's output to stop changing."""
         self._first_look_us: int | None = None
         self._next_look_us = 0
         self._changed_us = 0
         self._seen: tuple[object, object] = (None, None)
 
-    def note_unusual(self, unusual: UnusualRecord | None) -> None:
-        """Note the unusual input that a script has written, because its bad records need no effect."""
-        self._unusual = unusual
+    def note_unusual(self, mutated_input: UnusualRecord | None) -> None:
+        """Note the malformed records that were written on purpose, because they need no output."""
+        self._unusual = mutated_input
 
     def is_settled(self, fed: FeedRecord, limit_us: int) -> bool:
-        """Return whether more waiting would show no further effect. `limit_us` is the recovery timeout."""
+        """Return whether more waiting would show no further output. `limit_us` is the recovery timeout."""
         now_us = self._server.execution.cluster.now_us
         if now_us < self._next_look_us:
             return False
@@ -116,7 +121,10 @@ class Tracer:
         return self._settled is not None
 
     def has_last_inputs(self, fed: FeedRecord) -> bool:
-        """Return whether each place that keeps the last input of each key has those. What it lacks is remembered."""
+        """Return whether each table or file that keeps one value for each key has the latest input.
+
+        The missing inputs are remembered for the verdict.
+        """
         expected = self._plan.effects
         assert expected is not None
         self._stale = {}
@@ -135,12 +143,12 @@ class Tracer:
         )
 
     def end(self) -> None:
-        """Read the places outside Kafka for the last time: after the application has ended, and before its servers."""
+        """Take the final snapshot of tables and files: after the application has ended, and before its databases do."""
         if self._is_needed():
             self._last = OutsideDump(self._plan.deployment, self._dependencies, self._directory)
 
     def record(self, run_record: RunRecord) -> tuple[Observation | None, list[Gap]]:
-        """Return what a finished run has shown, or else why that is incomplete."""
+        """Return where the input of a finished run has arrived, or else what could not be read."""
         if self._last is None:
             return None, []
         if self._last.unread and not self._only_seeks_dead_letter:
@@ -162,18 +170,21 @@ class Tracer:
 
     @property
     def _only_seeks_dead_letter(self) -> bool:
-        """Whether each consumer has a declared pipeline, so that the places can only show a copy of a bad record."""
+        """Whether the snapshots serve only to find a dead letter, because each consumer has a declared pipeline."""
         return self._plan.effects is not None and not self._plan.effects.consumers
 
     def _named(self, dump: Dump, known: Mapping[str, str]) -> Dump:
-        """An ignored topic stays, because it may be the source of another consumer."""
+        """Return a snapshot with the names that the user sees, and without the ignored tables and files.
+
+        An ignored topic stays, because it may be the source of another consumer.
+        """
         demands = self._plan.expected.effects
         names = names_of(dump, known, demands)
         named = ((names.get(location, location), items) for location, items in dump.items())
         return {
-            place: items
-            for place, items in named
-            if kind_of(place) is Kind.TOPIC or demands.of(place) is not Demand.IGNORED
+            destination: items
+            for destination, items in named
+            if kind_of(destination) is Kind.TOPIC or demands.of(destination) is not Demand.IGNORED
         }
 
     def _deliveries(self, events: Sequence[Event]) -> dict[str, list[Delivery]]:
@@ -189,7 +200,7 @@ class Tracer:
     def _note_changes(self, traces: Traces, now_us: int) -> None:
         self._first_look_us = self._first_look_us or now_us
         self._passed.update(traces.places)
-        reached = [len(traces.at(place)) for place in traces.places]
+        reached = [len(traces.at(destination)) for destination in traces.places]
         contents = hash(tuple(item.content for items in traces.dump.values() for item in items))
         if reached != self._seen[0] or (contents != self._seen[1] and now_us < self._first_look_us + _RESTLESS_US):
             self._changed_us = now_us
@@ -217,12 +228,14 @@ class Tracer:
         if any(comparison.differences()):
             yield Wait(State.OWES_OUTPUT, late_us)
         stores = [
-            place for place in traces.places if kind_of(place) is not Kind.TOPIC and observation.demands.counts(place)
+            destination
+            for destination in traces.places
+            if kind_of(destination) is not Kind.TOPIC and observation.demands.counts(destination)
         ]
         for effect in comparison.awaited():
             if missing := comparison.missing(effect).difference(self._stale.get(effect.place, ())):
                 # Another place may be an outbox, and no offset shows that a request is finished.
-                is_held = any(missing & traces.at(place).keys() for place in stores)
+                is_held = any(missing & traces.at(destination).keys() for destination in stores)
                 yield Wait(State.OWES_OUTPUT, limit_us if is_held or effect.consumer.source == REQUESTS else late_us)
 
     def _observe(self, fed: FeedRecord, dump: Dump) -> Observation:
@@ -243,9 +256,13 @@ class Tracer:
             control = control._replace(
                 stages=self._stages(traces, names), services=self._surroundings(events, self._last)
             )
-        unusual = self._unusual
+        mutated_input = self._unusual
         schemas = self._server.execution.schemas
-        spoilt = [record_item(record, unusual.topic, schemas) for record in unusual.droppable] if unusual else []
+        spoilt = (
+            [record_item(record, mutated_input.topic, schemas) for record in mutated_input.droppable]
+            if mutated_input
+            else []
+        )
         faults = [event for event in events if isinstance(event, Injected) and event.error is None]
         return Observation(
             control=control,
@@ -263,7 +280,7 @@ class Tracer:
             stale=self._stale,
             before_stop=self._settled,
             has_bad_record=bool(spoilt),
-            has_odd_input=unusual is not None
+            has_odd_input=mutated_input is not None
             or any(fault.sticky or fault.log_starts or fault.f == "add-partition" for fault in faults),
         )
 
@@ -278,16 +295,19 @@ class Tracer:
         return {name: time_ns for folder in sorted(folders) for name, time_ns in data_files_in(folder).items()}
 
     def _surroundings(self, events: Sequence[Event], last: OutsideDump) -> dict[str, Surroundings]:
-        """Nothing shows whose a file is, so it counts for each service."""
+        """Return, by service, the databases and files that it may have written, and its last error.
+
+        Nothing shows which service has written a file, so it counts for each.
+        """
         deployment = self._plan.deployment
         changed = sorted(self._data_files_in_project().items() - self._project_files.items())
         files = [f"the file {name}" for name in last.data_files]
         files += [f"the file {name}, which is outside FENCEPOST_RUN_DIR and so is not read" for name, _ in changed]
-        found = {}
+        by_service = {}
         for service in deployment.services:
-            own = deployment.numbers_of(service.name)
+            instances = deployment.numbers_of(service.name)
             called = sorted(
-                {event.key for event in events if isinstance(event, DependencyConnect) and event.instance in own}
+                {event.key for event in events if isinstance(event, DependencyConnect) and event.instance in instances}
                 - {TOKEN_ENDPOINT}
             )
             opaque = [name for name in called if name in self._dependencies.calls.wanted]
@@ -300,5 +320,5 @@ class Tracer:
                 for line in supervisor.complaints.errors
             ]
             error = errors[-1].strip() if errors and deployment.keeps_records else None
-            found[service.name] = Surroundings(stores, opaque, error, self._error_counts.get(service.name, 0))
-        return found
+            by_service[service.name] = Surroundings(stores, opaque, error, self._error_counts.get(service.name, 0))
+        return by_service

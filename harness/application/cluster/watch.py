@@ -106,7 +106,7 @@ class ProgressWatch:
             reader.app_header = replace(reader.app_header, exits=exits)
 
     def note_fed(self, fed: FeedRecord) -> None:
-        """Expect an output for each HTTP request that the finished feeds have got accepted."""
+        """Expect an output for each HTTP request of the test input that the application has accepted."""
         self._fed = fed
 
     def note_droppable(self, records: int) -> None:
@@ -120,7 +120,7 @@ class ProgressWatch:
 
     @property
     def active_us(self) -> int:
-        """When the application last read, wrote or got partitions, as of the last look."""
+        """When the application last read, wrote or got partitions, as of the last poll."""
         return self._history.active_us
 
     def has_unsent_rows(self) -> bool:
@@ -243,7 +243,7 @@ class ProgressWatch:
 
     @property
     def _accepted_us(self) -> int:
-        """When the last request of a finished feed succeeded, which starts the recovery timeout; 0 without one."""
+        """When the last HTTP request of the test input succeeded, which starts the recovery timeout; else 0."""
         return max((request.answered_us for request in self._fed.requests if request.is_accepted), default=0)
 
     def _quiet_us(self, progress: ApplicationProgress, group_lags: Sequence[GroupLag], calm_from_us: int) -> int:

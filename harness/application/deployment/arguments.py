@@ -49,7 +49,7 @@ def read_broker_file(path: Path | str | None, mode: Mode) -> tuple[dict[str, str
 
 
 def used_settings(given: GivenProperties, path: str) -> tuple[dict[str, str], list[str]]:
-    """Like `read_broker_file`, for a file that has been read."""
+    """Return the settings of a parsed `server.properties` that the cluster uses, and remarks about the others."""
     # The properties that the broker model implements, and those that its network front end does.
     used = {name: value for name, value in given.modelled.items() if name not in _AUTHORIZATION}
     used |= {

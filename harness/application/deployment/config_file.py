@@ -38,7 +38,7 @@ SERVICE_NAME = re.compile(r"[A-Za-z0-9][\w.-]{0,39}", re.ASCII)
 
 
 class Key(NamedTuple):
-    """A key at the top of the file.
+    """The definition of a top-level key of `fencepost.toml`.
 
     argument: its name for `describe`; None if only the command line uses it.
     is_path: it counts from the file's folder.
@@ -50,7 +50,7 @@ class Key(NamedTuple):
 
 
 def _checked_by(read: Convert) -> Convert:
-    """Check texts early, so that the error names the file."""
+    """Return a converter that validates a key's values while the file is read, so that an error names the file."""
 
     def convert(value: object) -> list[str]:
         for text in values.words(value):
@@ -72,14 +72,14 @@ def _id_places(value: object) -> list[str]:
 
 def _effects(value: object) -> dict[str, str]:
     demands = read_demands(values.pairs(value) if isinstance(value, dict) else values.words(value))
-    return {place: demand.value for place, demand in demands.items()}
+    return {destination: demand.value for destination, demand in demands.items()}
 
 
 def _hosts(value: object) -> dict[str, str]:
     hosts = values.pairs(value)
-    for address, target in hosts.items():
-        found = re.fullmatch(r"\w[\w.-]{0,252}:(\d{1,5})", address, re.ASCII)
-        if not (found and int(found[1]) < 1 << 16 and re.fullmatch(r"\{\w+\}", target)) or len(hosts) > MOST_HOSTS:
+    for address, placeholder in hosts.items():
+        match = re.fullmatch(r"\w[\w.-]{0,252}:(\d{1,5})", address, re.ASCII)
+        if not (match and int(match[1]) < 1 << 16 and re.fullmatch(r"\{\w+\}", placeholder)) or len(hosts) > MOST_HOSTS:
             raise InputError(f'write up to {MOST_HOSTS} entries such as "kafka:9092" = "{{kafka}}"')
     return hosts
 
@@ -140,7 +140,7 @@ SERVICE_KEYS: dict[str, Convert] = {
 
 @dataclass(frozen=True, slots=True, repr=False)
 class ConfigFile:
-    """The checked content of a file.
+    """The checked content of a `fencepost.toml`.
 
     settings: the values of `KEYS`.
     services: by name, the values of `SERVICE_KEYS`.
@@ -157,21 +157,21 @@ class ConfigFile:
 
     @property
     def directory(self) -> str | None:
-        """Where its commands run; None for the current directory."""
+        """The folder in which the file's commands run; None for the current directory."""
         return None if self.path.parent == Path() else str(self.path.parent)
 
     def arguments(self) -> dict[str, Any]:
-        """Return its settings as arguments of `describe`, without those that only the command line uses."""
+        """Return the file's settings as arguments of `describe`, without those that only the command line uses."""
         return {name: value for key, value in self.settings.items() if (name := KEYS[key].argument)}
 
 
 def read_config(path: Path, is_watched: bool = False) -> ConfigFile:
-    """Read a file. Raises InputError, which names the file and the key.
+    """Read a `fencepost.toml`. Raises InputError, which names the file and the key.
 
-    is_watched: it is for `--init`, which can answer some of its questions.
+    is_watched: the caller is `--init`, which can fill in some of the values that are still open.
     """
     with inside(path):
-        known = {key: one.convert for key, one in KEYS.items()} | dict.fromkeys(_NEGATIONS, values.flag)
+        known = {key: definition.convert for key, definition in KEYS.items()} | dict.fromkeys(_NEGATIONS, values.flag)
         known |= {
             "service": values.table,
             "dependency": values.table,
@@ -205,9 +205,12 @@ def read_config(path: Path, is_watched: bool = False) -> ConfigFile:
 
 
 def _from_folder(file: Path, key: str, value: Any) -> Any:
-    """A schedule may also be the name of a scenario or of an example."""
+    """Resolve a setting that is a path against the folder of `fencepost.toml`.
+
+    A schedule may also be the name of a scenario or of an example.
+    """
     if isinstance(value, list):
-        return [_from_folder(file, key, one) for one in value]
+        return [_from_folder(file, key, entry) for entry in value]
     is_path = KEYS[key].is_path or (key == "schedule" and re.search(r"/|\.json$", value))
     return str(file.parent / value) if is_path else value
 
@@ -228,7 +231,7 @@ def _service(name: str, table: object, folder: Path) -> dict[str, Any]:
             service["directory"] = str(folder / service["directory"])
             if not os.path.isdir(service["directory"]):
                 raise InputError("directory: there is no such folder; it counts from the folder of this file")
-        for own, template in service.get("templates", {}).items():
+        for file_name, template in service.get("templates", {}).items():
             with inside(f"templates: {template}"):
-                service["templates"][own] = values.read_text(folder / template, keeps_line_ends=True)
+                service["templates"][file_name] = values.read_text(folder / template, keeps_line_ends=True)
     return service

@@ -37,7 +37,7 @@ class HttpServer(socketserver.ThreadingTCPServer):
         self._thread.start()
 
     def close(self) -> None:
-        """Stop listening."""
+        """Stop the HTTP server, and close its port."""
         self._is_closing = True
         with contextlib.suppress(OSError), socket.create_connection(self.socket.getsockname()[:2]):
             self._thread.join()

@@ -14,7 +14,10 @@ WATCHED_KEYS = ("effects", "pipeline", "key", "output-ids", "topic", "value", "s
 
 
 def take_questions(tables: dict[str, Any], may_stay: Collection[str] = ()) -> None:
-    """Remove the questions from the tables of a file. Raises InputError if one has another key than these."""
+    """Remove the open questions that `--init` left in `fencepost.toml`.
+
+    Raises InputError for a question whose key is not in `may_stay`.
+    """
     if questions := {path: text for path, text in _taken(tables, ()).items() if path[-1] not in may_stay}:
         (first, text), *others = ((".".join(path), text) for path, text in questions.items())
         more = f"; also {', '.join(name for name, _ in others):.300}" if others else ""
@@ -22,10 +25,10 @@ def take_questions(tables: dict[str, Any], may_stay: Collection[str] = ()) -> No
 
 
 def _taken(table: dict[str, Any], path: tuple[str, ...]) -> dict[tuple[str, ...], str]:
-    found: dict[tuple[str, ...], str] = {}
+    questions: dict[tuple[str, ...], str] = {}
     for key, value in list(table.items()):
         if isinstance(value, dict):
-            found |= _taken(value, (*path, key))
+            questions |= _taken(value, (*path, key))
         elif isinstance(value, str) and value.startswith(MARK):
-            found[*path, key] = table.pop(key).removeprefix(MARK)
-    return found
+            questions[*path, key] = table.pop(key).removeprefix(MARK)
+    return questions

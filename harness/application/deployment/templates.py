@@ -21,20 +21,23 @@ _START_OF_JSON = re.compile(r"""\s*(?:\{\s*"|\[\s*["{\[$\d])""")
 
 @dataclass(frozen=True, slots=True)
 class Template:
-    """The text of a key, a value, a header or a URL. Raises InputError if it has an unknown placeholder."""
+    """A text with placeholders such as `${id}`, for a key, a value, a header or a URL.
+
+    Raises InputError if a placeholder is unknown.
+    """
 
     text: str
 
     def __post_init__(self) -> None:
-        for found in _PLACEHOLDER.finditer(self.text):
-            if found["unknown"]:
+        for match in _PLACEHOLDER.finditer(self.text):
+            if match["unknown"]:
                 known = "${id}, ${id % N}, ${uuid}, ${time_ms} or ${.FIELD}"
-                raise InputError(f"{found[0]!r:.40} is no placeholder; use {known}, or $${{ for a literal ${{")
+                raise InputError(f"{match[0]!r:.40} is no placeholder; use {known}, or $${{ for a literal ${{")
 
     @property
     def fields(self) -> list[str]:
-        """The paths of the fields that it takes from a sample."""
-        return [found["field"] for found in _PLACEHOLDER.finditer(self.text) if found["field"]]
+        """The paths of the fields that the template takes from a sample record."""
+        return [match["field"] for match in _PLACEHOLDER.finditer(self.text) if match["field"]]
 
     def filled(self, record_id: int, time_ms: int, sample: str = "", escape: Callable[[str], str] = str) -> str:
         """Return the text for one record. Raises PayloadError if the sample lacks a field.
@@ -42,13 +45,13 @@ class Template:
         escape: is applied to what comes from the sample. Inside a string of JSON, it is escaped for that.
         """
 
-        def value_of(found: re.Match[str]) -> str:
-            if found["field"] is None:
-                return _own_value(found, record_id, time_ms) or "${"
-            value = sample if found["field"] == "." else unquoted(sample[span_of(sample, found["field"][1:])])
+        def value_of(match: re.Match[str]) -> str:
+            if match["field"] is None:
+                return _own_value(match, record_id, time_ms) or "${"
+            value = sample if match["field"] == "." else unquoted(sample[span_of(sample, match["field"][1:])])
             if not _START_OF_JSON.match(self.text):
                 return escape(value)
-            is_in_string = re.sub(r"\\.", "", self.text[: found.start()]).count('"') % 2
+            is_in_string = re.sub(r"\\.", "", self.text[: match.start()]).count('"') % 2
             return json.dumps(value, ensure_ascii=False)[1:-1] if is_in_string else value
 
         return _PLACEHOLDER.sub(value_of, self.text)
@@ -56,7 +59,9 @@ class Template:
 
 def with_ids(text: str, record_id: int, time_ms: int) -> str:
     """Fill the placeholders for ids and the time in a sample. It is data, so all other text stays."""
-    return _IN_SAMPLE.sub(lambda one: one[0][1:] if one["escape"] else _own_value(one, record_id, time_ms), text)
+    return _IN_SAMPLE.sub(
+        lambda match: match[0][1:] if match["escape"] else _own_value(match, record_id, time_ms), text
+    )
 
 
 def without_placeholders(text: str) -> str:
@@ -69,9 +74,9 @@ def uuid_of(record_id: int) -> str:
     return str(uuid.UUID(bytes=hashlib.sha256(b"%d" % record_id).digest()[:16], version=4))
 
 
-def _own_value(found: re.Match[str], record_id: int, time_ms: int) -> str:
-    if found["modulus"]:
-        return str(record_id % int(found["modulus"]))
-    if found["name"] == "uuid":
+def _own_value(match: re.Match[str], record_id: int, time_ms: int) -> str:
+    if match["modulus"]:
+        return str(record_id % int(match["modulus"]))
+    if match["name"] == "uuid":
         return uuid_of(record_id)
-    return str({"id": record_id, "time_ms": time_ms}.get(found["name"], ""))
+    return str({"id": record_id, "time_ms": time_ms}.get(match["name"], ""))

@@ -41,7 +41,7 @@ VARIABLE_KEYS: dict[str, Convert] = {
 
 
 def environment_of(table: Mapping[str, Any], folder: Path) -> Environment:
-    """Return the variables of a table with `VARIABLE_KEYS`. Its files count from the folder."""
+    """Return the environment variables that a table of `fencepost.toml` sets. Its paths are relative to `folder`."""
     pairs = tuple(table.get("environment", {}).items())
     named = named_values(table, folder)
     outer = {**Environment(pairs, named=tuple(named.items())).filled({}), **os.environ, **named}
@@ -59,12 +59,12 @@ def environment_of(table: Mapping[str, Any], folder: Path) -> Environment:
 
 def named_values(table: Mapping[str, Any], folder: Path) -> dict[str, str]:
     """Return the values of `variables-file`, also by their names in capitals. The shell's win, as in Compose."""
-    found = _read(table, "variables-file", folder, os.environ)
-    found = {name: os.environ.get(name, value) for name, value in found.items()}
-    return {name.upper(): value for name, value in found.items()} | found
+    by_name = _read(table, "variables-file", folder, os.environ)
+    by_name = {name: os.environ.get(name, value) for name, value in by_name.items()}
+    return {name.upper(): value for name, value in by_name.items()} | by_name
 
 
 def _read(table: Mapping[str, Any], key: str, folder: Path, outer: Mapping[str, str]) -> dict[str, str]:
     with inside(key):
-        found = read_values([folder / name for name in table.get(key, ())], outer)
-    return {name: UNSET.sub("", value) for name, value in found.items()}
+        by_name = read_values([folder / name for name in table.get(key, ())], outer)
+    return {name: UNSET.sub("", value) for name, value in by_name.items()}

@@ -63,42 +63,48 @@ class Environment:
 
     @property
     def secrets(self) -> list[str]:
-        """The texts that must not be shown or stored."""
+        """The values of the secret variables, which must not be shown or stored."""
         variables = [*self._unreplaced({}).items(), *self.named]
         # A run changes the addresses in a value, so a program prints only the text around them as it is here.
         parts = [part for name, value in variables for part in unreplaced_parts(value, self._replacements_in(name, {}))]
         variables += [("", part) for part in parts]
         return list(dict.fromkeys(secret for name, value in variables for secret in secrets_of(name, value)))
 
-    def filled(self, own: Mapping[str, str]) -> dict[str, str]:
+    def filled(self, instance_variables: Mapping[str, str]) -> dict[str, str]:
         """Return the variables with their placeholders replaced. `${NAME}` may also be an earlier one of them.
 
-        own: the variables that Fencepost gives to the instance.
+        instance_variables: the variables that Fencepost gives to the instance.
         """
-        variables = self._unreplaced(own).items()
-        return {name: replaced(value, self._replacements_in(name, own)) for name, value in variables}
+        variables = self._unreplaced(instance_variables).items()
+        return {name: replaced(value, self._replacements_in(name, instance_variables)) for name, value in variables}
 
-    def _replacements_in(self, variable: str, own: Mapping[str, str]) -> dict[str, str]:
-        return {old: filled(new, placeholders_in(own), {}) for name, old, new in self.replacements if name == variable}
+    def _replacements_in(self, variable: str, instance_variables: Mapping[str, str]) -> dict[str, str]:
+        return {
+            old: filled(new, placeholders_in(instance_variables), {})
+            for name, old, new in self.replacements
+            if name == variable
+        }
 
-    def _unreplaced(self, own: Mapping[str, str]) -> dict[str, str]:
-        values, found = placeholders_in(own), dict[str, str]()
-        from_files = {name: value for name, value in self.from_files if name not in own}
-        named = {name: value for name, value in self.named if name not in own}
+    def _unreplaced(self, instance_variables: Mapping[str, str]) -> dict[str, str]:
+        values, environment = placeholders_in(instance_variables), dict[str, str]()
+        from_files = {name: value for name, value in self.from_files if name not in instance_variables}
+        named = {name: value for name, value in self.named if name not in instance_variables}
         for name, text in self.pairs:
-            found[name] = filled(text, values, {**from_files, **os.environ, **own, **found, **named})
-        return from_files | found
+            environment[name] = filled(
+                text, values, {**from_files, **os.environ, **instance_variables, **environment, **named}
+            )
+        return from_files | environment
 
 
 @dataclass(frozen=True, slots=True)
 class SettingsFile:
-    """A file in the run's directory. Its name and its template may have placeholders."""
+    """A configuration file that is written for each instance. Its name and its template may have placeholders."""
 
     name: str
     template: str = field(repr=False)
 
     def write(self, variables: Mapping[str, str]) -> None:
-        """Write it for the instance with these variables. Raises InputError."""
+        """Write the configuration file for the instance with these variables. Raises InputError."""
         values = placeholders_in(variables)
         if RUN_DIR not in variables:
             raise InputError(f"templates: {self.name} needs the run's directory; give the cluster a directory")
@@ -114,7 +120,7 @@ class SettingsFile:
 
 
 class Controls(NamedTuple):
-    """The commands that reach a program which signals do not, such as one in a container."""
+    """The user's commands that kill, pause and resume a program which signals do not reach, as in a container."""
 
     kill: ShellCommand | None = None
     pause: ShellCommand | None = None
@@ -161,10 +167,10 @@ class Command(NamedTuple):
 
     @property
     def takes_port(self) -> bool:
-        """Whether its arguments, its variables or its hosts have `{port}`."""
-        words = [self.words.text] if isinstance(self.words, ShellCommand) else self.words
+        """Whether the command's arguments, variables or redirected hosts have the placeholder `{port}`."""
+        argv = [self.words.text] if isinstance(self.words, ShellCommand) else self.words
         return any(
-            "{port}" in text for text in (*words, *dict(self.environment.pairs).values(), *dict(self.hosts).values())
+            "{port}" in text for text in (*argv, *dict(self.environment.pairs).values(), *dict(self.hosts).values())
         )
 
     def words_with(self, values: Mapping[str, str]) -> list[str]:
@@ -188,11 +194,13 @@ class Command(NamedTuple):
 def placeholders_in(variables: Mapping[str, str]) -> dict[str, str]:
     """Return the values of the placeholders, from the variables that Fencepost gives an instance."""
     known = PLACEHOLDERS | {
-        one.removeprefix(DEPENDENCY).lower(): one for one in variables if one.startswith(DEPENDENCY)
+        variable.removeprefix(DEPENDENCY).lower(): variable for variable in variables if variable.startswith(DEPENDENCY)
     }
     return {name: variables[variable] for name, variable in known.items() if variable in variables}
 
 
 def filled(text: str, values: Mapping[str, str], variables: Mapping[str, str]) -> str:
     """Return the text with `{name}` and `${NAME}` replaced. Other braces stay, and a value is not searched again."""
-    return _PLACEHOLDER.sub(lambda one: variables.get(one[1], one[0]) if one[1] else values.get(one[2], one[0]), text)
+    return _PLACEHOLDER.sub(
+        lambda match: variables.get(match[1], match[0]) if match[1] else values.get(match[2], match[0]), text
+    )

@@ -36,14 +36,14 @@ _MOST_ADDRESSES, _LONGEST_LINE = 100, 2_000
 
 
 class Logged(NamedTuple):
-    """One error with its stack, without secrets, and the time of the cluster at which it was printed."""
+    """An error that the application has printed, with its stack trace and the cluster's time. It has no secrets."""
 
     time_us: int
     lines: list[str]
 
 
 class Complaints:
-    """Reads a program's output.
+    """Collects the errors in a program's output, and the addresses that they name.
 
     errors: the last lines that look like errors, without secrets.
     logged: the first errors, whole.
@@ -60,7 +60,7 @@ class Complaints:
         self.unknown_names: list[str] = []
 
     def read(self, text: str, time_us: int = 0) -> None:
-        """Take the next whole lines."""
+        """Scan the next whole lines of the program's output for errors."""
         for line in text.splitlines():
             start = line[:_LONGEST_LINE]
             self._collect(line, time_us)

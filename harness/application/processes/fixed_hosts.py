@@ -29,12 +29,12 @@ _LIBRARY = "fencepost.harness.application.processes._hosts"
 
 
 def can_redirect() -> bool:
-    """Return whether the library is installed."""
+    """Return whether the C library that redirects a program's hard-coded addresses is installed."""
     return find_spec(_LIBRARY) is not None
 
 
 class FixedHosts:
-    """Those of one instance. Close it. Raises InputError.
+    """Redirects the hard-coded addresses of one instance, such as `kafka:9092`. Close it. Raises InputError.
 
     hosts: `HOST:PORT`, and the placeholder of a server; or `{port}` if the program itself listens there.
     values: those of the instance's placeholders.
@@ -66,15 +66,15 @@ class FixedHosts:
         self._closing.close()
 
     def with_library(self, variables: Mapping[str, str]) -> dict[str, str]:
-        """Return these environment variables with those that redirect a program."""
+        """Return these environment variables, and those that preload the library which redirects addresses."""
         known = {**environ, **variables}
-        own = {
+        redirecting = {
             "FENCEPOST_HOSTS": " ".join(self._rules),
             "LD_PRELOAD": ":".join(filter(None, (self._library, known.get("LD_PRELOAD")))),
         }
         if self._ips and self._is_forwarded:
-            own["GODEBUG"] = ",".join(filter(None, (known.get("GODEBUG"), "netdns=cgo")))
-        return {**variables, **own}
+            redirecting["GODEBUG"] = ",".join(filter(None, (known.get("GODEBUG"), "netdns=cgo")))
+        return {**variables, **redirecting}
 
     @property
     def redirections(self) -> list[Redirection]:
@@ -82,7 +82,7 @@ class FixedHosts:
         return self._unnamed if self._unnamed and can_trap() else []
 
     def launcher(self) -> list[str]:
-        """Return the words that start a Go program with its own /etc/hosts; none if the system forbids that."""
+        """Return the command prefix that gives a Go program its own /etc/hosts; empty if the system forbids that."""
         if not (self._ips and self._is_forwarded and _has_namespaces()):
             return []
         file = self._closing.enter_context(NamedTemporaryFile("w", prefix="fencepost-hosts-"))  # noqa: SIM115
@@ -103,7 +103,10 @@ class FixedHosts:
 
 
 def _targets(hosts: Sequence[tuple[str, str]], values: Mapping[str, str]) -> dict[str, tuple[str, int]]:
-    """The first port on which the program listens moves to the instance's `{port}`, and each other to a free one."""
+    """Return the host and the port to which each hard-coded address is redirected.
+
+    The first port on which the program listens moves to the instance's `{port}`, and each other to a free one.
+    """
     targets = {address: _target(placeholder, values) for address, placeholder in hosts}
     moved: dict[str, tuple[str, int]] = {}
     with contextlib.ExitStack() as held:

@@ -69,7 +69,7 @@ def printed_forms(password: str) -> list[str]:
     if len(password) < _SHORTEST_HIDDEN:
         return []
     in_json = [json.dumps(password, ensure_ascii=is_ascii)[1:-1] for is_ascii in (True, False)]
-    in_go = re.sub("[<>&]", lambda found: f"\\u{ord(found[0]):04x}", in_json[1])
+    in_go = re.sub("[<>&]", lambda match: f"\\u{ord(match[0]):04x}", in_json[1])
     # Python escapes a single quote only in a text that has a double one too.
     in_python = [repr(password)[1:-1], repr(f'"{password}')[2:-1], repr(password.encode())[2:-1]]
     in_shell = [password.replace("'", escaped) for escaped in ("'\"'\"'", r"'\''")]
@@ -80,7 +80,7 @@ def printed_forms(password: str) -> list[str]:
 
 
 def secrets_of(name: str, value: str) -> list[str]:
-    """Return what to hide of a variable that the user sets for a service. In doubt, that is all of it."""
+    """Return the secrets in a variable that the user sets for a service. In doubt, that is its whole value."""
     is_name = value.replace("_", "").isalpha()  # such as that of a table, which errors must show
     is_token = len(value) >= _SHORTEST_TOKEN and not (is_name or os.path.exists(value))
     if not (is_token or _DOUBTFUL_NAME.search(name)):
@@ -89,7 +89,7 @@ def secrets_of(name: str, value: str) -> list[str]:
 
 
 def inherited_secrets() -> list[str]:
-    """Return what to hide of our own environment, which every command inherits."""
+    """Return the secrets in Fencepost's own environment, which every command inherits."""
     named = [value for name, value in os.environ.items() if _SECRET_NAME.search(name)]
     named += secrets_in_command([value for value in os.environ.values() if "://" in value], {})
     return [value for value in named if len(value) >= _SHORTEST_TOKEN and value.isprintable()]
@@ -126,7 +126,7 @@ class LinePipe:
         self._thread.start()
 
     def close(self) -> None:
-        """Read the rest. Call it when the process has ended."""
+        """Read what is left in the pipe. Call it when the process has ended."""
         os.close(self.inlet)
         self._thread.join(_DRAIN_LINES_S)
 
@@ -150,7 +150,7 @@ def without_passwords(data: bytes) -> bytes:
 
 
 class OutputTail:
-    """Two pipes, `stdout` and `stderr`, to give to processes.
+    """Forwards the standard output and error of processes through two pipes, and keeps their last lines.
 
     destination: the file descriptor that gets `stdout`; None passes neither on.
     on_lines: gets all whole lines.
@@ -165,7 +165,7 @@ class OutputTail:
         self.stdout, self.stderr = self._pipe_to(destination), self._pipe_to(destination and STDERR)
 
     def close(self) -> None:
-        """Read the rest. Call it when the processes have ended."""
+        """Read what is left in both pipes. Call it when the processes have ended."""
         os.close(self.stdout)
         os.close(self.stderr)
         for thread in self._threads:
@@ -173,7 +173,7 @@ class OutputTail:
 
     @contextlib.contextmanager
     def diverted(self) -> Iterator[bytearray]:
-        """Yield a buffer that gets the whole lines of both outputs. They are neither kept nor passed on."""
+        """Yield a buffer that captures the processes' output, such as a stack dump. That is neither kept nor shown."""
         self._diverted = bytearray()
         try:
             yield self._diverted
@@ -181,7 +181,7 @@ class OutputTail:
             self._diverted = None
 
     def divert(self, lines: bytes) -> bool:
-        """Add whole lines to the buffer of `diverted`. Return whether there is one."""
+        """Add lines of output to the capturing buffer, if `diverted` has opened one. Return whether it has."""
         if (diverted := self._diverted) is not None:
             diverted += lines[: _MOST_DIVERTED_BYTES - len(diverted)]
         return diverted is not None
@@ -193,7 +193,9 @@ class OutputTail:
         return inlet
 
     def _copy(self, source: int, destination: int | None) -> None:
-        """A terminal gets whole lines, because the progress line would erase the start of one.
+        """Copy a pipe of the application's output to a file descriptor, and keep the last lines.
+
+        A terminal gets whole lines, because the progress line would erase the start of one.
 
         So does every destination while there are passwords, because a read may end inside one.
         """

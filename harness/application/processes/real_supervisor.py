@@ -60,7 +60,7 @@ _WATCHDOG = """groups=; while read -r line; do groups=$line; done; [ -z "$groups
 
 
 class RealSupervisor(Supervisor):
-    """Looks after the processes in a thread of its own."""
+    """Starts, signals and restarts a service's processes in real time, from a thread of its own."""
 
     def __init__(
         self, server: WireServer, command: Command, numbers: Sequence[int], variables: Mapping[str, str]
@@ -103,36 +103,43 @@ class RealSupervisor(Supervisor):
 
     @property
     def starved_share(self) -> float:
-        now_s, running = self._server.monotonic_s(), [(one.process, one.started_s) for one in self._instances.values()]
-        shares = [_cpu_wait_s(one.pid) / max(_POLL_S, now_s - since_s) for one, since_s in running if one is not None]
+        now_s, running = (
+            self._server.monotonic_s(),
+            [(instance.process, instance.started_s) for instance in self._instances.values()],
+        )
+        shares = [
+            _cpu_wait_s(instance.pid) / max(_POLL_S, now_s - since_s)
+            for instance, since_s in running
+            if instance is not None
+        ]
         # Waiting for a CPU takes time only while the clock runs at the real rate.
         return max(shares, default=0) * self._clock.real_share
 
     def cpu_use(self) -> dict[int, CpuUse]:
         return {
-            one.number: CpuUse(process.pid, self._server.monotonic_s() - one.started_s, _cpu_s(process.pid))
-            for one in self._instances.values()
-            if (process := one.process) is not None
+            instance.number: CpuUse(process.pid, self._server.monotonic_s() - instance.started_s, _cpu_s(process.pid))
+            for instance in self._instances.values()
+            if (process := instance.process) is not None
         }
 
     def peers(self) -> list[tuple[str, int]]:
-        processes = [one.process for one in self._instances.values()]
+        processes = [instance.process for instance in self._instances.values()]
         return [peer for process in processes if process is not None for peer in peers_of(process.pid)]
 
     def ports(self) -> set[int]:
-        processes = [one.process for one in self._instances.values()]
+        processes = [instance.process for instance in self._instances.values()]
         return {port for process in processes if process is not None for port in ports_of(process.pid)}
 
     def signalled(self) -> list[Signalled]:
         self._look_for_survivors()
         with self._server.locked():
-            stops = [one.stop for one in self._instances.values() if not self._is_closing]
-            found = []
+            stops = [instance.stop for instance in self._instances.values() if not self._is_closing]
+            faults = []
             for fault in self._signalled:
                 watch = self._watches[fault.instance]
                 is_stopping = fault in stops and watch.is_connected
-                found.append(replace(fault, miss=Miss.UNDECIDED if is_stopping else watch.miss_of(fault)))
-            return found
+                faults.append(replace(fault, miss=Miss.UNDECIDED if is_stopping else watch.miss_of(fault)))
+            return faults
 
     def start(self) -> None:
         with _uninterrupted() as interrupted:
@@ -178,7 +185,10 @@ class RealSupervisor(Supervisor):
                 instance.is_killed |= not instance.is_running
 
     def _hear(self, number: int, lines: list[bytes]) -> None:
-        """A JVM prints its stacks to standard output, where the listener would take them for wrong lines."""
+        """Pass an instance's standard output to the command's listener, unless it is a stack dump.
+
+        A JVM prints its stacks to standard output, where the listener would take them for wrong lines.
+        """
         assert self._command.listener is not None
         if number in self._dumped:
             self._tail.divert(b"\n".join([*lines, b""]))
@@ -201,13 +211,15 @@ class RealSupervisor(Supervisor):
             self._is_over.set()
 
     def _rest_s(self) -> float | None:
-        """Return the time until the next look, or None if only an exit or a fault can give a reason for one."""
+        """Return the time until the processes are polled again, or None to sleep until an exit or a fault."""
         # While another thread polls a process, `poll` returns None although it has ended.
-        has_exit = any(one.process and one.process.pid in self._exited for one in self._instances.values())
+        has_exit = any(
+            instance.process and instance.process.pid in self._exited for instance in self._instances.values()
+        )
         if has_exit or not _CAN_AWAIT_EXIT or any(watch.needs_looks for watch in self._watches.values()):
             return _POLL_S
-        waiting = [one for one in self._instances.values() if one.process is None and one.is_up]
-        due_us = [one.due_us for one in waiting if not (one.is_done or one.is_paused)]
+        waiting = [instance for instance in self._instances.values() if instance.process is None and instance.is_up]
+        due_us = [instance.due_us for instance in waiting if not (instance.is_done or instance.is_paused)]
         return max(_POLL_S, (min(due_us) - self._server.execution.cluster.now_us) / 1_000_000) if due_us else None
 
     def _await_exit(self, pid: int) -> None:
@@ -217,7 +229,7 @@ class RealSupervisor(Supervisor):
         self._is_due.set()
 
     def _look_for_survivors(self) -> bool:
-        """Return whether a kill is not yet decided."""
+        """Look for clients that have survived a kill. Return whether that is still open for any kill."""
         if not self._signalled:
             return False
         with self._server.locked():
@@ -226,7 +238,10 @@ class RealSupervisor(Supervisor):
             return any(watch.is_waiting for watch in self._watches.values())
 
     def _decide_faults(self) -> None:
-        """Wait for the evidence about the last faults. The processes outside the groups still run."""
+        """Wait until it is known whether the last kills and stops have reached the Kafka clients.
+
+        Call it while the processes outside the process groups still run.
+        """
         deadline_s = self._server.monotonic_s() + self._command.grace_us / 1_000_000
         for instance in self._instances.values():
             while instance.stop is not None and instance.stop.miss is None:
@@ -269,7 +284,7 @@ class RealSupervisor(Supervisor):
             self._traps[instance.number] = SocketTrap(redirections, permits)
         return self._traps.get(instance.number)
 
-    def _spawn(self, instance: Instance, words: list[str], variables: Mapping[str, str]) -> SupervisedProcess:
+    def _spawn(self, instance: Instance, argv: list[str], variables: Mapping[str, str]) -> SupervisedProcess:
         inherited: list[int] = []
         redirections: list[Redirection] = []
         if self.hosts:
@@ -277,12 +292,12 @@ class RealSupervisor(Supervisor):
                 self._hosts[instance.number] = FixedHosts(self.hosts, placeholders_in(variables))
             hosts = self._hosts[instance.number]
             variables = hosts.with_library(variables)
-            if starts_go := is_go(Path(self._command.find(words[0]) or "")):
-                words = [*hosts.launcher(), *words]
+            if starts_go := is_go(Path(self._command.find(argv[0]) or "")):
+                argv = [*hosts.launcher(), *argv]
             if starts_go or Path(self._command.directory or "", "go.mod").is_file():
                 redirections = hosts.redirections
         if trap := self._trap_of(instance, redirections):
-            words, inherited = [*trap.launcher, *words], [trap.descriptor]
+            argv, inherited = [*trap.launcher, *argv], [trap.descriptor]
         if self._command.listener is None:  # a library under test stays as it is
             variables = {CALL_SITES: self._sites_file.name, **variables}
         # Piped input can be read only once, so only the first process of a lone command inherits it.
@@ -296,7 +311,7 @@ class RealSupervisor(Supervisor):
         with self._server.locked():
             watch.before_start()
         process = start_program(
-            words,
+            argv,
             {**self._clock.with_clock(with_probe(variables)), _MARK: self._mark},
             cwd=self._command.directory,
             stdin=None if has_input else subprocess.DEVNULL,
@@ -321,7 +336,10 @@ class RealSupervisor(Supervisor):
                 os.killpg(process.pid, number)
 
     def _control(self, instance: Instance, signal_number: int) -> None:
-        """Run the user's command for a signal. The cluster waits for that of a fault, so the fault keeps its moment."""
+        """Run the user's `kill`, `pause` or `resume` command for a signal.
+
+        The cluster waits for the command of a fault, so that the fault keeps its timing.
+        """
         controls, number, command = self._command.controls, instance.number, None
         if signal_number == signal.SIGKILL and number in self._to_kill:
             self._to_kill.discard(number)
@@ -351,7 +369,10 @@ class RealSupervisor(Supervisor):
 
 
 def _uninterrupted() -> contextlib.AbstractContextManager[threading.Event]:
-    """Only the main thread gets signals, and may defer them."""
+    """Return a context that defers Ctrl-C.
+
+    In other threads than the main one, which get no signals, it does nothing.
+    """
     is_main = threading.current_thread() is threading.main_thread()
     return deferred() if is_main else contextlib.nullcontext(threading.Event())
 
@@ -362,7 +383,7 @@ def _cpu_s(pid: int) -> float:
     with contextlib.suppress(OSError, ValueError):
         user, system = Path(f"/proc/{pid}/stat").read_bytes().rpartition(b")")[2].split()[11:13]
         total_s = (int(user) + int(system)) / os.sysconf("SC_CLK_TCK")
-        total_s += sum(_cpu_s(int(one)) for one in Path(f"/proc/{pid}/task/{pid}/children").read_text().split())
+        total_s += sum(_cpu_s(int(child)) for child in Path(f"/proc/{pid}/task/{pid}/children").read_text().split())
     return total_s
 
 

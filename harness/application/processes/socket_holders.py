@@ -22,7 +22,7 @@ _ESTABLISHED = "01"
 
 
 class Holder(Enum):
-    """Who has a connection, as seen from one instance of a program."""
+    """Which process has the client's end of a TCP connection, relative to one instance of the application."""
 
     #: A process in the instance's process group, which gets the signals of its faults.
     GROUP = auto()
@@ -60,7 +60,7 @@ class _Status(NamedTuple):
 
 
 def holder_of(connection: socket.socket, group: int, mark: bytes) -> Holder:
-    """Return who has the other end.
+    """Return whether the client of a connection is in this process group, in the test, or elsewhere.
 
     mark: the variable that the program's processes have in their environment.
     """
@@ -80,11 +80,11 @@ def holder_of(connection: socket.socket, group: int, mark: bytes) -> Holder:
 
 
 def group_holding(connection: socket.socket, groups: Sequence[int]) -> int | None:
-    """Return the one of these process groups that has the other end; None if none is seen to have it."""
+    """Return which of these process groups has the client's end of a connection, or None if none is seen to."""
     with contextlib.suppress(OSError):
         ports = connection.getpeername()[1], connection.getsockname()[1]
         # A table that changes while it is read can omit a row.
-        ends = (end for own, end in chain(_rows(), _rows()) if own == ports and end.is_established)
+        ends = (end for row_ports, end in chain(_rows(), _rows()) if row_ports == ports and end.is_established)
         if (end := next(ends, None)) is not None:
             # The leaders come first, because listing all processes is slow.
             for pid in chain(groups, (pid for group in groups for pid in members(group))):
@@ -95,21 +95,21 @@ def group_holding(connection: socket.socket, groups: Sequence[int]) -> int | Non
 
 def peers_of(group: int) -> list[tuple[str, int]]:
     """Return the IPv4 address and the port of the other end of each connection of a process group."""
-    found = []
+    peers = []
     for (_, port), end in _rows_of(group):
         if port:
             ip = socket.inet_ntoa(int(end.peer[-8:], 16).to_bytes(4, sys.byteorder))
-            found.append(("localhost" if ip == "0.0.0.1" else ip, port))  # the end of ::1
-    return found
+            peers.append(("localhost" if ip == "0.0.0.1" else ip, port))  # the end of ::1
+    return peers
 
 
 def ports_of(group: int) -> list[int]:
     """Return the ports on which a process group listens."""
-    return [own for (own, other), _ in _rows_of(group) if not other]
+    return [local_port for (local_port, other), _ in _rows_of(group) if not other]
 
 
 def sockets_of(pids: Iterable[int]) -> Iterator[tuple[int, int, int]]:
-    """Yield the process, the port and the peer's port of each of their TCP sockets. That of a listener's peer is 0."""
+    """Yield (process id, port, peer's port) for each TCP socket of these processes. A listener has peer port 0."""
     holders: dict[str, int] = {}
     for pid in pids:
         with contextlib.suppress(OSError):
@@ -155,7 +155,10 @@ def is_seen_running(connection: socket.socket) -> bool:
 
 
 def _is_frozen(pid: int) -> bool:
-    """`docker pause` freezes a cgroup. In version 2 its processes seem to sleep; in version 1 their state is D."""
+    """Return whether a process is in a frozen cgroup of version 2.
+
+    `docker pause` freezes a cgroup. In version 2 its processes seem to sleep; in version 1 their state is D.
+    """
     group = (PROC / f"{pid}/cgroup").read_text().partition("0::/")[2].strip()
     events = Path("/sys/fs/cgroup", group, "cgroup.events")
     return events.exists() and "frozen 1" in events.read_text()
@@ -177,7 +180,10 @@ def is_group_alive(group: int) -> bool:
 
 
 def _holder_of_end(end: _End, group: int, mark: bytes) -> Holder:
-    """Raises PermissionError if a process of the group hides its files."""
+    """Return whether a socket is open in this process group, in the test, or elsewhere.
+
+    Raises PermissionError if a process of the group hides its files.
+    """
     if any(_has_open(pid, end.link) for pid in members(group)):
         return Holder.GROUP
     for pid in (os.getpid(), *_processes()):
@@ -189,7 +195,10 @@ def _holder_of_end(end: _End, group: int, mark: bytes) -> Holder:
 
 
 def _holder_of_process(pid: int, group: int, mark: bytes) -> Holder:
-    """A process outside the group is the test's if it descends from ours, and none on the way has the mark."""
+    """Return whether a process belongs to this process group, to the test, or to neither.
+
+    It is the test's if it descends from our process, and no ancestor on the way has `mark` in its environment.
+    """
     if os.getpgid(pid) == group:
         return Holder.GROUP
     while pid != os.getpid():
@@ -239,10 +248,10 @@ def with_descendants(pids: Iterable[int]) -> list[int]:
     for pid in _processes():
         with contextlib.suppress(OSError):
             children.setdefault(_status(PROC / str(pid)).parent, []).append(pid)
-    found = list(pids)
-    for pid in found:
-        found += children.pop(pid, ())
-    return found
+    all_pids = list(pids)
+    for pid in all_pids:
+        all_pids += children.pop(pid, ())
+    return all_pids
 
 
 def _status(task: Path) -> _Status:
@@ -270,8 +279,8 @@ def _is_in_this_process(local_port: int, remote_port: int) -> bool:
         with contextlib.suppress(OSError):
             if not stat.S_ISSOCK(os.fstat(int(path.name)).st_mode):
                 continue
-            with socket.socket(fileno=os.dup(int(path.name))) as one:
-                is_tcp = one.family in (socket.AF_INET, socket.AF_INET6)
-                if is_tcp and (one.getsockname()[1], one.getpeername()[1]) == (local_port, remote_port):
+            with socket.socket(fileno=os.dup(int(path.name))) as candidate:
+                is_tcp = candidate.family in (socket.AF_INET, socket.AF_INET6)
+                if is_tcp and (candidate.getsockname()[1], candidate.getpeername()[1]) == (local_port, remote_port):
                     return True
     return False

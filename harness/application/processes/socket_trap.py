@@ -72,7 +72,7 @@ class SocketTrap:
         threading.Thread(target=self._accept, name="fencepost trap", daemon=True).start()
 
     def close(self) -> None:
-        """Take no further programs."""
+        """Close the descriptor through which new programs hand over their seccomp filter."""
         self._theirs.close()
 
     def _accept(self) -> None:
@@ -129,10 +129,10 @@ def _as_v4(ip: bytes) -> str:
 
 @cache
 def can_trap() -> bool:
-    """Return whether this system allows it."""
+    """Return whether this system lets seccomp redirect a program's calls of bind and connect."""
     release = list(map(int, re.findall(r"\d+", platform.release())))
     if platform.system() != "Linux" or platform.machine() not in trapped.SYSTEM_CALLS or release < _OLDEST_LINUX:
         return False
     with contextlib.closing(SocketTrap([Redirection((LOOPBACK, 1), (LOOPBACK, 0), is_own=True)])) as trap:
-        words = [*trap.launcher, sys.executable, "-I", "-S", "-c", _SELF_TEST]
-        return subprocess.run(words, pass_fds=[trap.descriptor], capture_output=True).returncode == 0
+        argv = [*trap.launcher, sys.executable, "-I", "-S", "-c", _SELF_TEST]
+        return subprocess.run(argv, pass_fds=[trap.descriptor], capture_output=True).returncode == 0

@@ -1,4 +1,4 @@
-"""A program that becomes another, whose calls of bind and connect wait for Fencepost. See `socket_trap`.
+"""A launcher that installs a seccomp filter for bind and connect, and then executes a program. See `socket_trap`.
 
 Its arguments are the descriptor of a Unix socket, and the command. It needs only the standard library.
 """
@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 
 class SystemCalls(NamedTuple):
-    """The numbers that Linux has on one kind of machine."""
+    """Linux's system call numbers on one CPU architecture."""
 
     architecture: int
     seccomp: int
@@ -28,7 +28,7 @@ _SET_NO_NEW_PRIVS, _SET_MODE_FILTER, _NEW_LISTENER = 38, 1, 8
 
 
 def _install_filter(calls: SystemCalls) -> int:
-    """Return the descriptor that receives the calls. Raises OSError."""
+    """Install a seccomp filter for bind and connect, and return its notification descriptor. Raises OSError."""
     # An operation, how many instructions it skips if true and if false, and its operand.
     program = [
         (_LOAD, 0, 0, 4),  # the architecture
@@ -39,7 +39,7 @@ def _install_filter(calls: SystemCalls) -> int:
         (_RETURN, 0, 0, _ALLOW),
         (_RETURN, 0, 0, _NOTIFY),
     ]
-    code = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *one) for one in program))
+    code = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *instruction) for instruction in program))
     libc, whole = ctypes.CDLL(None, use_errno=True), struct.pack("HP", len(program), ctypes.addressof(code))
     libc.prctl(*map(ctypes.c_long, (_SET_NO_NEW_PRIVS, 1, 0, 0, 0)))
     if (listener := libc.syscall(*map(ctypes.c_long, (calls.seccomp, _SET_MODE_FILTER, _NEW_LISTENER)), whole)) < 0:
@@ -47,15 +47,15 @@ def _install_filter(calls: SystemCalls) -> int:
     return int(listener)
 
 
-def _become(descriptor: str, *words: str) -> None:
+def _become(descriptor: str, *argv: str) -> None:
     try:
         with socket.socket(fileno=int(descriptor)) as parent:
             socket.send_fds(parent, [b"."], [_install_filter(SYSTEM_CALLS[os.uname().machine])])
         for ignored_by_python in signal.SIGPIPE, signal.SIGXFSZ:
             signal.signal(ignored_by_python, signal.SIG_DFL)
-        os.execvp(words[0], words)
+        os.execvp(argv[0], argv)
     except OSError as error:
-        sys.exit(f"{words[0]}: the command cannot be started: {error.strerror}")
+        sys.exit(f"{argv[0]}: the command cannot be started: {error.strerror}")
 
 
 if __name__ == "__main__":

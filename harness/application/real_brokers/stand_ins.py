@@ -36,7 +36,7 @@ _POINTS = (FAULT_BEGAN, FAULT_ENDED, MEMBER_EXPIRED, TRANSACTION_TIMED_OUT, IN_S
 
 
 def why_needs_model(faults: Iterable[Fault]) -> str | None:
-    """Return which of these faults or of their points real brokers do not support, or None."""
+    """Return why real brokers do not support one of these faults or its trigger, or None."""
     for fault in faults:
         if fault.kind not in SUPPORTED:
             return f"the fault {fault.kind} needs the simulated cluster"

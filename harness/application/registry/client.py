@@ -60,7 +60,7 @@ class Registry:
         self.variables = {} if url is None else {SCHEMA_REGISTRY: url}
 
     def close(self) -> None:
-        """Stop listening."""
+        """Stop the HTTP server of the built-in schema registry."""
         if self._server is not None:
             self._server.close()
 

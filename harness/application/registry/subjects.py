@@ -82,7 +82,7 @@ class RegisteredSchema:
 
 @dataclass(slots=True, eq=False)
 class Version:
-    """A schema under a subject."""
+    """One version of a subject in the schema registry."""
 
     subject: str
     number: int

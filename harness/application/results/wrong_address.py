@@ -9,18 +9,18 @@ def _tried(server: ClusterServer, supervisor: Supervisor) -> list[str]:
     lists = [server.bootstrap_servers(number) for number in supervisor.started]
     ours = {int(address.rpartition(":")[2]) for servers in lists for address in servers.split(",")}
     ours |= {server.entry(number)[1] for number in supervisor.started}
-    seen = (*supervisor.complaints.addresses, *supervisor.peers())
-    tried = [f"{host}:{port}" for host, port in seen if port not in ours]
+    addresses = (*supervisor.complaints.addresses, *supervisor.peers())
+    tried = [f"{host}:{port}" for host, port in addresses if port not in ours]
     return [address for address in tried if address not in dict(supervisor.hosts)]
 
 
 def tried_brokers(server: ClusterServer, supervisor: Supervisor) -> list[str]:
-    """Return the addresses in its output or its sockets that look like Kafka's, and are not the cluster's."""
-    return [one for one in _tried(server, supervisor) if KAFKA_PORT.fullmatch(one.rpartition(":")[2])]
+    """Return the Kafka-like addresses, other than the cluster's, that a service's output or sockets show."""
+    return [address for address in _tried(server, supervisor) if KAFKA_PORT.fullmatch(address.rpartition(":")[2])]
 
 
 def wrong_address(server: ClusterServer, supervisor: Supervisor, is_sure: bool = False) -> str | None:
-    """Return what its output or its sockets show, with the remedy; or None.
+    """Return a sentence about the wrong address that a service has tried, with the remedy; or None.
 
     is_sure: only an address that looks like Kafka's counts.
     """

@@ -344,7 +344,7 @@ class _Mover:
         return True
 
     def _has_called(self) -> bool:
-        """Whether a database may have got work since it last slept. Each call passes a thread of ours."""
+        """Whether a database may have got a query since it last slept. Each query passes the proxy's thread."""
         return self.threads.has_databases and self._own_cpu_ns != self._served_cpu_ns
 
     def _is_database_busy(self) -> bool:

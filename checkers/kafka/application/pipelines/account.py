@@ -125,7 +125,7 @@ class Account:
         ]
 
     def _outputs_without_faults(self) -> Counter[str] | None:
-        """Return how many outputs each id has in the baseline, or None without one."""
+        """Return how many outputs each id had in the run without faults, or None if there was no such run."""
         baseline, topics = self.sides.reader.app_header.baseline_ids, self.sides.pipeline.sinks or [IDS]
         return None if baseline is None else Counter(name for topic in topics for name in baseline.get(topic, ()))
 

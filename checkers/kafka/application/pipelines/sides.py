@@ -294,7 +294,7 @@ class Sides:
         )
 
     def mismatch(self, missing: list[str]) -> str | None:
-        """Return a gap if these ids may lack their outputs because the pipeline names the wrong topics."""
+        """Return a reason for UNKNOWN if these ids may lack outputs because `--pipeline` names the wrong topics."""
         reader, others = self.reader, other_outputs(self.reader)
         reads = [read for partition in reader.of_topics(self.pipeline.sources) for read in partition.reads]
         if self.pipeline.sources and not self.outputs and not any(read.offsets for read in reads):
@@ -326,7 +326,7 @@ class Sides:
         return None
 
     def why_first_output_is_untested(self) -> str | None:
-        """Return a gap if the main output never got a record, as when each input has become a dead letter."""
+        """Return a reason for UNKNOWN if the main output got no record, as when each input became a dead letter."""
         pipeline = self.pipeline
         first = next((topic for topic in pipeline.sinks if topic not in pipeline.dead_letters), self.sink)
         used = dict.fromkeys(stored_topic(record) for record in self._output_records() if record.send.owner is not None)

@@ -212,7 +212,7 @@ class Job:
         return name
 
     def arguments(self, settings: Mapping[str, Any], known: Iterable[str]) -> dict[str, Any]:
-        """Return those of the settings and the user's properties that a constructor knows, as its arguments."""
+        """Return the client settings as keyword arguments, as far as the library's constructor has them."""
         keywords = {_argument(name): value for name, value in settings.items() if value != "none"}
         keywords.update({_argument(name): _typed(_argument(name), text) for name, text in self.properties.items()})
         keywords["bootstrap_servers"] = self.servers.split(",")
