@@ -86,6 +86,8 @@ def _field(name: str, default: object) -> property:
 
 #: The node id of client 0.
 FIRST_CLIENT_ID = 1001
+#: The first process id of the operator client, which runs the admin operations of the nemesis.
+OPERATORS_PROCESS = 1_000_000
 #: The target of a run in which a user's program has used real brokers through Fencepost.
 RELAYED_KAFKA = "relayed-kafka"
 

@@ -4,7 +4,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import fields
 from typing import Any, NamedTuple, cast
 
-from fencepost.histories.header import FIRST_CLIENT_ID, Header, TimingName
+from fencepost.histories.header import FIRST_CLIENT_ID, OPERATORS_PROCESS, Header, TimingName
 from fencepost.histories.partition_names import split_partition
 from fencepost.histories.recorder import Recorder
 from fencepost.histories.vocabulary import OBSERVATIONS
@@ -26,9 +26,6 @@ from fencepost.model.kernel.process import Stalls
 from fencepost.model.kernel.scheduler import Timer
 from fencepost.model.kernel.simulation import Latencies, Simulation
 from fencepost.model.metadata.placement import Placement
-
-#: The first process id of the operator client, which runs the admin operations of the nemesis.
-OPERATORS_PROCESS = 1_000_000
 
 
 class ClusterSetup(NamedTuple):

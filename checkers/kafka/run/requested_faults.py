@@ -22,6 +22,7 @@ from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.notes import Note, NoteKind
 from fencepost.checkers.kafka.checker import BaseChecker, HistorySource, View
+from fencepost.checkers.kafka.run.operator_requests import OPERATION_OF_FAULT, OperatorRequests
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
@@ -43,6 +44,7 @@ _NEEDS_TIME = (
 )
 
 
+_UNANSWERED = "its request got no answer, and had no effect"
 _SCHEDULE = ClaimId(ClaimKind.FAULT)
 NO_FAULT_INJECTED = Gap(GapKind.NO_FAULT, "no fault of the schedule was injected, so the run says nothing about faults")
 
@@ -60,14 +62,14 @@ def injected_faults(events: Iterable[Event]) -> set[int]:
 
 
 class RequestedFaults(BaseChecker):
-    """Takes every event of the nemesis."""
+    """Checks that each fault which the user asked for was injected, and lasted long enough to have an effect."""
 
     name = "asked-faults"
     targets = tuple(HistorySource)
-    views = (View.WHOLE,)
+    views = (View.MERGED,)
     claim = ClaimKind.FAULT
     gap_kind = GapKind.FAULT_MISSED
-    consumes: frozenset[str] = frozenset()
+    consumes: frozenset[str] | None = frozenset()
     consumes_faults = True
 
     def __init__(self, header: Header, state: SharedState) -> None:
@@ -88,12 +90,21 @@ class RequestedFaults(BaseChecker):
         self._lasting: dict[int, dict[int | None, str]] = {}
         #: index -> (start time, description) of the injected faults that need time
         self._began: dict[int | None, tuple[int, str]] = {}
+        self._operator = OperatorRequests(state)
+        #: Real servers have another operator, and do not report each change of their metadata.
+        self._follows_operator = header.target is None and any(
+            kind in OPERATION_OF_FAULT for kind in (*header.asked, *header.named_faults)
+        )
+        if self._follows_operator:
+            self.consumes = None
 
     @classmethod
     def is_wanted(cls, header: Header) -> bool:
         return bool(claims_about_faults(header) or header.asked or header.until_points)
 
     def feed(self, event: Event) -> None:
+        if self._follows_operator:
+            self._operator.feed(event)
         if isinstance(event, ev.Heal):
             for index in self._waiting:
                 self._skipped.setdefault(index, f"fault {index}, which was never triggered")
@@ -136,6 +147,11 @@ class RequestedFaults(BaseChecker):
     def finish(self) -> Result:
         injected = injected_faults(self._faults)
         self._settle_schedule(len(injected))
+        for fault in self._operator.unconfirmed:
+            if fault.fault in self._requested:
+                self._skipped.setdefault(
+                    fault.fault, f"fault {fault.fault}, {fault.f} at {seconds(fault.time_us)}: {_UNANSWERED}"
+                )
         for index in self.header.requested_faults:
             if index in injected and index not in self._skipped:
                 self.claims[ClaimId(ClaimKind.FAULT, str(index))].confirm()
@@ -167,7 +183,11 @@ class RequestedFaults(BaseChecker):
 
     def _settle_kind(self, kind: str) -> None:
         claim = self.turn_to(ClaimId(ClaimKind.FAULT, kind))
-        errors = [fault.error for fault in self._faults if fault.f == kind]
+        errors = [
+            _UNANSWERED if fault in self._operator.unconfirmed else fault.error
+            for fault in self._faults
+            if fault.f == kind
+        ]
         claim.confirm(errors.count(None))
         if None not in errors:
             why = f": {errors[-1]}" if errors else "; try another seed, a longer --duration, or a campaign"

@@ -22,9 +22,8 @@ from fencepost.harness.simulation.workload import TOPICS
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import COMPLETIONS, FAIL, INVOKE, OK, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
-from fencepost.histories.header import Header
+from fencepost.histories.header import OPERATORS_PROCESS, Header
 from fencepost.histories.partition_names import topic_of
-from fencepost.model.cluster.simulated_cluster import OPERATORS_PROCESS
 from fencepost.model.protocol import errors
 
 _NOT_SERVED = (errors.TIMED_OUT, errors.REQUEST_TIMED_OUT, errors.DISCONNECTED, errors.NEVER_SENT)

@@ -28,13 +28,12 @@ from fencepost.histories import vocabulary as ev
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import FAULT, INVOKE, Event
 from fencepost.histories.fault_traits import Trait, kinds_with
-from fencepost.histories.header import Header
+from fencepost.histories.header import OPERATORS_PROCESS, Header
 from fencepost.histories.history import read_history
 from fencepost.histories.modes import Mode
 from fencepost.histories.partition_names import index_of, split_partition, topic_of
 from fencepost.histories.store import HISTORY, SPEC, read_json, run_file
 from fencepost.histories.workload import Op
-from fencepost.model.cluster.simulated_cluster import OPERATORS_PROCESS
 from fencepost.model.configuration.effective import AS_CONFIGURED
 from fencepost.model.configuration.known import client_fields, modelled_fields, zookeeper_fields
 from fencepost.model.configuration.shape import Shape

@@ -16,8 +16,9 @@ from fencepost.harness.simulation.workload import (
     sent_as_configured,
 )
 from fencepost.histories.event import COMPLETIONS, OK, Event
+from fencepost.histories.header import OPERATORS_PROCESS
 from fencepost.histories.workload import Op
-from fencepost.model.cluster.simulated_cluster import OPERATORS_PROCESS, SimulatedCluster
+from fencepost.model.cluster.simulated_cluster import SimulatedCluster
 from fencepost.model.configuration.effective import EffectiveConfig
 from fencepost.model.metadata.records import CLUSTER_NAME
 

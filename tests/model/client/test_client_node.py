@@ -7,7 +7,7 @@ import pytest
 from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.event import COMPLETIONS, INFO, INVOKE
-from fencepost.model.cluster.simulated_cluster import OPERATORS_PROCESS
+from fencepost.histories.header import OPERATORS_PROCESS
 
 CLIENTS = 6
 

@@ -6,7 +6,7 @@ import pytest
 from live_cluster import MS, SECOND, LiveCluster
 from live_zk_cluster import LiveZkCluster
 
-from fencepost.model.cluster.simulated_cluster import OPERATORS_PROCESS
+from fencepost.histories.header import OPERATORS_PROCESS
 from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.core.fields import FaultError
 from fencepost.nemesis.schedule.injector import Injector

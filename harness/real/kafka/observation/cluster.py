@@ -19,9 +19,9 @@ from fencepost.harness.real.kafka.observation.observer import MetadataObserver
 from fencepost.harness.real.run.cluster import RealCluster
 from fencepost.harness.real.run.wall_clock import WallClock, WallRecorder
 from fencepost.histories.event import OK, Event
+from fencepost.histories.header import OPERATORS_PROCESS
 from fencepost.histories.vocabulary import Heal
 from fencepost.histories.workload import Op
-from fencepost.model.cluster.simulated_cluster import OPERATORS_PROCESS
 from fencepost.model.protocol import errors
 
 

@@ -85,6 +85,8 @@ def test_an_error_without_an_exception_is_a_violation(f):
         ("describe-config", "UNKNOWN_TOPIC_OR_PARTITION"),
         ("elect-leader", "PREFERRED_LEADER_NOT_AVAILABLE"),
         ("delete-topic", "REQUEST_TIMED_OUT"),
+        ("delete-topic", "DISCONNECTED"),
+        ("create-partitions", "DISCONNECTED"),
     ],
 )
 def test_a_listed_error_needs_its_condition(f, error):

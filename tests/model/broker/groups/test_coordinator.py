@@ -74,7 +74,7 @@ def groups() -> Groups:
 
 def test_groups_are_spread_by_java_s_hash() -> None:
     assert java_hash("abc") == 96354
-    assert java_hash("a group with a long name") == java_hash("a group with a long name")
+    assert java_hash("a group with a long name") == -477587850
     assert java_hash("polygenelubricants") == -2147483648
     assert group_partition("polygenelubricants", 50) == 0
 
