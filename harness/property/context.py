@@ -19,6 +19,7 @@ if TYPE_CHECKING:
 
     from fencepost.checkers.core.series import Series
     from fencepost.harness.property.defaults import ClusterSettings, GeneratedCluster
+    from fencepost.harness.property.progress import ExampleProgress
     from fencepost.harness.property.session import SessionSummary
 
 #: A test that fails after more runs gets the replay commands of only the last ones.
@@ -120,6 +121,7 @@ class PytestContext:
     examples: the evidence of the running test's Hypothesis examples, by subject (see `property.examples`).
     notes: the notes that all runs of these examples have had; None before the first run.
     summary: what the valid runs of the session have shown; None before the first run.
+    progress: the progress line of the running test; None without a terminal.
     item: the running test.
     users: by marker, the name of the state machine that has read the marker during the test.
     clusters: the clusters that have yet to be checked.
@@ -140,6 +142,7 @@ class PytestContext:
     examples: dict[Hashable, Examples] | None = None
     notes: list[str] | None = None
     summary: "SessionSummary | None" = None
+    progress: "ExampleProgress | None" = None
     item: "pytest.Item | None" = None
     users: dict[str, str] = field(default_factory=dict)
     clusters: list[OpenedCluster] = field(default_factory=list)

@@ -12,6 +12,8 @@ A *subject* is any key for something that the test must exercise, such as "fault
 second as UNKNOWN; `runs` is their sum. The counts are kept in `context`, the plugin's state.
 """
 
+from fencepost.checkers.core.series import is_by_chance
+from fencepost.harness.runtime.frameworks.of_hypothesis import current_example
 import warnings
 from collections import Counter
 from collections.abc import Hashable, Sequence
@@ -31,10 +33,16 @@ from fencepost.histories.text.escaping import printable
 _MORE_EXAMPLES = 10
 
 
+def _show_progress() -> None:
+    if context.progress is not None and currently_in_test_context():
+        context.progress.count(current_example(), settings().max_examples)
+
+
 def _examples_of(subject: Hashable) -> Examples | None:
     """Return the running Hypothesis test's counts for a subject; None without such a test or without the plugin."""
     if context.examples is None or not currently_in_test_context():
         return None
+    _show_progress()
     return context.examples.setdefault(subject, Examples(Series(OF_GENERATED_EXAMPLES, has_margin=True), Counter()))
 
 
@@ -80,7 +88,10 @@ def desire(subject: Hashable, is_tested: bool, note: str) -> None:
 def note_run(verdict: Verdict, claims: Sequence[Claim]) -> None:
     """Count a run of a fixture for the summary at the end of the session."""
     context.summary = context.summary or SessionSummary()
-    context.summary.add(verdict, claims)
+    gaps = [gap for claim in claims for gap in claim.gaps]
+    tested_nothing = verdict == UNKNOWN and is_by_chance(gaps, (*OF_GENERATED_EXAMPLES, GapKind.FAULT_MISSED))
+    context.summary.add(verdict, claims, is_set_aside=tested_nothing and currently_in_test_context())
+    _show_progress()
 
 
 def warn_of(notes: Sequence[str]) -> None:

@@ -21,45 +21,52 @@ class SessionSummary:
     """The guarantees of the fixtures' runs, added up.
 
     valid: the number of valid runs.
-    others: the number of runs that a test has expected to fail, or has set aside. They show no guarantee.
+    set_aside: the number of runs of Hypothesis' examples that tested nothing by chance, for example without a fault.
+    expected_failures: the number of the other runs that were not valid. Their tests passed, so they expected that.
     """
 
     def __init__(self) -> None:
-        self.valid = self.others = self._faults = 0
+        self.valid = self.set_aside = self.expected_failures = self._faults = 0
         self._claims = Claims()
 
-    def add(self, verdict: Verdict, claims: Sequence[Claim]) -> None:
-        """Count a run."""
+    def add(self, verdict: Verdict, claims: Sequence[Claim], is_set_aside: bool = False) -> None:
+        """Count a run. Only a valid run adds to the guarantees."""
         if verdict == VALID:
             self.valid += 1
             self._faults += guarantees.faults_in(claims)
             # Keep the guarantees of the user's program, or those of the cluster if the run had no program.
             self._claims.add(guarantees.leading(claims))
+        elif is_set_aside:
+            self.set_aside += 1
         else:
-            self.others += 1
+            self.expected_failures += 1
 
     def to_json(self) -> dict[str, Any]:
         """Return the summary as plain data, for another process."""
         claims = [claim.to_json() for claim in self._claims.values()]
-        return {"valid": self.valid, "others": self.others, "faults": self._faults, "claims": claims}
+        return {"valid": self.valid, "set_aside": self.set_aside, "expected_failures": self.expected_failures, "faults": self._faults, "claims": claims}
 
     def add_json(self, data: Mapping[str, Any]) -> None:
         """Add the result of another process's `to_json`."""
         self.valid += data["valid"]
-        self.others += data["others"]
+        self.set_aside += data["set_aside"]
+        self.expected_failures += data["expected_failures"]
         self._faults += data["faults"]
         self._claims.add(guarantees.claims_in(data))
 
     def words(self, width: int | None) -> str:
-        """Return the lines with which a valid campaign begins.
+        """Return the summary as text: the number of valid runs, and a line for each guarantee.
 
         width: the terminal's columns; None without one.
         """
         text, claims = StringIO(), self._claims.in_order()
         screen = Screen(Printer(text, width))
-        others = f" ({count(self.others, 'other run')} not valid, as the tests allow)" if self.others else ""
-        screen.heading(f"VALID: {guarantees.runs_words(self.valid, self._faults)}{others}")
+        screen.heading(f"VALID: {guarantees.runs_words(self.valid, self._faults)}")
         guarantees.add_guarantees(screen, claims, self._faults > 0, in_pytest=True)
         screen.listed("not checked", guarantees.notable_skips(claims))
+        if self.set_aside:
+            screen.listed("set aside", [f"{count(self.set_aside, 'more example')} that tested nothing by chance"])
+        if self.expected_failures:
+            screen.listed("not valid", [f"{count(self.expected_failures, 'more run')}, as the tests expect"])
         screen.show()
         return text.getvalue()

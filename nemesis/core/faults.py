@@ -4,6 +4,7 @@
 kinds.
 """
 
+from fencepost.nemesis.core.spellings import python_literal, short_form
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import InitVar, dataclass, field, fields, replace
 from typing import Any
@@ -214,13 +215,15 @@ class Fault:
         return {name: trigger for name in TRIGGER_FIELDS if (trigger := getattr(self, name)) is not None}
 
     def __repr__(self) -> str:
-        """Return the constructor call, without the fields that have their defaults."""
-        given = [
-            f"{item.name}={value!r}"
-            for item in fields(self)[2:]
-            if (value := getattr(self, item.name)) not in (item.default, {})
-        ]
-        return f"Fault({', '.join([repr(self.kind), repr(self.duration_us), *given])})"
+        """Return the constructor call in the short spelling, without the fields that have their defaults."""
+        given: dict[str, Any] = {"at_us": self.at_us} if self.at_us is not None else {}
+        for item in fields(self)[1:]:
+            if (value := getattr(self, item.name)) not in (item.default, {}):
+                given[item.name] = _short_trigger(value) if isinstance(value, Trigger) else value
+        if not self.duration_us and (self.remains or has_trait(self.kind, Trait.INSTANT)):
+            del given["duration_us"]
+        arguments = [f"{name}={python_literal(value)}" for name, value in short_form(given).items()]
+        return f"Fault({', '.join([python_literal(self.kind), *arguments])})"
 
     def _repr_pretty_(self, printer: Any, cycle: bool) -> None:
         """Make Hypothesis and IPython use `repr`. They would print every field."""
@@ -253,6 +256,12 @@ class Fault:
         if self.beyond:
             data["beyond"] = True
         return data
+
+
+def _short_trigger(trigger: Trigger) -> dict[str, Any]:
+    """Return a trigger as a user writes it, without the fields that have their defaults."""
+    defaults = {"count": 1, "from_us": 0}
+    return short_form({name: value for name, value in trigger.to_data().items() if value != defaults.get(name)})
 
 
 def at_time(fault: Fault, at_us: int) -> Fault:

@@ -4,6 +4,9 @@
 {"at_us": 3000000, "target": {"role": "leader", "partition": "orders-0"}}     the stored form
 """
 
+from collections.abc import Mapping
+from contextlib import suppress
+from fencepost.histories.text.durations import duration
 import re
 from typing import Any
 
@@ -89,3 +92,43 @@ def _target(text: str, where: str) -> dict[str, Any]:
     if spared:
         target["but"] = spared.strip()
     return target
+
+
+def short_form(fields: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the stored fields of a fault or a trigger as a user writes them. This is the inverse of `stored_form`."""
+    written: dict[str, Any] = {}
+    for name, value in fields.items():
+        if name.endswith("_us") and type(value) is int:
+            written[name.removesuffix("_us")] = short_time(value)
+        elif name in ("target", "other", "on") and isinstance(value, Mapping):
+            written[name] = _short_target(value)
+        else:
+            written[name] = value
+    return written
+
+
+def short_time(time_us: int) -> str:
+    """Return a time exactly, in the spelling of a schedule: "1.01s", "590ms"."""
+    if 0 < abs(time_us) < 1_000_000:
+        return f"{time_us / 1000:g}ms"
+    return duration(time_us).replace(" ", "")
+
+
+def _short_target(target: Mapping[str, Any]) -> str | dict[str, Any]:
+    """Return a target as text, or as a dict if no text means exactly the same."""
+    parts = [target.get("type", target.get("role"))]
+    parts += [value for name, value in target.items() if name not in ("role", "type", "but")]
+    text = " ".join(map(str, parts)) + (f" but {target['but']}" if "but" in target else "")
+    with suppress(InputError):
+        if _target(text, "") == target:
+            return text
+    return dict(target)
+
+
+def python_literal(value: object) -> str:
+    """Return the `repr` of plain data, but with the double quotes that the manual uses."""
+    if isinstance(value, dict):
+        return f"{{{', '.join(f'{python_literal(key)}: {python_literal(item)}' for key, item in value.items())}}}"
+    if isinstance(value, list):
+        return f"[{', '.join(map(python_literal, value))}]"
+    return f'"{repr(str(value))[1:-1]}"' if isinstance(value, str) and '"' not in value else repr(value)

@@ -44,7 +44,7 @@ def test_the_readmes_property_test_fails_with_the_bug(tmp_path: Path) -> None:
         assert len(re.findall(r"^E +fault    ", output, re.MULTILINE)) <= 2
         case = re.search(r"case=FaultsAndWorkload\(.*", output)
         assert case is not None
-        assert case[0].count("'f': ") <= 5, "few operations are left; how many depends on what was drawn"
+        assert case[0].count('"f": ') <= 5, "few operations are left; how many depends on what was drawn"
     replay = re.search(r"fencepost replay (\S+)", output)
     assert replay is not None
     assert (tmp_path / replay[1] / "spec.json").is_file()

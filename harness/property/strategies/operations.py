@@ -12,6 +12,7 @@ client, and a workload to fewer operations.
 show whether the cluster has recovered, and final reads that show whether anything was lost.
 """
 
+from fencepost.nemesis.core.spellings import python_literal, short_time
 from collections.abc import Iterable, Sequence
 from functools import cache
 from itertools import product
@@ -74,10 +75,12 @@ _ENDS = ("commit", "abort", "commit", "crash")
 
 
 class ClientOperation(dict[str, Any]):
-    """One operation of a workload, as in `spec.json`. Hypothesis prints it on one line."""
+    """One operation of a workload, as in `spec.json`. Hypothesis prints it on one line, with a time such as "1.5s"."""
 
     def _repr_pretty_(self, printer: Any, cycle: bool) -> None:
-        printer.text(repr(self))
+        fields = dict(self)
+        when = {"at": short_time(fields.pop("at_us"))} if "at_us" in fields else {}
+        printer.text(python_literal(when | fields))
 
 
 @st.composite

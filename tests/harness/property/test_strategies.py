@@ -2,6 +2,8 @@
 
 from pathlib import Path
 from random import Random
+from fencepost.harness.simulation.procedures.execution import execution_of
+from fencepost.harness.simulation.spec import RunSpec
 from typing import Any
 
 import pytest
@@ -98,7 +100,7 @@ def test_a_workload_shrinks_to_the_operations_that_matter() -> None:
 
 def test_a_fault_is_printed_as_python_code() -> None:
     fault = Fault("kill", 500_000, at_us=0, target={"role": "leader", "partition": "orders-0"})
-    assert repr(fault) == "Fault('kill', 500000, at_us=0, target={'role': 'leader', 'partition': 'orders-0'})"
+    assert repr(fault) == 'Fault("kill", at="0s", duration="500ms", target="leader orders-0")'
     assert eval(repr(fault), {"Fault": Fault}) == fault
 
 
@@ -111,9 +113,16 @@ def test_hypothesis_shows_faults_and_operations_in_one_line_each() -> None:
     with pytest.raises(AssertionError) as caught:
         fails()
     notes = "\n".join(caught.value.__notes__)
-    target = "{'role': 'leader', 'partition': 'orders-0'}"
-    assert f"schedule=[Fault('kill', 50000, at_us=1000000, target={target}, draws=0)]" in notes
-    assert "workload=[{'at_us': 1000000, 'client': 0, 'f': 'poll'" in notes
+    assert 'schedule=[Fault("kill", at="1s", duration="50ms", target="leader orders-0", draws=0)]' in notes
+    assert 'workload=[{"at": "1s", "client": 0, "f": "poll"' in notes
+
+
+@pytest.mark.parametrize("mode", ["kraft", "zk", "migration"])
+def test_every_printed_fault_can_be_pasted_into_a_test(mode: str) -> None:
+    for seed in range(6):
+        for fault in execution_of(RunSpec(seed, mode)).spec.schedule:
+            assert "_us" not in repr(fault)
+            assert eval(repr(fault), {"Fault": Fault}) == fault
 
 
 # --- what cluster.run refuses -----------------------------------------------------------------------------------------

@@ -2,6 +2,10 @@
 
 from pathlib import Path
 
+import os
+import subprocess
+import sys
+from contextlib import suppress
 import pytest
 from plugged_pytest import assert_only_these_fail, failures, run_pytest
 from soak_cases import soak_after
@@ -68,3 +72,47 @@ def test_a_single_controller_is_tried_only_by_a_rival(
     from_worker = SessionSummary()
     from_worker.add_json(summary.to_json())
     assert f"single controller      {words}" in from_worker.words(None)
+
+
+SET_ASIDE = """
+import itertools
+import pytest
+from hypothesis import given, settings, strategies as st
+from fencepost.harness.property import progress
+from fencepost.strategies import Fault
+
+progress.FIRST_S = progress.NEXT_S = 0
+pytestmark = pytest.mark.fencepost(duration="2s")
+NEVER = Fault("kill", 1, at_point={"point": "broker.appended", "count": 10**6}, target="broker", draws=0)
+faults = itertools.cycle([Fault("pause", at="1s", duration="1ms", target="broker"), NEVER])
+
+@settings(max_examples=3, deadline=None)
+@given(st.integers())
+def test_examples(cluster, _):
+    cluster.run([next(faults)], []).assert_valid()
+
+def test_expected(cluster):
+    assert cluster.run([NEVER], []).verdict == cluster.run([NEVER], []).verdict == "unknown"
+"""
+
+
+@pytest.mark.soak
+def test_examples_that_were_set_aside_are_not_called_failures_and_a_pipe_has_no_progress(tmp_path: Path) -> None:
+    done = run_pytest(tmp_path, SET_ASIDE, "-W", "ignore::UserWarning")
+    assert "VALID: 2 runs with 2 faults\n" in done.stdout
+    assert "1 more example that tested nothing by chance" in done.stdout
+    assert "2 more runs, as the tests expect" in done.stdout
+    assert "fencepost: example" not in done.stdout + done.stderr
+
+
+@pytest.mark.soak
+def test_a_terminal_shows_the_examples_and_erases_them_before_the_result(tmp_path: Path) -> None:
+    (tmp_path / "test_it.py").write_text(SET_ASIDE)
+    reader, terminal = os.openpty()
+    command, printed = [sys.executable, "-m", "pytest", "--color=no", "-k", "examples"], b""
+    with subprocess.Popen(command, cwd=tmp_path, stdout=terminal, env={**os.environ, "TERM": "xterm"}):
+        os.close(terminal)
+        with suppress(OSError), open(reader, "rb", buffering=0) as output:  # Linux reports the end as an error
+            while chunk := output.read(4096):
+                printed += chunk
+    assert b"\x1b[J." in printed.partition(b"fencepost: example 3 of 3")[2], printed

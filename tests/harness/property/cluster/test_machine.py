@@ -136,7 +136,7 @@ def test_steps_are_printed_as_python_code() -> None:
     with pytest.raises(AssertionError, match="a fault") as caught:
         run_state_machine_as_test(Refusing, settings=settings(FEW, phases=[Phase.generate, Phase.shrink]))
     notes = "\n".join(caught.value.__notes__)
-    shown = "Fault('isolate', 50000, at_us=0, target={'role': 'leader', 'partition': 'orders-0'}, draws=0)"
+    shown = 'Fault("isolate", at="0s", duration="50ms", target="leader orders-0", draws=0)'
     assert f"\nstate.inject(fault={shown})\nstate.calm()\nstate.teardown()" in notes
     assert notes.count("state.inject") == 1
 
