@@ -25,6 +25,7 @@ REPORTS: dict[str, tuple[str | Path, int]] = {
     "lost-record.png": (DOCS / "clusters" / "tutorial.md", 664),
     "kip-101.png": ("fencepost run --schedule kip-101 --bug KAFKA-1211", 984),
     "zombie-controller.png": ("fencepost run --schedule zombie-controller --bug ZOMBIE-CTRL", 822),
+    "campaign.png": ("fencepost campaign --bug KAFKA-13114 --runs 8", 1000),
 }
 
 
@@ -48,6 +49,8 @@ def _report_of(source: str | Path, folder: Path) -> Path:
         output = next(step.output for step in follow(source, folder) if step.code == 1)
     else:
         output = in_shell(source, folder)[1]
+    if pages := re.findall(r"store/campaign-\S+\.html", output):
+        return folder / pages[0]
     return folder / re.findall(r"store/[\w-]+", output)[-1] / "report.html"
 
 

@@ -135,6 +135,17 @@ class RunWriter:
         return spec.is_file() and spec.read_text(encoding="utf-8", errors="replace") == self._spec_text
 
 
+def add_to_results(run_directory: Path, fields: dict[str, Any]) -> None:
+    """Add fields to the results of a stored run, atomically. Raises InputError or StoreError."""
+    path, temporary = run_file(run_directory, RESULTS), unfinished_path(run_directory, RESULTS)
+    with _as_store_error(run_directory.parent, "the run"):
+        try:
+            _write(temporary, _pretty(read_json(path) | fields))
+            temporary.replace(path)
+        finally:
+            temporary.unlink(missing_ok=True)
+
+
 def store_summary(store: Path, name: str, summary: dict[str, Any], is_earlier: Callable[[Path], bool]) -> Path:
     """Write a campaign's summary to `name.json`, or to `name-2.json` and so on if that is taken.
 

@@ -112,7 +112,7 @@ def _explained(code: LoadedCode, caught: Caught) -> Iterator[Explained]:
         number
         for number, step in enumerate(steps, 1)
         if step["kind"] != "fault"
-        and re.search(rf" {number}\. {re.escape(step['words'])}", screen)
+        and re.search(rf" \d\. {re.escape(step['words'])}", screen)
         and decides(result, switch, step["node"], step["time_us"])
     )
     yield Explained(screen, next(shown, None))

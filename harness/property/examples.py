@@ -12,8 +12,6 @@ A *subject* is any key for something that the test must exercise, such as "fault
 second as UNKNOWN; `runs` is their sum. The counts are kept in `context`, the plugin's state.
 """
 
-from fencepost.checkers.core.series import is_by_chance
-from fencepost.harness.runtime.frameworks.of_hypothesis import current_example
 import warnings
 from collections import Counter
 from collections.abc import Hashable, Sequence
@@ -23,10 +21,11 @@ from hypothesis import currently_in_test_context, event, reject, settings
 from fencepost.checkers.core.claims import Claim
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.notes import shared_notes
-from fencepost.checkers.core.series import OF_GENERATED_EXAMPLES, Series
+from fencepost.checkers.core.series import OF_GENERATED_EXAMPLES, Series, is_by_chance
 from fencepost.checkers.core.verdict import UNKNOWN, VALID, Verdict
 from fencepost.harness.property.context import Desirable, Examples, FencepostWarning, context
 from fencepost.harness.property.session import SessionSummary
+from fencepost.harness.runtime.frameworks.of_hypothesis import current_example
 from fencepost.histories.text.escaping import printable
 
 #: If all examples that a test allows have tested nothing, Hypothesis is asked for up to this many more.

@@ -44,7 +44,13 @@ class SessionSummary:
     def to_json(self) -> dict[str, Any]:
         """Return the summary as plain data, for another process."""
         claims = [claim.to_json() for claim in self._claims.values()]
-        return {"valid": self.valid, "set_aside": self.set_aside, "expected_failures": self.expected_failures, "faults": self._faults, "claims": claims}
+        return {
+            "valid": self.valid,
+            "set_aside": self.set_aside,
+            "expected_failures": self.expected_failures,
+            "faults": self._faults,
+            "claims": claims,
+        }
 
     def add_json(self, data: Mapping[str, Any]) -> None:
         """Add the result of another process's `to_json`."""

@@ -190,6 +190,7 @@ class Campaign:
     stopped: why it ended early, or None.
     error: the one that has ended it, or None.
     summary: the path of the summary file, or None if it could not be stored.
+    page: the path of the HTML page, once the command has written it.
     announcements: the failures that have yet to be shown while it runs.
     unwritten: which files could not be stored and why. The outcomes have the same for the runs' own files.
     """
@@ -208,6 +209,7 @@ class Campaign:
         self.error: FencepostError | None = None
         self.interrupted = self.can_resume = False
         self.summary: Path | None = None
+        self.page: Path | None = None
         self.unwritten: list[str] = []
         self.announcements: list[str] = []
         self.common_notes: list[str] = []

@@ -351,6 +351,10 @@ class ControllerStateMachine:
 
     # --- snapshots ------------------------------------------------------------------------------------------------
 
+    def committed_entries(self) -> tuple[tuple[str, Any, Any], ...]:
+        """Return the (table, key, value) entries of the committed image, as a snapshot has them."""
+        return self._state.committed_entries()
+
     def _create_snapshot(self, batch: RaftBatch) -> None:
         self._snapshots.note_written()
         snapshot_id = SnapshotId(self.snapshot_end(batch), batch.epoch)

@@ -4,7 +4,6 @@
 kinds.
 """
 
-from fencepost.nemesis.core.spellings import python_literal, short_form
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import InitVar, dataclass, field, fields, replace
 from typing import Any
@@ -15,7 +14,7 @@ from fencepost.histories.text.durations import as_us
 from fencepost.histories.text.suggestions import did_you_mean
 from fencepost.nemesis.core.events import FAULT_BEGAN, FAULT_ENDED
 from fencepost.nemesis.core.fields import AT, FIELDS, FaultError
-from fencepost.nemesis.core.spellings import TRIGGER_FIELDS, stored_form
+from fencepost.nemesis.core.spellings import TRIGGER_FIELDS, python_literal, short_form, stored_form
 from fencepost.nemesis.core.targets import check_target
 
 _TRIGGER = ("point", "count", "from_us", "delay_us", "by", "after", "on", "peers")

@@ -4,15 +4,14 @@
 {"at_us": 3000000, "target": {"role": "leader", "partition": "orders-0"}}     the stored form
 """
 
+import re
 from collections.abc import Mapping
 from contextlib import suppress
-from fencepost.histories.text.durations import duration
-import re
 from typing import Any
 
 from fencepost.histories.errors import InputError
 from fencepost.histories.header import FIRST_CLIENT_ID
-from fencepost.histories.text.durations import read_duration
+from fencepost.histories.text.durations import duration, read_duration
 from fencepost.nemesis.core.fields import FIELDS
 from fencepost.nemesis.core.targets import NODE_TYPES, ROLE_NEEDS, ROLES
 

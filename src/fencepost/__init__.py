@@ -27,12 +27,12 @@ from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
     from fencepost.checkers.core.verdict import Verdict
-    from fencepost.harness.simulation.cluster_state import ClusterState, PartitionState
     from fencepost.harness.results.debugger.stored_run import StoredRun, open_run
     from fencepost.harness.results.history_check import HistoryResult, check_history
     from fencepost.harness.results.runs.result import RunResult
-    from fencepost.harness.results.runs.run_report import store_run
     from fencepost.harness.results.runs.run import run
+    from fencepost.harness.results.runs.run_report import store_run
+    from fencepost.harness.simulation.cluster_state import ClusterState, PartitionState
     from fencepost.harness.simulation.spec import RunSpec
     from fencepost.harness.simulation.spec_reading import spec_from_data
     from fencepost.histories.errors import FencepostError

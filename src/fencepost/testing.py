@@ -11,20 +11,36 @@
 own Kafka clients, `LiveCluster`.
 """
 
-from fencepost.harness.property.cluster.live import LiveCluster
 from fencepost.harness.property.cluster.fixture import SteppedCluster
+from fencepost.harness.property.cluster.live import LiveCluster
+from fencepost.harness.property.cluster.machine import ClusterMachine
 from fencepost.harness.property.cluster.steps import InjectedFault
 from fencepost.harness.property.context import FencepostWarning
+from fencepost.harness.property.strategies.plans import calls, interleavings, plans
 from fencepost.harness.property.systems.exercise import exercise
 from fencepost.harness.property.systems.interleaving import Interleaving, pause
-from fencepost.harness.property.strategies.plans import calls, interleavings, plans
 from fencepost.harness.property.systems.process_system import ProcessSystem
-from fencepost.harness.property.cluster.machine import ClusterMachine
 from fencepost.harness.property.systems.system import Call, NotLinearizable, Recording, Refused, System, Unclear
 from fencepost.model.cluster.epoch_witness import StaleRequest
 
 __all__ = [
-    "InjectedFault", "StaleRequest", "SteppedCluster",
-    "Call", "ClusterMachine", "FencepostWarning", "Interleaving", "LiveCluster", "NotLinearizable", "ProcessSystem",
-    "Recording", "Refused", "System", "Unclear", "calls", "exercise", "interleavings", "pause", "plans",
+    "Call",
+    "ClusterMachine",
+    "FencepostWarning",
+    "InjectedFault",
+    "Interleaving",
+    "LiveCluster",
+    "NotLinearizable",
+    "ProcessSystem",
+    "Recording",
+    "Refused",
+    "StaleRequest",
+    "SteppedCluster",
+    "System",
+    "Unclear",
+    "calls",
+    "exercise",
+    "interleavings",
+    "pause",
+    "plans",
 ]

@@ -81,8 +81,8 @@ class MetadataConsistency(BaseChecker):
             self.report(
                 DETERMINISM,
                 f"At {seconds(event.time_us)} {_applier(event)} had applied the metadata up to offset "
-                f"{event.end_offset}, with the image {event.digest}. But {_applier(first)} had the image "
-                f"{first.digest} there (event {first.index}). The same records must give the same state.",
+                f"{event.end_offset}, but its image differs from that of {_applier(first)} "
+                f"there (event {first.index}). The same records must give the same state.",
                 event,
                 (first.index,),
             )

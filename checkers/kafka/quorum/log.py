@@ -184,8 +184,8 @@ class RaftLogRules(BaseChecker):
                 event,
                 batch,
                 (other.event,),
-                f"has different content ({batch.digest}, to offset {batch.end}) from the batch of the same offset and "
-                f"epoch that was written at event {other.event} ({other.digest}, to offset {other.end})",
+                f"has different content (to offset {batch.end}) from the batch of the same offset and "
+                f"epoch that was written at event {other.event} (to offset {other.end})",
             )
         elif before_identity is not None and other_before is None:
             self._known[identity] = (other, before_identity)
@@ -399,8 +399,8 @@ class RaftLogRules(BaseChecker):
                 other, other_node = known
                 message = (
                     f"At {seconds(event.time_us)} voter {node} moved its high watermark to {end}. At offset "
-                    f"{batch.base} it has a batch of epoch {batch.epoch} ({batch.digest}), but voter {other_node} had "
-                    f"committed a batch of epoch {other.epoch} ({other.digest}) there. Committed metadata must be the "
+                    f"{batch.base} it has a batch of epoch {batch.epoch}, but voter {other_node} had "
+                    f"committed another batch there, of epoch {other.epoch}. Committed metadata must be the "
                     "same on all voters."
                 )
                 self._report_loss(CONSISTENT, message, event, other, (other.event, batch.event))

@@ -228,8 +228,8 @@ class RaftSnapshots(BaseChecker):
         if first[0] != digest:
             self.report(
                 EQUIVALENCE,
-                f"At {seconds(event.time_us)} node {event.node} has a snapshot that ends at offset {end} with the "
-                f"image {digest}; node {first[1].node} had one of the same offset with the image {first[0]} (event "
+                f"At {seconds(event.time_us)} node {event.node} has a snapshot that ends at offset {end}, but "
+                f"node {first[1].node} had one of the same offset with another image (event "
                 f"{first[1].index}). Equal offsets must give equal images.",
                 event,
                 (first[1].index,),
@@ -259,8 +259,8 @@ class RaftSnapshots(BaseChecker):
             if image != digest:
                 self.report(
                     EQUIVALENCE,
-                    f"At {seconds(event.time_us)} node {event.node} has a snapshot that ends at offset {end} with the "
-                    f"image {digest}. The records below offset {end} give the image {image}, which was reached at "
+                    f"At {seconds(event.time_us)} node {event.node} has a snapshot that ends at offset {end}, but "
+                    f"the records below that offset give another image, which was reached at "
                     f"offset {nearest} (event {index}). A snapshot and the log up to its offset must be the same.",
                     event,
                     (index,),

@@ -272,7 +272,7 @@ class Liveness(RecoveryChecker):
                     what = f"{who} has the metadata only up to offset {offset}. Another node had {required} long before"
                     self.report_unrecovered(METADATA, what, node=node, details=Details(metadata_offsets=(offset,)))
                 elif known and (image := self._images[known - 1]).digest != digest:
-                    what = f"{who} has the image {digest} at offset {offset}, but the records give {image.digest}"
+                    what = f"{who} has another image at offset {offset} than the records give"
                     self.report_unrecovered(
                         METADATA, what, image.index, node=node, details=Details(metadata_offsets=(offset,))
                     )

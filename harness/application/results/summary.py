@@ -159,10 +159,15 @@ def add_release(screen: Screen, runs: Sequence[Mapping[str, Any]]) -> None:
         screen.listed("cluster", [f"Kafka {first['kafka_version']}, simulated and repaired{fixes}"], Rank.FAULTS)
 
 
-def add_not_checked(screen: Screen, runs: Sequence[Mapping[str, Any]]) -> None:
-    """Add a line to the screen that names what none of the runs has checked."""
+def never_checked(runs: Sequence[Mapping[str, Any]]) -> list[str]:
+    """Return what none of the runs has checked. Each run has the field `not_checked`."""
     of_first = runs[0]["not_checked"] if runs else []
-    never = [phrase for phrase in of_first if all(phrase in run["not_checked"] for run in runs)]
+    return [phrase for phrase in of_first if all(phrase in run["not_checked"] for run in runs)]
+
+
+def add_not_checked(screen: Screen, runs: Sequence[Mapping[str, Any]]) -> None:
+    """Add a row with what none of the runs has checked."""
+    never = never_checked(runs)
     screen.caveats("not checked", ["; ".join(never)] if never else [])
 
 

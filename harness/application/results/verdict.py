@@ -7,6 +7,8 @@ expectations, the commands' output and the gaps: the reasons against VALID.
 
 import io
 import json
+import os
+import shlex
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
@@ -187,6 +189,9 @@ class ApplicationResult:
         text = io.StringIO()
         self.add_rows(screen := Screen(Printer(text)))
         summary.add_stored(screen, self.report)
+        # pytest sets this variable to "ID (call)" while a test runs.
+        if self._run.verdict == "invalid" and (test := os.environ.get("PYTEST_CURRENT_TEST", "").rpartition(" ")[0]):
+            screen.command("retest", shlex.join(["pytest", test]))
         screen.show()
         return text.getvalue()
 

@@ -4,7 +4,6 @@ The run without faults is the reference: it must pass, and shows at which steps 
 how to start the application. Afterwards the first failure of each rule is reduced, which means repeated and shrunk.
 """
 
-import shlex
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
@@ -24,10 +23,11 @@ from fencepost.harness.application.running.plan import Plan
 from fencepost.harness.application.running.scenario_runs import ScheduleOutcome
 from fencepost.harness.application.running.series import Watched, run_without_faults
 from fencepost.harness.application.shrinking.reduction import reduce_failures
-from fencepost.harness.cli.commands import application_output, campaign_output
+from fencepost.harness.cli.commands import application_output, campaign_output, campaign_page
 from fencepost.harness.cli.commands.application_options import ApplicationOptions
 from fencepost.harness.cli.commands.campaigns import campaign_config, run_with_progress
 from fencepost.harness.cli.commands.ending import Results, conclude
+from fencepost.harness.cli.commands.retest import Retest, narrowed_command
 from fencepost.harness.cli.options import refuse, remark
 from fencepost.harness.results.terminal.failure import FailureSummary
 from fencepost.harness.results.terminal.junit import JunitCase, remove_junit
@@ -36,6 +36,7 @@ from fencepost.harness.results.terminal.progress import ProgressDisplay
 from fencepost.harness.results.terminal.screen import Screen
 from fencepost.harness.runtime.pool import available_cpus
 from fencepost.harness.runtime.text.plain import say
+from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import UNLIMITED, Campaign
 from fencepost.harness.search.shrinking.reduced import Reduced
 from fencepost.histories.errors import InputError
@@ -90,12 +91,29 @@ def run_and_print(plan: Plan, schedules: Sequence[Schedule], options: Applicatio
             screen.listed("not run", notes, Rank.USEFUL)
             _add_checked(screen, done, watched.result)
         campaign_output.add_last_details(screen, done)
+        for position, retest in enumerate(retest_of_each_rule()):
+            screen.command("retest", retest.command, Rank.CAVEAT if position else Rank.ALWAYS)
+
+    def retest_of_each_rule() -> list[Retest]:
+        return [_retest(done, failed[0], reduced.get(rule)) for rule, failed in done.failures_by_rule().items()]
+
+    def retests() -> list[Retest]:
+        return [*(_retest(done, outcome) for outcome in done.found()), *retest_of_each_rule()]
+
+    def store_page() -> None:
+        runs = [outcome.extra for outcome in done.outcomes.values() if outcome.extra]
+        checked = summary.totals_words(outcome.extra for outcome in done.all_outcomes(with_claims=False))
+        setup, unchecked = [f"fencepost {plan.name} checked {checked}"], [*summary.never_checked(runs), *notes]
+        campaign_page.store_page(done, _smallest(done, reduced), list(refusals.values()), setup, unchecked)
 
     def junit_cases() -> Iterator[JunitCase]:
         minimal = {rule: one.run_directory for rule, one in reduced.items() if len(one.faults) < one.before}
         return campaign_output.junit_cases(done, minimal, notes)
 
-    return conclude(Results(plan.name, done.conclusion(), data, add_rows, junit_cases, done, shrink), options)
+    results = Results(
+        plan.name, done.conclusion(), data, add_rows, junit_cases, done, shrink, retests=retests, store_page=store_page
+    )
+    return conclude(results, options)
 
 
 def progress_of_run(options: ApplicationOptions, is_quiet: bool, title: str | None) -> ProgressDisplay:
@@ -218,25 +236,32 @@ def _add_checked(screen: Screen, campaign: Campaign, reference: ApplicationResul
 def _smallest(campaign: Campaign, reduced: Mapping[str, Reduced]) -> dict[str, FailureSummary]:
     """Return each failure that was repeated, in its smallest form."""
     failures = {}
-    for rule, one in reduced.items():
+    for rule, reduction in reduced.items():
         first = campaign.failures_by_rule()[rule][0]
         failure = campaign_output.failure_of(campaign, first)
-        if (data := application_output.shrunk_data(one, first.run_directory)) is not None:
+        if (data := application_output.shrunk_data(reduction, first.run_directory)) is not None:
+            violation, details = summary.shown_violations(data)[0], summary.details(data)
             failure = FailureSummary(
-                summary.shown_violations(data)[0], summary.details(data), data["replay"], one.run_directory
+                violation, details, data["replay"], reduction.run_directory, faults=len(reduction.faults)
             )
-        faults = len(one.faults) if data is not None else None
-        is_case = first.case is not None
-        failures[rule] = failure._replace(add_rows=partial(_add_reduced, one, is_case), faults=faults)
+        failures[rule] = application_output.with_reduced(failure, reduction)
     return failures
 
 
-def _add_reduced(one: Reduced, is_case: bool, screen: Screen) -> None:
-    """A case of a sweep is repeated by its name, not by its schedule."""
-    application_output.add_reduced(screen, one)
-    if one.run_directory is not None and not (one.is_exact or is_case):
-        again = f"instead of --runs, give --seed {one.seed} --schedule {shlex.quote(one.run_directory)}"
-        screen.listed("again", [again], Rank.SMALLEST_SCHEDULE)
+def _retest(campaign: Campaign, outcome: SeedOutcome, reduction: Reduced | None = None) -> Retest:
+    """Return the command that runs the program under the faults of a failure, or of its shrunk form."""
+    directory = outcome.run_directory if reduction is None else reduction.run_directory
+    of_campaign, seed = ["--runs", "--seed", "--first", "--time-limit"], ["--seed", str(outcome.seed)]
+    if outcome.case is not None:
+        command = narrowed_command(["--case", outcome.case], ["--case", "--sweep", "--faults", *of_campaign])
+    elif directory is None or campaign.config.subject.about.draw_from is None:
+        # The seed chooses among the given scenarios, which may also need further instances.
+        command = narrowed_command([*seed, "--runs", "1"], of_campaign)
+    else:
+        # A changed program would get other faults from the same seed, so name the stored ones.
+        of_campaign += ["--faults", "--budget", "--shrink", "--keep", "--sweep"]
+        command = narrowed_command([*seed, "--schedule", directory], of_campaign)
+    return Retest(command, [directory])
 
 
 def _data(campaign: Campaign, reduced: Mapping[str, Reduced], notes: Sequence[str]) -> dict[str, Any]:

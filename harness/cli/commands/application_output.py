@@ -18,6 +18,7 @@ from fencepost.checkers.core.conclusion import Conclusion
 from fencepost.checkers.core.notes import shared_notes
 from fencepost.checkers.core.verdict import NOT_APPLICABLE, NOT_RUN, Verdict
 from fencepost.checkers.policy.causes import ALLOWED
+from fencepost.harness.application.deployment.scenarios import SCENARIOS
 from fencepost.harness.application.results import summary
 from fencepost.harness.application.results.durations import add_durations
 from fencepost.harness.application.results.outcome_rows import add_outcomes
@@ -26,8 +27,10 @@ from fencepost.harness.application.running.scenario_runs import ScheduleOutcome,
 from fencepost.harness.application.shrinking.reduction import Attempt, reduce_failure
 from fencepost.harness.cli.commands import ending
 from fencepost.harness.cli.commands.application_options import ApplicationOptions
+from fencepost.harness.cli.commands.retest import Retest, narrowed_command
 from fencepost.harness.results.runs.replay import stored_results
 from fencepost.harness.results.terminal import guarantees, junit, output
+from fencepost.harness.results.terminal.failure import FailureSummary
 from fencepost.harness.results.terminal.layout import Rank
 from fencepost.harness.results.terminal.progress import ProgressDisplay
 from fencepost.harness.results.terminal.screen import Screen
@@ -58,6 +61,14 @@ def conclude(
     """
     conclusion, resumed = combine(outcomes), done.resumed if done else 0
 
+    # `fencepost cluster` starts no program, so it has no command that could test a fix.
+    failed = [outcome for outcome in outcomes if plan is not None and outcome.verdict == "invalid"]
+
+    def retests() -> Iterator[Retest]:
+        for outcome in failed:
+            shrunk = outcome.reduced.run_directory if outcome.reduced else None
+            yield Retest(_retest_command([outcome]), [_data(outcome)["run_directory"], shrunk])
+
     def data() -> dict[str, Any]:
         runs = list(map(_data, outcomes))
         whole = {"runs": runs, "resumed": resumed, "stopped": done and done.stopped}
@@ -73,14 +84,26 @@ def conclude(
         screen.listed("resumed", [count(resumed, "scenario")] if resumed else [])
         if done is not None and done.can_resume:
             screen.heading("To continue, repeat the command with --resume.")
+        if failed:
+            screen.command("retest", _retest_command(failed))
 
     name, cases = "cluster" if plan is None else plan.name, partial(junit_cases, outcomes, conclusion)
     unstored = [] if done else [_data(outcome)["unstored"] for outcome in outcomes]
     shrink = partial(_reduce_exact_failures, plan, outcomes, options)
     return ending.conclude(
-        ending.Results(name, conclusion, data, add_rows, cases, campaign=done, shrink=shrink, unstored=unstored),
+        ending.Results(
+            name, conclusion, data, add_rows, cases, campaign=done, shrink=shrink, unstored=unstored, retests=retests
+        ),
         options,
     )
+
+
+def _retest_command(failed: Sequence[ScheduleOutcome]) -> str:
+    """Return the typed command for only these scenarios. A file of faults, or the run without any, needs all of it."""
+    names = [outcome.name for outcome in failed]
+    if all(name.partition(":")[0] in SCENARIOS for name in names):
+        return narrowed_command(["--schedule", ",".join(names)], ["--schedule"])
+    return narrowed_command()
 
 
 def _reduce_exact_failures(plan: Plan | None, outcomes: Sequence[ScheduleOutcome], options: ApplicationOptions) -> None:
@@ -105,21 +128,36 @@ def add_reduced(screen: Screen, one: Reduced) -> None:
         how = "repeats exactly" if one.difference is None and one.returned else returned
     screen.listed("repeat", [f"{one.rule} of seed {one.seed} {how}"] if one.repeats else [])
     screen.listed("differs", [one.difference] if one.difference else [])
-    # Runs beyond the plain repeats were attempts to shrink. `before` is the original number of faults.
-    if one.runs > one.repeats or len(one.faults) < one.before:
-        effort = f"({count(one.runs, 'run')}, {clock(one.elapsed_s)})"
-        part = f", with only {one.part}" if one.part else ""
-        before = count(one.before, "fault")
-        size = f"{before} to {len(one.faults)}" if len(one.faults) != one.before else f"still {before}"
-        screen.listed("shrunk", [f"{size}{part}   {effort}"])
+    if _was_shrunk(one):
+        screen.listed("shrunk", [f"{_size(one)}   ({count(one.runs, 'run')}, {clock(one.elapsed_s)})"])
         if not one.finished:
             why = "interrupted" if one.interrupted else "the time limit was reached; a larger --budget may help"
             screen.listed("shrunk", [why], style="yellow")
-        faults = [
-            f"{place}. {_when(fault, one.faults)}: {scheduled_fault_words(fault, one.faults)}"
-            for place, fault in enumerate(one.faults, 1)
-        ]
+        faults = [f"{number}. {line}" for number, line in enumerate(_fault_lines(one), 1)]
         screen.listed("shrunk", faults, Rank.SMALLEST_SCHEDULE, hang=3)
+
+
+def with_reduced(failure: FailureSummary, reduced: Reduced) -> FailureSummary:
+    """Return a campaign's failure with what its repetition and its shrinking have shown."""
+    failure = failure._replace(add_rows=lambda screen: add_reduced(screen, reduced))
+    return failure._replace(shrunk=_size(reduced), schedule=_fault_lines(reduced)) if _was_shrunk(reduced) else failure
+
+
+def _was_shrunk(reduced: Reduced) -> bool:
+    # Runs beyond the plain repeats were attempts to shrink. `before` is the original number of faults.
+    return reduced.runs > reduced.repeats or len(reduced.faults) < reduced.before
+
+
+def _size(reduced: Reduced) -> str:
+    before = count(reduced.before, "fault")
+    size = f"{before} to {len(reduced.faults)}" if len(reduced.faults) != reduced.before else f"still {before}"
+    return size + (f", with only {reduced.part}" if reduced.part else "")
+
+
+def _fault_lines(reduced: Reduced) -> list[str]:
+    return [
+        f"{_when(fault, reduced.faults)}: {scheduled_fault_words(fault, reduced.faults)}" for fault in reduced.faults
+    ]
 
 
 def shrunk_data(one: Reduced | None, original: str | None) -> dict[str, Any] | None:

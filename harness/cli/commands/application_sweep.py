@@ -6,7 +6,6 @@ The grid is printed, and written as an HTML page. Lines go to a `Screen`, which 
 do not fit.
 """
 
-import shlex
 from collections.abc import Iterator, Sequence
 from contextlib import nullcontext
 from dataclasses import replace
@@ -14,12 +13,9 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-import click
-
 from fencepost.checkers.core.conclusion import Conclusion
 from fencepost.checkers.core.verdict import Verdict
 from fencepost.harness.application.processes.footprint import watching_footprint
-from fencepost.harness.application.processes.output_tail import without_secrets
 from fencepost.harness.application.results import summary
 from fencepost.harness.application.results.durations import add_durations
 from fencepost.harness.application.results.outcome_rows import add_outcomes
@@ -36,7 +32,8 @@ from fencepost.harness.cli.commands.application_jobs import measured_jobs
 from fencepost.harness.cli.commands.application_options import ApplicationOptions
 from fencepost.harness.cli.commands.campaigns import run_cases
 from fencepost.harness.cli.commands.ending import Results, conclude
-from fencepost.harness.cli.options import refuse, remark, typed_command
+from fencepost.harness.cli.commands.retest import Retest, narrowed_command
+from fencepost.harness.cli.options import refuse, remark
 from fencepost.harness.results.terminal import guarantees, junit, output
 from fencepost.harness.results.terminal.layout import Rank
 from fencepost.harness.results.terminal.screen import Screen
@@ -51,17 +48,7 @@ _ROWS_ALONE, _ROWS_BESIDE_ONE, _ROWS_BESIDE_SEVERAL = 9, 6, 4
 #: So many causes are shown even if the screen is full.
 _SURE_CAUSES = 3
 #: The options that the command for one case leaves out.
-_OF_WHOLE_SWEEP = (
-    "--sweep",
-    "--quick",
-    "--case",
-    "--jobs",
-    "--time-limit",
-    "--until-failure",
-    "--resume",
-    "--junit",
-    "--json",
-)
+_OF_WHOLE_SWEEP = ("--sweep", "--quick", "--case", "--time-limit")
 
 
 def run_and_print(plan: Plan, options: ApplicationOptions) -> int:
@@ -94,7 +81,16 @@ def run_and_print(plan: Plan, options: ApplicationOptions) -> int:
     conclusion = grid.conclusion()
     data, add_rows = partial(_data, done, grid, conclusion, page), partial(_add_rows, done, grid, conclusion, page)
     return conclude(
-        Results(plan.name, conclusion, data, add_rows, partial(_junit_cases, grid, conclusion), done), options
+        Results(
+            plan.name,
+            conclusion,
+            data,
+            add_rows,
+            partial(_junit_cases, grid, conclusion),
+            done,
+            retests=partial(_retests, grid),
+        ),
+        options,
     )
 
 
@@ -109,23 +105,18 @@ def _stored_page(grid: Grid, path: Path) -> Path | None:
 
 def _repeat_line(cell: Cell) -> str:
     """Return the user's command, for this case only."""
-    params = click.get_current_context().command.params
-    with_value = {name for one in params if isinstance(one, click.Option) and not one.is_flag for name in one.opts}
-    typed = shlex.split(typed_command())[2:]  # without "fencepost exec"
-    kept = []
-    # Filter our own options, up to the start of the application's command.
-    while typed and typed[0].startswith("-") and typed[0] != "--":
-        length = 2 if typed[0] in with_value else 1
-        if typed[0].partition("=")[0] not in _OF_WHOLE_SWEEP:
-            kept += typed[:length]
-        del typed[:length]
+    flags = []
     # --quick removes dead members, hurries the input in real time, and skips waits unasked.
     about = cell.outcome.extra if cell.outcome is not None else {}
     if cell.case.run.removes_dead_members and (about.get("restarts") or not about.get("skip_waits")):
-        kept.append("--quick")
-    elif about.get("skip_waits") and "--skip-waits" not in kept:
-        kept.append("--skip-waits")
-    return shlex.join(["fencepost", "exec", "--case", cell.case.name, *map(without_secrets, [*kept, *typed])])
+        flags.append("--quick")
+    elif about.get("skip_waits"):
+        flags.append("--skip-waits")
+    return narrowed_command(["--case", cell.case.name], _OF_WHOLE_SWEEP, flags)
+
+
+def _retests(grid: Grid) -> list[Retest]:
+    return [Retest(_repeat_line(cell), [cell.run_directory]) for cells in grid.causes().values() for cell in cells]
 
 
 def _add_rows(done: Campaign, grid: Grid, conclusion: Conclusion, page: Path | None, screen: Screen) -> None:
@@ -185,7 +176,7 @@ def _add_cause(screen: Screen, cause: CommonCause, cells: Sequence[Cell], place:
     if case.never is not None:
         never = ",".join(dict.fromkeys(one.case.never for one in cells if one.case.never))
         screen.listed("advice", [f"if that cannot happen, give --never {never}"], rank, below=row)
-    screen.command("repeat", _repeat_line(cells[0]), Rank.CAVEAT if place else rank, below=row)
+    screen.command("repeat", _repeat_line(cells[0]), rank, below=row)
 
 
 def _add_open_cases(screen: Screen, grid: Grid, conclusion: Conclusion) -> None:

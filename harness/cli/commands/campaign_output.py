@@ -8,10 +8,12 @@ A campaign with a subject tests a user's program or real servers instead of the 
 *sought* rules are those that must catch that bug.
 """
 
+import sys
+from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 from fencepost.checkers.core.gaps import GapKind
 from fencepost.harness.cli import options as shared
@@ -19,7 +21,6 @@ from fencepost.harness.cli.commands import shrink_output
 from fencepost.harness.cli.commands.flaw_output import add_flaw_rows, flaw_rows
 from fencepost.harness.cli.option_effects import missing_faults, with_missing_faults
 from fencepost.harness.cli.options import (
-    remark,
     typed_command,
     typed_options,
 )
@@ -30,10 +31,11 @@ from fencepost.harness.results.runs.cluster_under_test import cluster_under_test
 from fencepost.harness.results.terminal import guarantees, junit, output, totals
 from fencepost.harness.results.terminal.failure import FailureSummary
 from fencepost.harness.results.terminal.layout import Rank
-from fencepost.harness.results.terminal.screen import Screen
+from fencepost.harness.results.terminal.screen import COLUMNS, Screen
 from fencepost.harness.results.terminal.violations import add_details
 from fencepost.harness.results.violations.order import lowest_first, rules
 from fencepost.harness.runtime.progress_listener import ProgressListener
+from fencepost.harness.runtime.text.printer import Printer
 from fencepost.harness.runtime.text.words import joined, shape_words, workers_words
 from fencepost.harness.search.cases import Round
 from fencepost.harness.search.outcome import ReasonKind, SeedOutcome
@@ -78,7 +80,10 @@ def progress_callback(watch: ProgressListener, what: str, config: CampaignConfig
         nonlocal shown, done_before, resumed_before
         while campaign.announcements:
             with watch.paused():
-                remark(campaign.announcements.pop(0))
+                # Unlike a result, this is only read by people, so it is also wrapped in the log of a CI job.
+                printer = Printer(sys.stderr)
+                printer.width = printer.width or COLUMNS
+                printer.line(f"fencepost: {campaign.announcements.pop(0)}", hang=2)
         if not config.is_simulation and campaign.round is not None and campaign.round is not shown:
             shown, done_before, resumed_before = campaign.round, campaign.done, campaign.resumed
             watch.begin(*(of_seeds if shown.title is None else (shown.title, "cases", shown.size, None)))
@@ -98,7 +103,7 @@ def print_campaign(
     shrunk: the minimal failure of each rule.
     """
     screen, cluster = Screen(verbose=verbose), cluster_under_test(campaign.config.spec)
-    smallest = {rule: shrink_output.failure_of(one) for rule, one in (shrunk or {}).items()}
+    smallest = shrink_output.failures_of(shrunk or {})
     notes = [*cluster.surprises, *(f"in every run: {note}" for note in campaign.common_notes)]
     add_verdict(screen, campaign, smallest, notes, warnings)
     with screen.verbose_if(campaign.verdict == "invalid"):
@@ -108,7 +113,7 @@ def print_campaign(
             Rank.VERBOSE if campaign.verdict == "valid" else Rank.ALWAYS,
         )
         screen.listed("faults", totals.fault_lines(campaign.coverage.faults), Rank.IMPORTANT)
-        screen.listed("runs", [_runs_words(campaign)], Rank.RUN)
+        screen.listed("runs", [runs_words(campaign)], Rank.RUN)
         screen.listed(
             "branches", [campaign.branches.words()] if campaign.config.subject.options()["guided"] else [], Rank.RUN
         )
@@ -141,7 +146,8 @@ def _add_untested(screen: Screen, campaign: Campaign) -> None:
         screen.listed("untested", [f"{missed.words()}; see --verbose"], Rank.RUN)
 
 
-def _runs_words(campaign: Campaign) -> str:
+def runs_words(campaign: Campaign) -> str:
+    """Describe the runs of a simulated campaign: their number, their time, their cluster and their workload."""
     config, spec = campaign.config, campaign.config.spec
     bugs = f", with {', '.join(spec.bugs)}" if spec.bugs else ""
     bugs = f", transactions{bugs}" if spec.workload_kind == TRANSACTIONS else bugs
@@ -172,18 +178,16 @@ def add_verdict(
     """
     conclusion = campaign.conclusion()
     verdict = conclusion.verdict
-    changed = changed_words(campaign.config.plugins)
     screen.heading(
         (verdict.upper(), output.COLOURS[verdict]),
-        f": {verdict_words(campaign).removesuffix('.')}{changed}" if changed else f": {verdict_words(campaign)}",
-        guarantees.unchecked_words(conclusion.claims),
+        f": {headline(campaign, smallest)}",
         hang=9,
     )
     output.add_guarantees(screen, verdict, conclusion.claims)
     if campaign.runs_by_cause:
         _add_failures_as_released(screen, campaign, smallest)
     else:
-        _add_failures(screen, campaign, dict(smallest))
+        _add_failures(screen, campaign, smallest)
     _add_unknown(screen, campaign)
     of_failures = (gap for outcomes in campaign.failures_by_rule().values() for gap in outcomes[0].gaps)
     screen.listed("plugin", [gap.message for gap in of_failures if gap.kind == GapKind.NOT_DETERMINISTIC][:1])
@@ -205,12 +209,14 @@ def add_verdict(
 
 
 def add_last_details(screen: Screen, campaign: Campaign) -> None:
-    """Add the skipped faults, the digest, and what has cut the campaign short."""
+    """Add the skipped faults, the digest, the page, and what has cut the campaign short."""
     # Those of the user's own schedule may be the reason for UNKNOWN.
     is_reason = campaign.config.subject.about.draw_from is None and campaign.verdict == "unknown"
     screen.listed("skipped", skip_counts(campaign.coverage.skips), Rank.NOTE if is_reason else Rank.VERBOSE)
     screen.listed("digest", [campaign.digest], Rank.VERBOSE)
     screen.listed("summary", [str(campaign.summary)] if campaign.summary is not None else [], Rank.VERBOSE)
+    if campaign.page is not None:
+        screen.path("page", campaign.page)
     if campaign.deaths:
         screen.heading(f"{count(campaign.deaths, 'worker')} died; new ones took over", style="yellow")
     if campaign.stopped is not None and (campaign.config.seeds != UNLIMITED or campaign.interrupted):
@@ -230,13 +236,44 @@ def failure_of(campaign: Campaign, outcome: SeedOutcome) -> FailureSummary:
     )
 
 
-def _add_failures(screen: Screen, campaign: Campaign, smallest: dict[str, FailureSummary]) -> None:
-    """Tell the first rule's failure in full. The other rules get their message and command, unless --verbose."""
-    for place, (rule, outcomes) in enumerate(campaign.failures_by_rule().items()):
+class BrokenRule(NamedTuple):
+    """The failing seeds that are listed under one rule.
+
+    total, outcomes: their number, and those that the campaign has kept in memory.
+    failure: the one that is explained: the first, in its shrunk form if it has one.
+    """
+
+    rule: str
+    total: int
+    outcomes: list[SeedOutcome]
+    failure: FailureSummary
+
+
+def broken_rules(campaign: Campaign, smallest: Mapping[str, FailureSummary]) -> list[BrokenRule]:
+    """Group the failing seeds by the rule that each broke first."""
+
+    def rule_of(outcome: SeedOutcome) -> str:
+        # With --bug, the rule that catches the bug is shrunk and explained, even if another rule broke before it.
+        return next((rule for rule in campaign.sought_rules(outcome) if rule in smallest), outcome.first_rule or "")
+
+    seeds = campaign.failing
+    if campaign.config.sought and smallest:
+        seeds = Counter(map(rule_of, campaign.all_outcomes(with_claims=False)))
+    groups: dict[str, list[SeedOutcome]] = {}
+    for outcome in sorted(campaign.outcomes.values(), key=lambda outcome: not campaign.sought_rules(outcome)):
+        if outcome.violations:
+            groups.setdefault(rule_of(outcome), []).append(outcome)
+    return [
+        BrokenRule(rule, seeds[rule], outcomes, smallest.get(rule) or failure_of(campaign, outcomes[0]))
+        for rule, outcomes in groups.items()
+    ]
+
+
+def _add_failures(screen: Screen, campaign: Campaign, smallest: Mapping[str, FailureSummary]) -> None:
+    """Explain the first rule's failure in full. The other rules get their message and command, unless --verbose."""
+    for place, (rule, total, outcomes, failure) in enumerate(broken_rules(campaign, smallest)):
         first = outcomes[0]
-        shrunk_rule = next((one for one in (*campaign.sought_rules(first), rule) if one in smallest), None)
-        failure = failure_of(campaign, first) if shrunk_rule is None else smallest.pop(shrunk_rule)
-        seeds = _seeds_words(campaign, outcomes, campaign.failing[rule])
+        seeds = _seeds_words(campaign, outcomes, total)
         if place and not screen.verbose:
             rank = Rank.ALWAYS if place < output.MAX_SHOWN else Rank.IMPORTANT
             shrunk = "" if failure.faults is None else f", shrunk to {count(failure.faults, 'fault')}"
@@ -277,19 +314,22 @@ def _seeds_words(campaign: Campaign, outcomes: Sequence[SeedOutcome], total: int
     return f"{'seeds' if total > 1 else 'seed'} {joined(seeds)}"
 
 
-def _add_unknown(screen: Screen, campaign: Campaign) -> None:
-    """Group the unknown seeds by the kind of their reason. Add the lowest seed of each group."""
+def unknown_reasons(campaign: Campaign) -> Iterator[tuple[str, SeedOutcome]]:
+    """Group the unknown seeds by the kind of their reason. Yield a line and the lowest seed of each group."""
     firsts: dict[ReasonKind, SeedOutcome] = {}
     for outcome in campaign.outcomes.values():
         if (reason := outcome.reason_kind) is not None and not campaign.config.sets_aside(outcome):
             firsts.setdefault(reason, outcome)
-    for place, (reason, first) in enumerate(firsts.items()):
+    for reason, first in firsts.items():
         others = campaign.reasons[reason] - 1
-        explains_verdict = place == 0 and campaign.verdict == "unknown"
         more = f"   (and {count(others, 'more seed')} like it)" if others else ""
-        row = screen.listed(
-            "unknown", [f"{first.name}: {first.reason}{more}"], Rank.ALWAYS if explains_verdict else Rank.IMPORTANT
-        )
+        yield f"{first.name}: {first.reason}{more}", first
+
+
+def _add_unknown(screen: Screen, campaign: Campaign) -> None:
+    for position, (line, first) in enumerate(unknown_reasons(campaign)):
+        explains_verdict = position == 0 and campaign.verdict == "unknown"
+        row = screen.listed("unknown", [line], Rank.ALWAYS if explains_verdict else Rank.IMPORTANT)
         if explains_verdict or screen.verbose:
             add_details(screen, first.details)
         screen.command(
@@ -297,12 +337,20 @@ def _add_unknown(screen: Screen, campaign: Campaign) -> None:
         )
 
 
-def verdict_words(campaign: Campaign) -> str:
+def headline(campaign: Campaign, smallest: Mapping[str, FailureSummary]) -> str:
+    """Return the text after the verdict. It names the broken rules in the order in which they are explained."""
+    unchecked = guarantees.unchecked_words(campaign.conclusion().claims)
+    sentence, changed = _verdict_words(campaign, smallest), changed_words(campaign.config.plugins)
+    return (sentence.removesuffix(".") if changed else sentence) + changed + unchecked
+
+
+def _verdict_words(campaign: Campaign, smallest: Mapping[str, FailureSummary]) -> str:
     """Return the verdict on all runs as one sentence."""
     runs, bugs = campaign.done, joined(campaign.config.subject.about.bugs)
     failed, unknown = campaign.count("invalid"), campaign.count("unknown")
     if failed:
-        broken = joined(campaign.failures_by_rule())
+        as_released = campaign.failures_to_tell() if campaign.runs_by_cause else {}
+        broken = joined(dict.fromkeys([*as_released, *(group.rule for group in broken_rules(campaign, smallest))]))
         caught = f"{bugs} was caught" if campaign.found() else f"{bugs} was not caught"
         return f"{failed} of {count(runs, 'run')} broke a rule ({broken})" + (
             f": {caught}." if campaign.config.sought else "."
@@ -427,6 +475,7 @@ def campaign_data(campaign: Campaign) -> dict[str, Any]:
         "interrupted": campaign.interrupted,
         "workers_died": campaign.deaths,
         "summary": None if campaign.summary is None else str(campaign.summary),
+        "page": None if campaign.page is None else str(campaign.page),
         "unstored": campaign.unstored,
         "wall_seconds": round(campaign.ended - campaign.started, 3),
         "cpu_seconds": round(campaign.cpu_seconds, 3),

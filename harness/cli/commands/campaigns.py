@@ -63,7 +63,7 @@ def campaign(options: CampaignOptions) -> int:
     fencepost campaign --runs 15
     fencepost campaign --bug KAFKA-1211 --until-failure
     """
-    from fencepost.harness.cli.commands import campaign_output, shrink_output
+    from fencepost.harness.cli.commands import campaign_output, campaign_page, shrink_output
     from fencepost.harness.cli.run_spec import build_spec
     from fencepost.harness.results.runs.cluster_under_test import cluster_under_test
     from fencepost.harness.results.terminal import output
@@ -105,6 +105,7 @@ def campaign(options: CampaignOptions) -> int:
                 show = shrink_output.progress_callback(watch)
                 shrunk = shrink_failures(done, options.budget / 1e6, show, config.jobs)
     finally:  # whatever becomes of the shrinking, the verdict is printed
+        campaign_page.store_page(done, shrink_output.failures_of(shrunk), asked.caveats)
         if options.as_json:
             campaign_output.print_json(done, shrunk)
         else:
@@ -227,7 +228,7 @@ def soak(options: SoakOptions) -> int:
     fencepost soak --mode zk --runs 500
     """
     from fencepost.harness.cli.chosen_model import with_chosen_model
-    from fencepost.harness.cli.commands import campaign_output, soak_output
+    from fencepost.harness.cli.commands import campaign_output, campaign_page, soak_output
     from fencepost.harness.cli.plugin_option import with_plugins
     from fencepost.harness.results.terminal import output
     from fencepost.harness.results.terminal.progress import ProgressDisplay
@@ -261,6 +262,7 @@ def soak(options: SoakOptions) -> int:
     with pools(options.dask, options.jobs) as make_pool, ProgressDisplay() as watch:
         show = campaign_output.progress_callback(watch, f"soak {options.mode}", config)
         done, unlogged = soaks.soak(options.ledger, config, show, make_pool)
+    campaign_page.store_page(done, {})
     soak_output.print_soak(done, unlogged, soaks.totals(soaks.read_ledger(options.ledger).batches), options.as_json)
     output.warn_unstored(done.unstored)
     return EXIT_CODES[done.verdict]

@@ -4,6 +4,7 @@ from collections.abc import Callable, Iterable, Mapping
 from typing import Any, NamedTuple
 
 from fencepost.checkers.core.conclusion import Conclusion
+from fencepost.harness.cli.commands.retest import Retest, store_retests
 from fencepost.harness.cli.given import VerdictOptions
 from fencepost.harness.results.terminal import guarantees, junit, output
 from fencepost.harness.results.terminal.screen import Screen
@@ -19,6 +20,8 @@ class Results(NamedTuple):
     campaign: the one that has performed the runs; None if it did not come to that.
     shrink: repeats and shrinks the failures.
     unstored: why files beside the campaign's could not be stored.
+    retests: the commands that test a fix of each stored failure.
+    store_page: writes the campaign's page.
     """
 
     command: str
@@ -29,6 +32,8 @@ class Results(NamedTuple):
     campaign: Campaign | None = None
     shrink: Callable[[], None] = lambda: None
     unstored: Iterable[str | None] = ()
+    retests: Callable[[], Iterable[Retest]] = tuple
+    store_page: Callable[[], None] = lambda: None
 
 
 def conclude(results: Results, options: VerdictOptions) -> int:
@@ -40,6 +45,8 @@ def conclude(results: Results, options: VerdictOptions) -> int:
         if verdict == "invalid" and not (campaign is not None and campaign.interrupted):
             results.shrink()
     finally:  # whatever becomes of the shrinking, the verdict is told
+        store_retests(results.retests())
+        results.store_page()
         if options.as_json:
             output.print_json({**results.data(), **({"resume_warning": doubt} if doubt else {})})
         else:

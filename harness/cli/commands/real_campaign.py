@@ -11,8 +11,8 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
-from fencepost.harness.cli.commands import campaign_output
-from fencepost.harness.cli.commands.application_output import add_reduced
+from fencepost.harness.cli.commands import campaign_output, campaign_page
+from fencepost.harness.cli.commands.application_output import with_reduced
 from fencepost.harness.cli.commands.campaigns import campaign_config, run_with_progress
 from fencepost.harness.cli.commands.ending import Results, conclude
 from fencepost.harness.cli.given import SearchOptions
@@ -20,6 +20,7 @@ from fencepost.harness.real.campaign.one_run import RealJob
 from fencepost.harness.real.campaign.shrinking import Shrinking
 from fencepost.harness.real.campaign.subject import RealSubject
 from fencepost.harness.real.run.lifecycle import RealTarget, RunRequest
+from fencepost.harness.results.terminal.failure import FailureSummary
 from fencepost.harness.results.terminal.layout import Rank
 from fencepost.harness.results.terminal.progress import ProgressDisplay
 from fencepost.harness.results.terminal.screen import Screen
@@ -45,13 +46,18 @@ def run_and_print(
     def shrink() -> None:
         shrunk.update(_shrink(done, subject, options.budget / 1_000_000, options.shrinks))
 
+    def store_page() -> None:
+        campaign_page.store_page(done, _smallest(done, shrunk), setup=[f"Real servers: {target.name}, {target.nodes}"])
+
     def data() -> dict[str, Any]:
         return campaign_output.runs_data(done) | {
             "shrunk": {rule: one.result.to_data() for rule, one in shrunk.items()}
         }
 
     add_rows, junit_cases = partial(_add_rows, done, target, shrunk), partial(campaign_output.junit_cases, done, {})
-    return conclude(Results("real", done.conclusion(), data, add_rows, junit_cases, done, shrink), options)
+    return conclude(
+        Results("real", done.conclusion(), data, add_rows, junit_cases, done, shrink, store_page=store_page), options
+    )
 
 
 def _shrink(campaign: Campaign, subject: RealSubject, budget_s: float, shrinks: bool) -> dict[str, Shrinking]:
@@ -69,11 +75,15 @@ def _shrink(campaign: Campaign, subject: RealSubject, budget_s: float, shrinks: 
     return shrunk
 
 
-def _add_rows(campaign: Campaign, target: RealTarget, shrunk: Mapping[str, Shrinking], screen: Screen) -> None:
-    smallest = {
-        rule: campaign_output.failure_of(campaign, one.smallest)._replace(add_rows=partial(add_reduced, one=one.result))
-        for rule, one in shrunk.items()
+def _smallest(campaign: Campaign, shrunk: Mapping[str, Shrinking]) -> dict[str, FailureSummary]:
+    return {
+        rule: with_reduced(campaign_output.failure_of(campaign, shrinking.smallest), shrinking.result)
+        for rule, shrinking in shrunk.items()
     }
+
+
+def _add_rows(campaign: Campaign, target: RealTarget, shrunk: Mapping[str, Shrinking], screen: Screen) -> None:
+    smallest = _smallest(campaign, shrunk)
     campaign_output.add_verdict(screen, campaign, smallest, [f"in every run: {note}" for note in campaign.common_notes])
     with screen.verbose_if(campaign.verdict == "invalid"):
         screen.listed("real", [f"{target.name}, {target.nodes}, {target.place}"])

@@ -4,7 +4,7 @@ A *shrinker* repeats a failing run with fewer faults, operations and nodes, for 
 `Shrunk` is its result. The lines go to a `Screen`, which leaves out those of a low `Rank` if they do not fit.
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from functools import partial
 
 from fencepost.harness.results.runs.run_report import report
@@ -73,7 +73,20 @@ def failure_of(shrunk: Shrunk) -> FailureSummary:
     violation = next(one for one in violations_in(report(shrunk.result)) if one.rule == shrunk.rule)
     directory = shrunk.result.run_directory
     replay = None if directory is None else output.replay_line(str(directory), plugins=shrunk.result.spec.plugins)
-    return FailureSummary(violation, (), replay, directory, partial(_add_size, shrunk))
+    size = sizes(shrunk.before, shrunk.after) + ("" if shrunk.finished else "; shrinking was cut short")
+    return FailureSummary(
+        violation, (), replay, directory, partial(_add_size, shrunk), shrunk=size, schedule=_fault_lines(shrunk)
+    )
+
+
+def failures_of(shrunk: Mapping[str, Shrunk]) -> dict[str, FailureSummary]:
+    """Return the minimal failure of each rule."""
+    return {rule: failure_of(minimal) for rule, minimal in shrunk.items()}
+
+
+def _fault_lines(shrunk: Shrunk) -> list[str]:
+    faults = shrunk.result.spec.schedule
+    return [f"{_when(fault)}: {scheduled_fault_words(fault, faults)}{_trigger(fault)}" for fault in faults]
 
 
 def _add_size(shrunk: Shrunk, screen: Screen) -> None:
@@ -87,9 +100,7 @@ def _add_size(shrunk: Shrunk, screen: Screen) -> None:
         screen.listed("shrunk", ["the time limit was reached: a larger --budget may give less"], style="yellow")
     nodes = f"{shape_words(spec.mode, spec.shape)}, {count(spec.shape.clients, 'client')}"
     screen.listed("shrunk", [nodes + (", constant latencies" if spec.steady else "")], Rank.DETAIL)
-    faults = spec.schedule
-    lines = [f"{_when(fault)}: {scheduled_fault_words(fault, faults)}{_trigger(fault)}" for fault in faults]
-    screen.listed("faults", lines, Rank.SHRUNK_FAULTS, hang=2)
+    screen.listed("faults", _fault_lines(shrunk), Rank.SHRUNK_FAULTS, hang=2)
     operations = spec.operations
     lines = [
         f"{rounded_duration(one.at_us)}: client {one.client}: {one.f}{_rest(one)}"

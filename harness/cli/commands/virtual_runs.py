@@ -166,6 +166,7 @@ def _compare(plan: Plan, time: VirtualTime, command: StoredCommand, run_dir: Pat
         screen.heading(("different", "bold red"), f"  {where}", hang=11)
         causes = ["the application's code has changed since this run was stored"] if is_changed else []
         screen.listed("note", [*causes, *filter(None, [replays.SINCE.get(compared.model)])])
+    screen.listed("program", ["ran again, as it is now; this is its verdict:"])
     _show(screen, result)
     return EXIT_CODES[verdict]
 

@@ -12,7 +12,6 @@ client, and a workload to fewer operations.
 show whether the cluster has recovered, and final reads that show whether anything was lost.
 """
 
-from fencepost.nemesis.core.spellings import python_literal, short_time
 from collections.abc import Iterable, Sequence
 from functools import cache
 from itertools import product
@@ -39,6 +38,7 @@ from fencepost.histories.errors import InputError
 from fencepost.histories.text.suggestions import did_you_mean
 from fencepost.histories.workload import Op
 from fencepost.model.client.operation import READ_COMMITTED
+from fencepost.nemesis.core.spellings import python_literal, short_time
 from fencepost.nemesis.core.targets import RandomSource
 
 #: Start times are multiples of this.

@@ -8,9 +8,11 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
+from fencepost.harness.results.analysis.fault_roles import faults_by_role
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAIL, FAULT, INFO, INVOKE, OBSERVE, OK, Event
 from fencepost.histories.fault_traits import Trait, has_trait
+from fencepost.histories.header import Header
 from fencepost.histories.recorder import SkipReason
 from fencepost.histories.text.plurals import count
 
@@ -25,6 +27,7 @@ class Coverage:
     skips: skipped faults by kind and reason, such as "kill: the node is down already".
     migrations: by final state, such as "finalised" or "rolled back (roll-back)".
     checked: the acknowledged records and offset commits of Fencepost's own clients, and their transactions by result.
+    fault_roles: kind of fault -> role of the node that it hit -> number. Only a campaign's page shows it.
     """
 
     faults: dict[str, int] = field(default_factory=dict)
@@ -37,12 +40,16 @@ class Coverage:
     observations: dict[str, int] = field(default_factory=dict)
     migrations: dict[str, int] = field(default_factory=dict)
     checked: dict[str, int] = field(default_factory=dict)
+    fault_roles: dict[str, dict[str, int]] = field(default_factory=dict)
 
     def add(self, other: "Coverage") -> None:
         """Add another run's counts."""
         for counts in ("faults", "operations", "errors", "observations", "skips", "migrations", "checked"):
             for name, number in getattr(other, counts).items():
                 _count(getattr(self, counts), name, number)
+        for kind, by_role in other.fault_roles.items():
+            for role, number in by_role.items():
+                _count(self.fault_roles.setdefault(kind, {}), role, number)
         self.fail_overs += other.fail_overs
         self.isr_changes += other.isr_changes
         self.leader_changes += other.leader_changes
@@ -96,9 +103,9 @@ def _count(counts: dict[str, int], name: str, number: int = 1) -> None:
     counts[name] = counts.get(name, 0) + number
 
 
-def coverage(events: Iterable[Event]) -> Coverage:
-    """Count the events of one run."""
-    reached, elections = Coverage(), set()
+def coverage(events: Sequence[Event], header: Header | None = None) -> Coverage:
+    """Count the events of one run. The roles that its faults hit are known only with the header."""
+    reached, elections = Coverage(fault_roles={} if header is None else faults_by_role(header, events)), set()
     #: For real clusters: each partition's latest report.
     seen: dict[str, ev.LeaderSeen] = {}
     for event in events:

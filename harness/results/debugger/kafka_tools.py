@@ -80,7 +80,7 @@ def _server(state: ClusterState, given: str | None) -> int | None:
     if not number.isdecimal() or int(number) not in running:
         raise InputError(
             f"--bootstrap-server {given}: this is not a running broker; "
-            f"the running ones are {', '.join(map(str, running)) or 'none'}"
+            f"the running ones are {', '.join(map(str, running)) or 'none'}. `metadata NODE` shows a controller's view"
         )
     return int(number)
 

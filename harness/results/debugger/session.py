@@ -13,12 +13,13 @@ from typing import NamedTuple
 from fencepost.harness.results.analysis.sentences import event_sentence
 from fencepost.harness.results.debugger.answers import Answers
 from fencepost.harness.results.debugger.kafka_tools import TOOLS, group_ids, run_tool
+from fencepost.harness.results.debugger.metadata import MetadataViews
 from fencepost.harness.results.debugger.positions import KINDS, MESSAGE, Position, Positions
 from fencepost.harness.results.debugger.stored_run import StoredRun
 from fencepost.harness.results.debugger.transactions import coordinated, print_transactions
 from fencepost.harness.results.debugger.views import print_cluster, print_node, print_partition
 from fencepost.harness.results.debugger.what_if import with_setting, without_fault
-from fencepost.harness.results.violations.order import lowest_first
+from fencepost.harness.results.violations.order import explained_first
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.runtime.text.printer import Printer
 from fencepost.harness.simulation.cluster_state import ClusterState
@@ -28,6 +29,7 @@ from fencepost.histories.event import Event
 from fencepost.histories.text.durations import seconds
 from fencepost.histories.text.plurals import count
 from fencepost.histories.text.suggestions import did_you_mean
+from fencepost.model.raft.metadata_log import LOG_FILE
 
 #: The default number of causes that `why` prints.
 _CAUSES = 6
@@ -65,7 +67,7 @@ class Session:
         self._positions = Positions(run)
         self._names = self._positions.history_index.names
         self._answers = Answers(run, printer, self._positions)
-        violations = sorted(lowest_first(run.reported), key=lambda violation: violation.explanation.experiments is None)
+        violations = explained_first(run.reported)
         #: The violation that the run's result explains.
         self._explained = violations[0] if violations else None
         #: index of a violation's last event -> the violation
@@ -87,10 +89,15 @@ class Session:
             "show": Command(
                 "[NODE|PARTITION|GROUP|ID]", "show the committed metadata and each node's view", self._show
             ),
+            "compare": Command("NODE NODE [WORD]...", "list where two nodes' metadata and logs differ", self._compare),
             "step": Command(
-                "[N]", "go to a step of `because`, or the next, and name the model's handler", self._go_to_step
+                "[N]", "go to a step that `why` lists, or the next, and name the model's handler", self._go_to_step
             ),
             "messages": Command("[WORD]...", "list the last messages and those in flight", self._messages),
+            "metadata": Command(
+                "[NODE] [WORD]...", "list a node's metadata; by default the controller's", self._metadata
+            ),
+            "log": Command("[NODE] [WORD]...", "list the end of a node's metadata log, or search it", self._log),
             "diff": Command("TIME [TIME] [WORD]...", "list the changes between two times, or up to now", self._diff),
             "faults": Command("", "list the run's faults with their numbers", lambda _: self._answers.faults()),
             "what-if": Command(
@@ -111,7 +118,7 @@ class Session:
     def begin(self) -> None:
         """Print a summary of the run, and go to the violation that is explained, if any."""
         run = self.run
-        found = ", ".join(dict.fromkeys(violation.rule for violation in lowest_first(run.reported)))
+        found = ", ".join(dict.fromkeys(violation.rule for violation in explained_first(run.reported)))
         self._printer.listed("note", run.notes, style="yellow")
         self._printer.line(
             (str(run.run_directory), "bold"),
@@ -169,7 +176,7 @@ class Session:
         return {
             "goto": _MOMENTS,
             "show": [*things, "controller"],
-            "messages": things,
+            **dict.fromkeys(("messages", "compare", "metadata", "log"), things),
             "diff": [*_MOMENTS, *things],
             "what-if": ["without"] if len(words) == 1 else [],
         }.get(name or "", [])
@@ -258,14 +265,16 @@ class Session:
         if not words:
             print_cluster(self._printer, state, self._names)
         elif thing in nodes or (thing.isdecimal() and int(thing) in nodes.values()):
-            print_node(
-                self._printer, state, self._names, self._positions, nodes[thing] if thing in nodes else int(thing)
-            )
+            self._show_node(nodes[thing] if thing in nodes else int(thing))
         elif thing in ("controller", "active-controller"):
             if state.controller is None:
                 self._printer.line("no controller is active now")
             else:
-                print_node(self._printer, state, self._names, self._positions, state.controller)
+                self._show_node(state.controller)
+        elif words[0] in ("metadata", "log") and words[0] not in group_ids(state):
+            self.commands[words[0]].run(words[1:])
+        elif words[0] == LOG_FILE:
+            self._log(words[1:])
         elif thing in state.partitions:
             print_partition(self._printer, state, self._names, thing)
         elif found := [one for one in coordinated(state) if thing in ("transactions", one.transactional_id.lower())]:
@@ -279,6 +288,48 @@ class Session:
                 f"{thing:.60}: no such node, partition, group or transactional id now; "
                 f"{did_you_mean(thing, known, listed_by='show')}"
             )
+
+    def _show_node(self, node: int) -> None:
+        print_node(self._printer, self._now(), self._names, self._positions, node)
+        if node == self._now().controller or (
+            node in self.run.header.controllers and self._now().cluster.is_running(node)
+        ):
+            self._views().print_metadata(node)
+            self._views().print_log(node)
+
+    def _views(self, terms: Sequence[str] = ()) -> MetadataViews:
+        return MetadataViews(self._printer, self._now(), self._names, terms)
+
+    def _take_node(self, arguments: Sequence[str]) -> tuple[int | None, Sequence[str]]:
+        """Return the node that the first arguments name, as "broker 2", "broker-2" or "2", and the other arguments."""
+        nodes: dict[str, int | None] = {**self._nodes(), "controller": self._now().controller}
+        nodes |= {str(node): node for node in self._nodes().values()}
+        for length in (2, 1):
+            if (name := "-".join(arguments[:length]).lower()) in nodes:
+                return nodes[name], arguments[length:]
+        return None, arguments
+
+    def _node_or_controller(self, arguments: Sequence[str]) -> tuple[int, Sequence[str]]:
+        node, terms = self._take_node(arguments)
+        node = self._now().controller if node is None else node
+        if node is None:
+            raise InputError("no controller is active now; name a node, which `show` lists")
+        return node, terms
+
+    def _metadata(self, arguments: Sequence[str]) -> None:
+        node, terms = self._node_or_controller(arguments)
+        self._views(terms).print_metadata(node)
+
+    def _log(self, arguments: Sequence[str]) -> None:
+        node, terms = self._node_or_controller(arguments)
+        self._views(terms).print_log(node)
+
+    def _compare(self, arguments: Sequence[str]) -> None:
+        first, rest = self._take_node(arguments)
+        second, terms = self._take_node(rest)
+        if first is None or second is None:
+            raise InputError("compare: give two of the nodes that `show` lists, such as compare controller broker-1")
+        self._views(terms).print_comparison(first, second)
 
     def _why(self, words: Sequence[str]) -> None:
         if words and not words[0].isdecimal():
@@ -298,6 +349,9 @@ class Session:
     def _diff(self, words: Sequence[str]) -> None:
         if not words:
             raise InputError("diff: give a time, such as diff 12.5s, diff 12.5s 13s, diff 12.5s violation orders-0")
+        if words[0].lower() in (*self._nodes(), "controller"):
+            self._compare(words)
+            return
         first, *rest = words
         before = self.run.at(self._moment(first).time_us)
         has_second_time = bool(rest) and (rest[0] in _MOMENTS or rest[0][:1] in "#0123456789")

@@ -27,6 +27,7 @@ from fencepost.harness.results.runs.replay import (
     stored_results,
     stored_spec,
 )
+from fencepost.harness.results.runs.state_difference import add_state_differences
 from fencepost.harness.results.violations.reported import violations_in
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.simulation.cluster_state import ClusterState
@@ -104,6 +105,8 @@ class StoredRun:
                 f"{run_directory}: its results were changed: they name event {missing[0]} of "
                 f"{len(self.events)}; `fencepost check {run_directory}` checks the history again"
             )
+        # An earlier release stored only the digests of states that differ.
+        add_state_differences(self.reported, self.events, lambda: stored_execution(run_directory, results, plugins))
 
     def _blame_plugins(self, results: dict[str, Any], plugins: Sequence[Plugin]) -> None:
         """Raise InputError if the plugins explain why the replay differs."""

@@ -33,6 +33,7 @@ _SCRIPTS = (
     "tools.js",
     "details.js",
     "panels.js",
+    "violation.js",
     "explanation.js",
     "report.js",
 )

@@ -13,6 +13,7 @@ in the whole history.
 from collections.abc import Sequence
 from typing import Any
 
+from fencepost.checkers.suite.layers import Layer, layer_of
 from fencepost.checkers.suite.registry import find_rule
 from fencepost.checkers.suite.requested import user_rules_of
 from fencepost.harness.results.analysis.causes import Causes
@@ -30,7 +31,7 @@ from fencepost.harness.results.analysis.outages.measurement import (
 from fencepost.harness.results.analysis.sentences import plain_message
 from fencepost.harness.results.report.lanes import node_lanes, partition_lanes
 from fencepost.harness.results.report.panels import panels, shown_partitions
-from fencepost.harness.results.violations.order import lowest_first
+from fencepost.harness.results.violations.order import explained_first
 from fencepost.harness.results.violations.reported import ReportedViolation
 from fencepost.harness.runtime.text.words import NodeNames
 from fencepost.histories.event import COMPLETIONS, FAULT, INVOKE, OBSERVE, Event
@@ -98,8 +99,11 @@ def explained_violations(
     """
     causes = Causes(header, events)
     user_rules = {rule.name: rule for rule in user_rules_of(header)}
+    is_cluster_healthy = header.application is not None and all(
+        layer_of(violation.rule, violation.checker) is Layer.PROGRAM for violation in violations
+    )
     shown: list[dict[str, Any]] = []
-    for violation in lowest_first(violations)[:_MAX_VIOLATIONS]:
+    for violation in explained_first(violations)[:_MAX_VIOLATIONS]:
         steps = violation.explanation.steps if violation.because is None else causes.steps(violation)
         if violation.story:
             steps = [line.as_step()._replace(kind="contrary" if line.failed else line.kind) for line in violation.story]
@@ -123,6 +127,10 @@ def explained_violations(
                 ),
                 "steps": [step.to_data() for step in steps],
                 "has_story": bool(violation.story),
+                "keys": violation.keys or [],
+                "sources": violation.source_lines,
+                "is_cluster_healthy": is_cluster_healthy,
+                "difference": violation.explanation.difference and violation.explanation.difference.to_data(),
                 "logged": violation.logged or [],
                 "means": None if rule is None else rule.statement.replace("`", ""),
                 # A violation without steps gets panels only if it is the first.

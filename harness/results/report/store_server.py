@@ -12,23 +12,21 @@ from http import HTTPStatus
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Any
-from urllib.parse import unquote, urlsplit
+from urllib.parse import quote, unquote, urlsplit
 
-from fencepost.checkers.core.claims import Claim, Status
+from fencepost.harness.results.report.campaign.files import stored_campaign_page
+from fencepost.harness.results.report.campaign.summary import SUMMARIES
 from fencepost.harness.results.report.page import page
 from fencepost.harness.results.report.writing import report_page, stored_run
 from fencepost.harness.results.runs.recheck import recheck
 from fencepost.harness.results.runs.replay import stored_results
 from fencepost.harness.results.runs.store import stored_runs
-from fencepost.harness.results.terminal import guarantees
 from fencepost.harness.results.violations.reported import violations_in
 from fencepost.harness.simulation.plugins.plugin import changed_words, plugin_options, plugins_in
 from fencepost.histories.errors import FencepostError, InputError
 from fencepost.histories.store import REPLAY, read_json
 from fencepost.histories.streamed_json import to_json_data
-from fencepost.histories.text.plurals import count
 
-_SUMMARIES = "campaign-*.json"
 LOOPBACK = ("127.0.0.1", "localhost", "::1")
 
 
@@ -51,7 +49,7 @@ class StoreServer(ThreadingHTTPServer):
     def campaigns(self) -> dict[str, Path]:
         """Return the summaries of the store's campaigns by name, also without the links that leave the store."""
         root = self.store.resolve()
-        return {path.stem: path for path in self.store.glob(_SUMMARIES) if path.resolve().parent == root}
+        return {path.stem: path for path in self.store.glob(SUMMARIES) if path.resolve().parent == root}
 
 
 class _Handler(BaseHTTPRequestHandler):
@@ -71,7 +69,7 @@ class _Handler(BaseHTTPRequestHandler):
             if parts == [""]:
                 self._answer(store_page(self.server.store, self.server.runs()), "text/html")
             elif campaign is not None:
-                self._answer(campaign_page(campaign), "text/html")
+                self._answer(_campaign_page(campaign, self.server.runs()), "text/html")
             elif run is not None and parts[2] == "report":
                 self._answer(report_page(stored_run(run)), "text/html")
             elif run is not None and parts[2] == "check":
@@ -113,7 +111,7 @@ def store_page(store: Path, runs: Mapping[str, Path]) -> str:
         {
             "store": str(store),
             "runs": [_run_row(name, run) for name, run in runs.items()],
-            "campaigns": [row for path in sorted(store.glob(_SUMMARIES)) if (row := _campaign_row(path))],
+            "campaigns": [row for path in sorted(store.glob(SUMMARIES)) if (row := _campaign_row(path))],
         },
         body="store.html",
         scripts=("words.js", "table.js", "store.js"),
@@ -121,38 +119,11 @@ def store_page(store: Path, runs: Mapping[str, Path]) -> str:
     )
 
 
-def campaign_page(path: Path) -> str:
-    """Return the page of a campaign: its claims, and the checks of every rule. Raises InputError."""
-    row = _campaign_row(path)
-    try:
-        claims = guarantees.claims_in(read_json(path))
-    except (AttributeError, KeyError, TypeError, ValueError):
-        row = None
-    if row is None:
-        raise InputError(f"{path}: this is not the summary of a campaign")
-    has_faults = guarantees.faults_in(claims) > 0
-    rules = [
-        {
-            "rule": rule,
-            "checked": checks.compared,
-            "skipped": checks.skipped.total(),
-            "share": guarantees.share_words(checks) if checks.skipped else "",
-            "reasons": guarantees.reasons_words(checks),
-        }
-        for rule, checks in guarantees.by_skipped_share(claims)
-    ]
-    data = {**row, "claims": [_claim_row(claim, has_faults) for claim in claims], "rules": rules}
-    return page(f"{path.stem} - Fencepost", data, body="store.html", scripts=("words.js", "table.js", "campaign.js"))
+def _campaign_page(path: Path, runs: Mapping[str, Path]) -> str:
+    def link(run: str | None) -> str | None:
+        return f"/runs/{quote(run, safe='')}/report" if run is not None and run in runs else None
 
-
-def _claim_row(claim: Claim, has_faults: bool) -> dict[str, str]:
-    if claim.status == Status.VIOLATED:
-        shown = count(claim.violations, "violation")
-    elif claim.status == Status.OPEN:
-        shown = "; ".join(gap.message for gap in claim.gaps)
-    else:
-        shown = guarantees.claim_words(claim, has_faults) if claim.kind.is_guarantee else ""
-    return {"claim": claim.title, "status": claim.status.value, "shown": shown}
+    return stored_campaign_page(path, runs, link, home="/")
 
 
 def _run_row(name: str, run: Path) -> dict[str, Any]:

@@ -16,8 +16,9 @@ from fencepost.harness.results.analysis.history_index import TRAFFIC
 from fencepost.harness.results.report.page import packed, page
 from fencepost.harness.results.report.picture import explained_violations, picture
 from fencepost.harness.results.runs.output_lines import read_lines
-from fencepost.harness.results.runs.replay import stored_results
-from fencepost.harness.results.violations.order import lowest_first
+from fencepost.harness.results.runs.replay import stored_execution, stored_results
+from fencepost.harness.results.runs.state_difference import add_state_differences
+from fencepost.harness.results.violations.order import explained_first, lowest_first
 from fencepost.harness.results.violations.reported import violations_in
 from fencepost.harness.runtime.output_files import OutputKind, check_output, output_file, require_directory
 from fencepost.harness.runtime.text.words import joined
@@ -63,6 +64,8 @@ def stored_run(run_directory: Path) -> CheckedRun:
         run_directory = run_directory.resolve()  # the directory's name is needed to find the original or shrunk run
     results = stored_results(run_directory)
     history = read_history(run_file(run_directory, HISTORY))
+    # An earlier release stored only the digests of states that differ.
+    add_state_differences(violations_in(results), history.events, lambda: stored_execution(run_directory, results))
     return CheckedRun(run_directory, results, history.header, history.events, history.notes)
 
 
@@ -122,7 +125,7 @@ def report_page(run: CheckedRun) -> str:
                 {"name": name, "packed": text, "facts": _facts(one, original), "notes": [*_notes(one), *left_out]}
             )
     verdict = run.results.get("verdict", "unknown")
-    rules = dict.fromkeys(violation.rule for violation in lowest_first(violations_in(run.results)))
+    rules = dict.fromkeys(violation.rule for violation in explained_first(violations_in(run.results)))
     title = f"{joined(rules)} in {run.directory.name}" if rules else run.directory.name
     changed = changed_words(plugins_in(run.header))
     return page(

@@ -10,6 +10,7 @@ from fencepost.harness.results.analysis.causes.contrast import PassingRun
 from fencepost.harness.results.analysis.causes.trace import Trace
 from fencepost.harness.results.runs.experiments import FAILS, PASSES, Budget, Experiment, try_variation, variations
 from fencepost.harness.results.runs.result import RunResult
+from fencepost.harness.results.runs.state_difference import add_state_differences
 from fencepost.harness.results.violations.explanation import Explanation
 from fencepost.harness.results.violations.order import lowest_first
 from fencepost.harness.results.violations.reported import ReportedViolation, violations_of
@@ -31,6 +32,7 @@ def explain(result: RunResult, rule: str | None = None, watch: ProgressListener 
         return
     watch.begin("explaining")
     with infrequent_gc():
+        add_state_differences([violation], result.events, lambda: execution_of(result.spec))
         budget = Budget(WORK)
         causes = Causes(result.header, result.events, _trace(result, violation.time_us, budget))
         experiments, untried = _experiments(result, causes, violation, budget)
@@ -52,6 +54,7 @@ def explanation(
         experiments=[experiment.summary() for experiment in experiments],
         untried=untried,
         divergence=causes.divergence(violation, passing),
+        difference=violation.explanation.difference,
     )
 
 

@@ -10,7 +10,7 @@ from typing import Any
 
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.suite.conclusion import conclude
-from fencepost.harness.results.runs.replay import stored_results
+from fencepost.harness.results.runs.replay import stored_execution, stored_results
 from fencepost.harness.results.runs.result import check_events
 from fencepost.harness.results.runs.run_report import verdict_report
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
@@ -41,7 +41,8 @@ def recheck(
         advice = "`fencepost replay` with the same option runs its changes"
         gaps.append(Gap(GapKind.NOT_CHECKED, f"{edit}, and `check` simulates nothing; {advice}"))
     conclusion = conclude(header, history.events, results, gaps)
-    report = verdict_report(conclusion, history.digest, header, history.events, results)
+    start = (lambda: stored_execution(path, stored_results(path), plugins)) if path.is_dir() else None
+    report = verdict_report(conclusion, history.digest, header, history.events, results, start=start)
     return {
         **report,
         "mode": header.mode or None,

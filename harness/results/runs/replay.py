@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
-from typing import Any
+from typing import Any, Literal
 
 from fencepost.checkers.core.verdict import INVALID, UNKNOWN, VALID, Verdict
 from fencepost.checkers.suite.requested import user_rules_of
@@ -18,7 +18,14 @@ from fencepost.harness.results.analysis.known_state import state_at
 from fencepost.harness.results.runs.fingerprint import written_by
 from fencepost.harness.results.runs.plugin_checks import UNREPEATABLE
 from fencepost.harness.results.runs.result import RunResult
-from fencepost.harness.results.violations.reported import MALFORMED_VIOLATION, report_from_data, violations_in
+from fencepost.harness.results.violations.order import explained_first
+from fencepost.harness.results.violations.reported import (
+    MALFORMED_VIOLATION,
+    ReportedViolation,
+    report_from_data,
+    violations_in,
+    violations_of,
+)
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.simulation.plugin_use import acts_during_run
@@ -56,6 +63,7 @@ class Replay:
     refused: why the current model cannot run the spec, or None. If it is set, nothing was replayed.
     header, results: those of the stored run.
     breaking: the stored events of the first violation.
+    again: the new run, if it was checked too. That is so if the user's program or an edited plugin ran.
     """
 
     spec: RunSpec | None
@@ -71,6 +79,25 @@ class Replay:
     results: dict[str, Any]
     header: Header
     breaking: list[Event]
+    again: RunResult | None = None
+
+    @property
+    def run_verdict(self) -> Verdict:
+        """The verdict on the run itself: that of the new run if it was checked, or else the stored one."""
+        verdict: Verdict = self.results.get("verdict", UNKNOWN) if self.again is None else self.again.verdict
+        return verdict if verdict in (VALID, INVALID) else UNKNOWN
+
+    @property
+    def violations(self) -> list[ReportedViolation]:
+        """The violations behind `run_verdict`, the explained one first."""
+        return explained_first(violations_in(self.results) if self.again is None else violations_of(self.again.results))
+
+    @property
+    def program(self) -> Literal["ran", "recorded"] | None:
+        """Whether the user's program ran again, or only its recorded requests did. None if the run had no program."""
+        if "application" not in self.results:
+            return None
+        return "recorded" if self.again is None else "ran"
 
     @property
     def verdict(self) -> Verdict:
@@ -222,6 +249,7 @@ def replay(
         results=results,
         header=history.header,
         breaking=breaking[-LAST_EVENTS:],
+        again=again,
     )
 
 

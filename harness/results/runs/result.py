@@ -160,7 +160,7 @@ def finish(
         evidence=conclusion.evidence,
         gaps=conclusion.gaps,
         claims=conclusion.claims,
-        coverage=partial(coverage, events),
+        coverage=partial(coverage, events, header),
     )
 
 

@@ -1,6 +1,7 @@
 """Turns a run's result into its report, which `results.json` stores and `--json` prints."""
 
-from dataclasses import asdict
+from dataclasses import asdict, replace
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -13,8 +14,10 @@ from fencepost.harness.results.analysis.skips import skipped_faults
 from fencepost.harness.results.runs.fingerprint import written_by
 from fencepost.harness.results.runs.known_flaws import add_flaws
 from fencepost.harness.results.runs.result import RunResult
+from fencepost.harness.results.runs.state_difference import StartRun, add_state_differences
 from fencepost.harness.results.violations.explanation import Explanation
 from fencepost.harness.results.violations.reported import ReportedViolation, violations_in, violations_of
+from fencepost.harness.simulation.procedures.execution import execution_of
 from fencepost.histories.errors import InputError
 from fencepost.histories.header import Header
 from fencepost.histories.store import RESULTS, RunWriter, read_json, run_file
@@ -65,8 +68,10 @@ def store_run(
 
 def report(result: RunResult, not_modelled: "Sequence[str]" = ()) -> dict[str, Any]:
     """Return the verdict with its evidence, as written to `results.json` and printed by `--json`."""
+    is_simulation = result.header.target is None and result.header.application is None
+    start = partial(execution_of, result.spec) if is_simulation else None
     data = verdict_report(
-        result.conclusion, result.digest, result.header, result.events, result.results, result.explained
+        result.conclusion, result.digest, result.header, result.events, result.results, result.explained, start
     )
     data = {
         "verdict": data.pop("verdict"),
@@ -108,12 +113,14 @@ def verdict_report(
     events: "Sequence[Event]",
     results: "Sequence[Result]",
     explained: dict[int, Explanation] | None = None,
+    start: StartRun | None = None,
 ) -> dict[str, Any]:
     """Return the part of a report that any history has: verdict, violations, losses by design and checkers' notes.
 
     explained: as in `RunResult`; the violations that it lacks are added.
+    start: begins a replay of the run, which shows the entries behind two different digests.
     """
-    violations = _explained_violations(header, events, results, {} if explained is None else explained)
+    violations = _explained_violations(header, events, results, {} if explained is None else explained, start)
     excused = [
         {
             "rule": loss.rule,
@@ -147,9 +154,15 @@ def verdict_report(
 
 
 def _explained_violations(
-    header: Header, events: "Sequence[Event]", results: "Sequence[Result]", explained: dict[int, Explanation]
+    header: Header,
+    events: "Sequence[Event]",
+    results: "Sequence[Result]",
+    explained: dict[int, Explanation],
+    start: StartRun | None,
 ) -> list[ReportedViolation]:
     causes, violations = Causes(header, events), violations_of(results)
+    unexplained = [violation for position, violation in enumerate(violations) if position not in explained]
+    add_state_differences(unexplained, events, start)
     keys_by_rule: dict[str, list[str | None]] = {}
     for position, violation in enumerate(violations):
         explained_keys = keys_by_rule.setdefault(violation.rule, [])
@@ -157,7 +170,7 @@ def _explained_violations(
         if is_new:
             explained_keys.append(violation.key)
         if position not in explained:
-            explained[position] = _explanation(causes, violation) if is_new else Explanation()
+            explained[position] = _explanation(causes, violation) if is_new else violation.explanation
         violation.explanation = explained[position]
         if header.target is not None:
             violation.faults = causes.faults(violation) if is_new else []
@@ -168,5 +181,5 @@ def _explanation(causes: Causes, violation: ReportedViolation) -> Explanation:
     steps = causes.steps(violation)
     # A mistake of a user's program is no decision of a server.
     if not steps or layer_of(violation.rule, violation.checker) is Layer.PROGRAM:
-        return Explanation(steps)
-    return Explanation(steps, is_about_servers=True, before=causes.before(violation, steps))
+        return replace(violation.explanation, steps=steps)
+    return replace(violation.explanation, steps=steps, is_about_servers=True, before=causes.before(violation, steps))

@@ -23,7 +23,8 @@ class FailureSummary(NamedTuple):
     replay: the command that repeats the run, or None.
     run_directory: where the run is stored, or None.
     add_rows: adds the rows that say how the run was shrunk.
-    faults: how many it was shrunk to, or None.
+    faults: the number of faults that shrinking has left, or None.
+    shrunk, schedule: for the campaign's page, how far the run was shrunk, and a line for each remaining fault.
     """
 
     violation: ReportedViolation
@@ -32,9 +33,11 @@ class FailureSummary(NamedTuple):
     run_directory: str | Path | None
     add_rows: Callable[[Screen], None] = lambda screen: None
     faults: int | None = None
+    shrunk: str = ""
+    schedule: Sequence[str] = ()
 
     def add_to(self, screen: Screen) -> None:
-        """Add all of it."""
+        """Add the violation, its explanation and the commands to the screen."""
         add_message(screen, self.violation)
         add_explanation(screen, self.violation)
         add_flaws(screen, [self.violation])

@@ -40,12 +40,13 @@ def claims_in(data: Mapping[str, Any]) -> list[Claim]:
 def leading(claims: Iterable[Claim]) -> list[Claim]:
     """Return the guarantees that the user asked about: those of the user's program, or else those of the cluster."""
     guarantees = [claim for claim in claims if claim.kind.is_guarantee]
-    if not any(map(_is_of_program, guarantees)):
+    if not any(map(is_of_program, guarantees)):
         return guarantees
-    return [claim for claim in guarantees if _is_of_program(claim) or claim.kind == ClaimKind.USER_RULE]
+    return [claim for claim in guarantees if is_of_program(claim) or claim.kind == ClaimKind.USER_RULE]
 
 
-def _is_of_program(claim: Claim) -> bool:
+def is_of_program(claim: Claim) -> bool:
+    """Return whether a claim is about the user's application or client library, and not about the cluster."""
     own_kinds = (ClaimKind.PIPELINE, ClaimKind.VERIFY, ClaimKind.CLIENT_LIBRARY)
     return claim.subject == APPLICATION or claim.kind in own_kinds
 
@@ -86,19 +87,38 @@ def add_guarantees(screen: Screen, claims: Sequence[Claim], has_faults: bool, in
         screen.table_row(f"  {claim.title:<{width}}  {words}", hang=_TITLE + 4)
 
 
+def why_untried(claim: Claim, has_faults: bool) -> str | None:
+    """Return why nothing could have broken a claim that has held or is waived, or None if something could have."""
+    if claim.status == Status.WAIVED:
+        return _waiver_reasons(claim) or "nothing to compare"
+    is_about_writes = claim.kind in (ClaimKind.ACKNOWLEDGED_RECORDS, ClaimKind.COMMITTED_OFFSETS)
+    if is_about_writes and not claim.counts[Count.ACKNOWLEDGED]:
+        return "none was acknowledged to a client"
+    if _was_challenged(claim, has_faults):
+        return None
+    return "no fault" if is_of_program(claim) else why_unchallenged(claim, in_pytest=False)
+
+
+def _waiver_reasons(claim: Claim) -> str:
+    return ", ".join(causes.reason_words(reason) for reason in claim.waived if reason != causes.NOTHING_TO_COMPARE.name)
+
+
+def _was_challenged(claim: Claim, has_faults: bool) -> bool:
+    # None means that this claim does not count its challenges. Then any fault is taken as one.
+    challenges = claim.counts.get(Count.CHALLENGES)
+    return bool(challenges or claim.counts[Count.EXPECTED_LOSSES] or (has_faults and challenges is None))
+
+
 def claim_words(claim: Claim, has_faults: bool, in_pytest: bool = False) -> str:
-    """Return how hard a claim that has held, or is waived, was tried."""
+    """Return what tested a claim that has held or is waived: "held through 41 elections", "not tried: no failover"."""
     if claim.status == Status.WAIVED and not claim.counts[Count.ACKNOWLEDGED]:
-        reasons = [causes.reason_words(reason) for reason in claim.waived if reason != causes.NOTHING_TO_COMPARE.name]
-        return f"not tried: {', '.join(reasons) or 'nothing to compare' + operations_advice(claim, in_pytest)}"
+        return f"not tried: {_waiver_reasons(claim) or 'nothing to compare' + operations_advice(claim, in_pytest)}"
     words = _held_words(claim)
     if allowed := claim.waivers[causes.ALLOWED.name]:
         words += f", {count(allowed, 'finding')} allowed"
-    # None means that this claim does not count its challenges. Then any fault is taken as one.
-    challenges = claim.counts.get(Count.CHALLENGES)
-    if challenges or claim.counts[Count.EXPECTED_LOSSES] or (has_faults and challenges is None):
+    if _was_challenged(claim, has_faults):
         return words
-    if _is_of_program(claim) or claim.kind == ClaimKind.USER_RULE:
+    if is_of_program(claim) or claim.kind == ClaimKind.USER_RULE:
         return f"{words}; not tried under a fault"
     if in_pytest and claim.kind == ClaimKind.COMMITTED_OFFSETS and not claim.counts[Count.ACKNOWLEDGED]:
         return words + operations_advice(claim, in_pytest)

@@ -11,8 +11,10 @@ A `Moment` is the state of the cluster at the time that `replay --at` names.
 from typing import TYPE_CHECKING, Any
 
 from fencepost.harness.results.terminal.layout import Rank
-from fencepost.harness.results.terminal.output import add_verdict
+from fencepost.harness.results.terminal.output import COLOURS, add_verdict
 from fencepost.harness.results.terminal.screen import Screen
+from fencepost.harness.results.terminal.violations import add_difference, add_message, rules_words
+from fencepost.harness.results.violations.order import rules
 from fencepost.harness.results.violations.reported import violations_in
 from fencepost.harness.runtime.text.printer import Printer
 from fencepost.harness.runtime.text.words import NodeNames
@@ -35,6 +37,10 @@ def replay_data(result: "Replay") -> dict[str, Any]:
     return {
         "verdict": result.verdict,
         "identical": result.verdict == "valid",
+        "run_verdict": result.run_verdict,
+        "rules": rules(result.violations),
+        "program": result.program,
+        "retest": result.results.get("retest"),
         "model": result.model,
         "written_by": result.results.get("written_by"),
         "refused": result.refused,
@@ -51,13 +57,40 @@ def replay_data(result: "Replay") -> dict[str, Any]:
 
 
 def print_replay(result: "Replay", verbose: bool = False) -> None:
-    """Print "identical" or the first difference. If the model has changed and they differ, print the stored verdict."""
+    """Print "identical" or the first difference, the run's own verdict, and whether the user's program ran."""
     screen = Screen(verbose=verbose)
     if result.verdict == "unknown":
         _add_stored(screen, result)
     else:
         add_comparison(screen, result)
-    screen.show(result.verdict)
+        _add_run_verdict(screen, result)
+    if result.program == "recorded":
+        _add_recorded(screen, result)
+    screen.show(result.run_verdict if result.verdict == "valid" else result.verdict)
+
+
+def _add_run_verdict(screen: Screen, result: "Replay") -> None:
+    """Add the stored verdict with its reason. It is also that of the replay only if the two are identical."""
+    verdict, violations = result.run_verdict, result.violations
+    broken = f"  {rules_words(violations)}" if violations else ""
+    whose = "still " if result.difference is None else "the stored run was "
+    screen.heading(whose, (verdict.upper(), COLOURS[verdict]), broken, hang=9)
+    if violations:
+        add_message(screen, violations[0])
+        add_difference(screen, violations[0].explanation.difference)
+    elif verdict == "unknown":
+        screen.listed("unknown", (result.results.get("evidence") or {}).get("gaps", [])[:1])
+
+
+def _add_recorded(screen: Screen, result: "Replay") -> None:
+    """Say that the user's program did not run, and how to run it."""
+    screen.listed(
+        "program", ["did not run; a replay uses its recorded requests, and cannot test a fix"], style="yellow"
+    )
+    if isinstance(command := result.results.get("retest"), str):
+        screen.command("retest", command)
+    elif result.run_verdict != "valid":
+        screen.listed("retest", ["repeat the command or the test that made this run"])
 
 
 def add_comparison(screen: Screen, result: "Replay") -> None:
@@ -65,7 +98,12 @@ def add_comparison(screen: Screen, result: "Replay") -> None:
     changed = changed_words(plugins_in(result.header))
     if result.difference is None:
         digest = result.digest if screen.verbose else f"{result.digest:.{_DIGEST_DIGITS}}"
-        screen.heading(("identical", "green"), f"  {count(result.events, 'event')}  digest {digest}", changed, hang=11)
+        screen.heading(
+            ("identical", "green" if result.run_verdict == "valid" else ""),
+            f"  {count(result.events, 'event')}  digest {digest}",
+            changed,
+            hang=11,
+        )
     else:
         screen.heading(("different", "bold red"), f"  from event {result.difference} on", changed)
         for what, event in (("stored", result.stored), ("replayed", result.replayed)):
@@ -146,8 +184,12 @@ def event_words(event: Event, names: NodeNames) -> str:
 
 
 def facts(state: dict[str, Any]) -> str:
-    """Format a component's state as one line. False and empty values are left out."""
-    return ", ".join(f"{name.replace('_', ' ')} {plain(value)}" for name, value in state.items() if _is_shown(value))
+    """Format a component's state as one line. Digests, and values that are false or empty, are left out."""
+    return ", ".join(
+        f"{name.replace('_', ' ')} {plain(value)}"
+        for name, value in state.items()
+        if _is_shown(value) and name != "digest"
+    )
 
 
 def _is_shown(value: Any) -> bool:

@@ -7,7 +7,7 @@ terminal of 80 columns.
 import contextlib
 import math
 import re
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from enum import Enum, auto
 
@@ -47,6 +47,7 @@ class Row:
     hang: the further indentation of a wrapped line.
     below: a row without which this one is not shown.
     brief: for a caveat, the form of one line that is shown if the row does not fit. That form points back to the row.
+    prefix: gets the rows that are shown, and returns the beginning of the first line, such as a step's number.
     """
 
     form: _Form
@@ -57,6 +58,7 @@ class Row:
     hang: int = 0
     below: "Row | None" = None
     brief: "Row | None" = None
+    prefix: "Callable[[Sequence[Row]], str] | None" = None
 
 
 class Screen:
@@ -198,7 +200,8 @@ def _rendered(rows: Sequence[Row], width: int | None) -> Iterator[Text]:
         else:
             for number, line in enumerate(_lines(row, lead, width)):
                 label = row.label if number == 0 and row.label != previous else ""
-                text = Text(f"{'':<{_INDENT}}{label}".ljust(lead) + line, style=row.style)
+                prefix = row.prefix(rows) if number == 0 and row.prefix is not None else ""
+                text = Text(f"{'':<{_INDENT}}{label}".ljust(lead) + prefix + line, style=row.style)
                 yield from _wrapped(text, None if row.form is _Form.COMMAND else width, lead + row.hang)
         previous = row.label
 

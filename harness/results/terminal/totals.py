@@ -35,11 +35,16 @@ def fault_lines(injected: Mapping[str, int]) -> list[str]:
 
 def loss_lines(claims: Sequence[Claim]) -> list[str]:
     """Return a line for each reason for which records or commits were lost by Kafka's design."""
+    return [f"{', '.join(amounts)}: {reason_words(reason)}" for reason, amounts in losses_by_reason(claims).items()]
+
+
+def losses_by_reason(claims: Sequence[Claim]) -> dict[str, list[str]]:
+    """Return the name of each reason for a loss by design -> what was lost, such as ["8 records", "3 commits"]."""
     lost: dict[str, list[str]] = {}
     for claim in claims:
         for reason, number in claim.losses.most_common():
             lost.setdefault(reason, []).append(count(number, _NOUNS[claim.kind]))
-    return [f"{', '.join(things)}: {reason_words(reason)}" for reason, things in lost.items()]
+    return lost
 
 
 def tolerated_lines(findings: Mapping[str, int], claims: Sequence[Claim]) -> list[str]:

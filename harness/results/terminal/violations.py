@@ -6,12 +6,14 @@ drops rows if room is short.
 """
 
 from collections.abc import Iterable, Sequence
+from functools import partial
+from itertools import pairwise
 
 from fencepost.harness.results.analysis.flaw_lines import change_lines, flaw_lines
 from fencepost.harness.results.analysis.sentences import plain_message
 from fencepost.harness.results.terminal.layout import Rank
 from fencepost.harness.results.terminal.screen import Row, Screen
-from fencepost.harness.results.violations.explanation import Step
+from fencepost.harness.results.violations.explanation import StateDifference, Step
 from fencepost.harness.results.violations.order import rules
 from fencepost.harness.results.violations.reported import ReportedViolation
 from fencepost.harness.runtime.text.details import Detail, DetailKind
@@ -25,7 +27,7 @@ _ALWAYS_WHOLE_LINES = 12
 _OUTCOMES = {
     "passes": ("passes", Rank.USEFUL),
     "fails": ("fails", Rank.VERBOSE),
-    "fails otherwise": ("differs", Rank.VERBOSE),
+    "fails otherwise": ("fails", Rank.VERBOSE),
 }
 
 
@@ -45,27 +47,30 @@ def add_message(screen: Screen, violation: ReportedViolation, rank: Rank = Rank.
 
 
 def add_explanation(screen: Screen, violation: ReportedViolation) -> None:
-    """Add the steps to a violation, each with its remarks, then the experiments and where the runs part."""
+    """Add the steps to a violation, each with its remarks, then the experiments and where the runs diverge."""
     explanation = violation.explanation
+    add_difference(screen, explanation.difference)
     screen.listed("because", violation.because or (), Rank.IMPORTANT)
-    _add_steps(screen, explanation.steps)
+    step_rows = _add_steps(screen, violation)
     if before := explanation.before:
+        state = screen.listed("state", before.state[:1], Rank.STATE, hang=2)
+        state.prefix = partial(_with_number, "before step {}, ", step_rows[: before.step])
+        screen.listed("state", before.state[1:], Rank.FURTHER_STATE, hang=2, below=state)
         # Without a known mistake, any traced step may be the cause, and must not give way.
         is_mistake = explanation.steps[before.step - 1].kind == "contrary"
-        first, *others = before.state
-        for label, lines in (
-            ("state", [f"before step {before.step}, {first}", *others]),
-            ("pending", before.in_progress),
-        ):
-            screen.listed(label, lines[:1], Rank.STATE_AT_MISTAKE if is_mistake else Rank.STATE, hang=2)
-            screen.listed(label, lines[1:], Rank.FURTHER_STATE, hang=2)
+        screen.listed(
+            "pending", before.in_progress[:1], Rank.PENDING_AT_MISTAKE if is_mistake else Rank.PENDING, hang=2
+        )
+        screen.listed("pending", before.in_progress[1:], Rank.FURTHER_STATE, hang=2)
     faults = violation.faults or []
     if len(faults) > _MOST_FAULTS and not screen.verbose:
         faults = [*faults[: _MOST_FAULTS - 1], f"and {len(faults) - _MOST_FAULTS + 1} more (--verbose shows all)"]
     screen.listed("in force", faults, hang=2)
     for outcome, (label, rank) in _OUTCOMES.items():
         experiments = [experiment for experiment in explanation.experiments or () if experiment.outcome == outcome]
-        breaks = [f": breaks {joined(experiment.rules)}" if label == "differs" else "" for experiment in experiments]
+        breaks = [
+            f": breaks {joined(experiment.rules)}" if outcome == "fails otherwise" else "" for experiment in experiments
+        ]
         screen.listed(
             label,
             [experiment.change + more for experiment, more in zip(experiments, breaks, strict=True)],
@@ -77,13 +82,38 @@ def add_explanation(screen: Screen, violation: ReportedViolation) -> None:
         lines = [f"at {seconds(divergence.time_us)} from the run {divergence.run}"]
         lines += [f"only here: {line}" for line in divergence.failing[:1]]
         lines += [f"only there: {line}" for line in divergence.passing[:1]]
-        screen.listed("parts", lines, Rank.VERBOSE, hang=2)
+        screen.listed("diverges", lines, Rank.VERBOSE, hang=2)
 
 
-def _add_steps(screen: Screen, steps: Sequence[Step]) -> None:
-    """If room is short, the last mistake and the faults come first, then the other steps from the latest on."""
+def add_difference(screen: Screen, difference: StateDifference | None) -> None:
+    """Add the entries in which two nodes differ. The first is always shown."""
+    if difference is None:
+        return
+    for position, (name, *values) in enumerate(difference.entries):
+        sides = "; ".join(f"{side}: {value}" for side, value in zip(difference.sides, values, strict=True))
+        among = f" (1 of {difference.total} entries)" if position == 0 and difference.total > 1 else ""
+        screen.listed("differs", [f"{name}{among}. {sides}"], Rank.FURTHER_STATE if position else Rank.ALWAYS, hang=2)
+    screen.listed("differs", filter(None, [difference.note]), hang=2)
+
+
+def _with_number(template: str, steps_so_far: Sequence[Row], shown: Sequence[Row]) -> str:
+    """Fill in a step's number. Only the steps that are shown count, so that the numbers have no gaps."""
+    return template.format(sum(row in shown for row in steps_so_far))
+
+
+def _essential_steps(violation: ReportedViolation) -> list[Step]:
+    """Return the step that broke the rule, or else the last one, and the wrong decision if that is another step."""
+    steps, before = violation.explanation.steps, violation.explanation.before
+    breaking = [step for step in steps if violation.events and violation.events[-1] in step.events]
+    return [*(breaking or steps)[-1:], *([steps[before.step - 1]] if before else [])]
+
+
+def _add_steps(screen: Screen, violation: ReportedViolation) -> list[Row]:
+    """Add the steps, and return their rows. If room is short, faults and late steps stay the longest."""
+    steps, essential = violation.explanation.steps, _essential_steps(violation)
+    rows: list[Row] = []
     mistakes = [step for step in steps if step.kind == "contrary"]
-    for number, step in enumerate(steps, 1):
+    for step in steps:
         is_mistake = step.kind == "contrary"
         if is_mistake and step is mistakes[-1]:
             rank, main_rank = Rank.LAST_MISTAKE, Rank.LAST_MISTAKE_REMARK
@@ -94,13 +124,20 @@ def _add_steps(screen: Screen, steps: Sequence[Step]) -> None:
         else:
             rank = Rank.FAULT_STEP if step.kind == "fault" else Rank.STEP
             main_rank = Rank.STEP_REMARK
-        row = screen.listed("because", [f"{number}. {step.words}"], rank, hang=3)
+        row = screen.listed("because", [step.words], Rank.ALWAYS if step in essential else rank, hang=3)
+        rows.append(row)
+        row.prefix = partial(_with_number, "{}. ", tuple(rows))
         for place, remark in enumerate(step.remarks):
             rank = main_rank if remark == step.main_remark else Rank.STEP_REMARK
             # The first remark may say what triggered the step. Keep that for the last mistake and for the last step.
             if place == 0 and step.has_trigger and step in (*mistakes[-1:], steps[-1]):
                 rank = Rank.LAST_MISTAKE_REMARK
             screen.listed("because", [f"   {remark}"], rank, "yellow" if is_mistake else "dim", hang=5, below=row)
+    # A short step from the cluster's start must not take the room that a later, longer one could not use.
+    for earlier, later in pairwise(row for row in rows if row.rank in (Rank.STEP, Rank.TRACED_STEP)):
+        if earlier.rank == Rank.STEP:
+            earlier.below = later
+    return rows
 
 
 def add_details(screen: Screen, details: Iterable[Detail]) -> None:

@@ -87,6 +87,27 @@ class Divergence(NamedTuple):
     passing: list[str]
 
 
+class StateDifference(NamedTuple):
+    """The entries in which the metadata of two nodes differs, or that of a snapshot and the log.
+
+    sides: the names of the two.
+    entries: the first differing entries, each as (name, value on the first side, value on the second).
+    total: the number of all differing entries.
+    note: which side the committed log agrees with, or why the entries are not known.
+    wrong_node: the node of the side that disagrees with the committed log, if that is known.
+    """
+
+    sides: Sequence[str] = ()
+    entries: Sequence[Sequence[str]] = ()
+    total: int = 0
+    note: str = ""
+    wrong_node: int | None = None
+
+    def to_data(self) -> dict[str, Any]:
+        """Return the difference as `results.json` stores it."""
+        return self._asdict() | {"sides": list(self.sides), "entries": list(map(list, self.entries))}
+
+
 @dataclass(frozen=True, slots=True)
 class Explanation(Mapping[str, Any]):
     """How a run came to violate a rule. For users of `RunResult.explained` it is also the mapping of its JSON fields.
@@ -94,6 +115,7 @@ class Explanation(Mapping[str, Any]):
     is_about_servers: the wrong decision is a server's, so the state `before` it was looked for.
     experiments: None if the run was not varied.
     untried: the number of experiments for which the budget was too small.
+    difference: None unless the rule has compared the digests of two states.
     """
 
     steps: Sequence[Step] = ()
@@ -102,6 +124,7 @@ class Explanation(Mapping[str, Any]):
     experiments: Sequence[ExperimentResult] | None = None
     untried: int = 0
     divergence: Divergence | None = None
+    difference: StateDifference | None = None
 
     def to_data(self) -> dict[str, Any]:
         """Return the fields that the explanation adds to a violation in `results.json`."""
@@ -115,6 +138,8 @@ class Explanation(Mapping[str, Any]):
             data["experiments"] = [experiment._asdict() for experiment in self.experiments]
             data["untried"] = self.untried
             data["parting"] = self.divergence and self.divergence._asdict()
+        if self.difference is not None:
+            data["difference"] = self.difference.to_data()
         return data
 
     @classmethod
@@ -128,6 +153,7 @@ class Explanation(Mapping[str, Any]):
             experiments=experiments and [ExperimentResult(**experiment) for experiment in experiments],
             untried=data.get("untried", 0),
             divergence=Divergence(**data["parting"]) if data.get("parting") else None,
+            difference=StateDifference(**data["difference"]) if data.get("difference") else None,
         )
 
     def __getitem__(self, name: str) -> Any:

@@ -20,6 +20,11 @@ def lowest_first(violations: Iterable[ReportedViolation]) -> list[ReportedViolat
     return ordered
 
 
+def explained_first(violations: Iterable[ReportedViolation]) -> list[ReportedViolation]:
+    """Order violations like `lowest_first`, but begin with the one that the run was shrunk for and varied for."""
+    return sorted(lowest_first(violations), key=lambda violation: violation.explanation.experiments is None)
+
+
 def rules(violations: Iterable[ReportedViolation]) -> list[str]:
     """Return the violated rules, each once, in the order of their first violation."""
     return list(dict.fromkeys(violation.rule for violation in violations))

@@ -66,6 +66,11 @@ class ReportedViolation:
         """The story of the affected record if there is one, or else the cluster's steps."""
         return [line.as_step() for line in self.story] if self.story else self.explanation.steps
 
+    @property
+    def source_lines(self) -> list[str]:
+        """The application's source lines in the story, each once, as FILE:LINE."""
+        return list(dict.fromkeys(source for line in self.story or () for source in line.places))
+
     def without_records(self) -> Self:
         """Return the violation without the application's own text."""
         return replace(self, keys=None, logged=None, output=None)

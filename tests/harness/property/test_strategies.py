@@ -2,8 +2,6 @@
 
 from pathlib import Path
 from random import Random
-from fencepost.harness.simulation.procedures.execution import execution_of
-from fencepost.harness.simulation.spec import RunSpec
 from typing import Any
 
 import pytest
@@ -12,6 +10,7 @@ from hypothesis import strategies as st
 
 from fencepost.harness.property.cluster.fixture import ClusterUnderTest
 from fencepost.harness.property.strategies.operations import FUNCTIONS, framed
+from fencepost.harness.simulation.procedures.execution import execution_of
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.harness.simulation.spec_validation import check_spec
 from fencepost.histories.errors import InputError

@@ -1,11 +1,11 @@
 """The summary of a passing session, and the share of examples that may test nothing."""
 
-from pathlib import Path
-
 import os
 import subprocess
 import sys
 from contextlib import suppress
+from pathlib import Path
+
 import pytest
 from plugged_pytest import assert_only_these_fail, failures, run_pytest
 from soak_cases import soak_after

@@ -36,6 +36,11 @@ class Origins:
         """Yield the step that made the state which an event shows, then those that led to it, the latest first."""
         if isinstance(event, ev.DerivedState):
             yield from self._of_report(event)
+        elif event in self._scope.evidence and event.node is not None and event.node == self._scope.wrong_node:
+            # An image goes wrong where records are applied, or where it is replaced or rolled back.
+            kinds = ev.RaftSnapshotLoaded, ev.ControllerRenounced
+            rebuilt = self._history_index.last(event.index, *kinds, node=event.node)
+            yield from map(self._candidates.of_event, filter(None, (event, rebuilt, self._write_of(event))))
         elif event.type == OBSERVE and not isinstance(event, ev.ZkAnswered):
             write = self._write_of(event)
             if write is None or not isinstance(event, ev.MetadataApplied):

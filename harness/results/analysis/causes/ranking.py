@@ -52,6 +52,8 @@ _RECENT, _RECENT_DECAY = 3.0, 0.7
 _RECENT_MIN_SCORE, _RECENT_FULL_SCORE = 1.4, 2
 #: Events count as simultaneous within these times: with a named time, with the onset, and with each other.
 _NAMED_TIME_US, _ONSET_US, _MOMENT_US = 500, 1_000, 20_000
+#: The setup is over if nothing has disturbed it for this long.
+_SETTLED_US = 500_000
 
 
 def rank(candidates: Candidates, passing: Sequence[PassingRun], needed: Mapping[int, bool]) -> list[Candidate]:
@@ -84,10 +86,10 @@ def _add_changes(candidates: Candidates, events: Sequence[Event]) -> None:
     related = [event for event in events if weight_of(event) and scope.closeness(event) >= Closeness.REMOTE]
     changes = list(_without_repeated_leaders(related))[-_EXAMINED:]
     repeated = set(repetitions(changes))
-    is_setup_background = scope.has_coordinator or candidates.history_index.header.application is not None
+    setup_end_us = _setup_end_us(candidates)
     for event in changes:
         candidate = candidates.of_event(event)
-        if is_setup_background and _is_setup(event) and not candidate.remarks:
+        if event.time_us <= setup_end_us and _is_setup(event) and not candidate.remarks:
             candidate.score *= _BACKGROUND
         elif event.index in repeated:
             candidate.score *= _REPEATED
@@ -95,6 +97,17 @@ def _add_changes(candidates: Candidates, events: Sequence[Event]) -> None:
             candidate.score += _AT_NAMED_TIME
         if not scope.keys and _writes_metadata_at(event, scope.offsets):
             candidate.score += _WRITES_NAMED_OFFSET
+
+
+def _setup_end_us(candidates: Candidates) -> int:
+    """Return the time up to which the creation of brokers, topics and first leaders is only background."""
+    scope, history_index = candidates.scope, candidates.history_index
+    if scope.has_coordinator or history_index.header.application is not None:
+        return history_index.end_us
+    if not scope.partitions:
+        return -1  # the violation is about nodes, and their first election or registration may be its cause
+    # A fault during the setup, or a violation just after it, makes the setup a part of the story.
+    return min([scope.onset_us, *(fault.time_us for fault in history_index.faults)]) - _SETTLED_US
 
 
 def _without_repeated_leaders(events: Sequence[Event]) -> Iterator[Event]:

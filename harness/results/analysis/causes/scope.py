@@ -121,6 +121,7 @@ class Scope:
     times_us, offsets, errors: the moments, metadata offsets and error codes that matter.
     input: the partition and offset of a pipeline's input record.
     row: the parts of the name of a wrong row of derived state.
+    wrong_node: the node whose metadata differs from the committed log, if a replay has shown that.
     """
 
     def __init__(self, history_index: HistoryIndex, violation: ReportedViolation, evidence: Sequence[Event]) -> None:
@@ -132,6 +133,11 @@ class Scope:
         self.last_us = self.time_us - (1 if self.is_overdue else 0)
         self.end = next((one.index + 1 for one in reversed(history_index.events) if one.time_us <= self.last_us), 0)
         self.evidence = [one for one in evidence if one.type != FAULT and one.index < self.end]
+        difference = violation.explanation.difference
+        self.wrong_node = None if difference is None else difference.wrong_node
+        # Of two nodes that disagree, the checker blames the later one. But the replay may show that it was right.
+        if self.wrong_node is not None:
+            self.evidence = [event for event in self.evidence if event.node == self.wrong_node] or self.evidence
         # What the checker has attached for explanations. Its `row` names an entry of a node's state that is wrong.
         details = violation.details
         self.onset_us = self.time_us if details.since_us is None else _as_printed(details.since_us)
@@ -155,7 +161,11 @@ class Scope:
             topic_of(key) if is_partition(key) and not history_index.all(*_COORDINATED, key=key) else key
             for key in self.keys
         }
-        named = [violation.node, *details.nodes, *(one.node for one in self.evidence)]
+        named = [
+            violation.node if self.wrong_node is None else self.wrong_node,
+            *details.nodes,
+            *(one.node for one in self.evidence),
+        ]
         named += map(broker_of, self.evidence)
         if violation.lacks_details:  # An earlier version stored it, and named the sender only in the message.
             named += [one.from_ for one in self.evidence if isinstance(one, ev.RequestAccepted) and one.value]

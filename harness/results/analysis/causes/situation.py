@@ -15,6 +15,7 @@ from fencepost.harness.results.violations.explanation import Situation, Step
 from fencepost.harness.runtime.text.words import joined
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE, Event
+from fencepost.histories.offset_ranges import offsets_words
 from fencepost.histories.partition_names import topic_of
 
 _MOST_KEYS = 2
@@ -143,6 +144,10 @@ class _Moment:
             return
         if state.adding or state.removing:
             yield f"a reassignment of {key} to {[node for node in state.replicas if node not in state.removing]}"
+        upload = self._history_index.last(self._before, ev.SegmentCopying, ev.SegmentStored, key=key)
+        if isinstance(upload, ev.SegmentCopying):
+            offsets = offsets_words(upload.start_offset, upload.end_offset)
+            yield f"{self._history_index.names(upload.node)} had begun to upload {offsets} of {key} {at(upload)}"
         kinds = ev.IsrProposed, ev.IsrChanged, ev.LeaderStart, ev.FollowerStart
         last = self._history_index.last(self._before, *kinds, node=state.leader, key=key)
         if isinstance(last, ev.IsrProposed):

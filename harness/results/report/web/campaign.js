@@ -1,26 +1,155 @@
 "use strict";
-/* A campaign's page: its claims, and the checks of every rule.
-   Its data: {name, verdict, seeds, claims: [{claim, status, shown}, ...], rules: [{rule, checked, ...}, ...]}. */
+/* A campaign's page. `campaign/sections.py` says what its data holds. */
 
 const campaign = JSON.parse(document.getElementById("data").textContent);
+const STATUS_MARKS = {held: "✓", violated: "✕", unknown: "?"};
+/** So many causes are explained at once. The others are folded. */
+const OPEN_FAILURES = 3;
+/** A longer list of shrunk faults is folded. */
+const OPEN_FAULTS = 5;
 
-const claims = table(campaign.claims, "claim", [
-  ["claim", null],
-  ["status", null],
-  ["shown", null],
-]);
-const rules = table(campaign.rules, "rule", [
-  ["rule", null],
-  ["checked", row => row.checked.toLocaleString("en")],
-  ["skipped", row => row.skipped.toLocaleString("en")],
-  ["share", null],
-  ["reasons", null],
-]);
+function section(id, title, lead, ...content) {
+  return element("section", {id}, element("h2", {}, title), lead ? note(lead) : null, ...content);
+}
+
+function headline() {
+  return element(
+    "header",
+    {class: campaign.verdict},
+    element(
+      "p",
+      {class: "facts"},
+      `Fencepost · ${campaign.name} `,
+      campaign.home ? element("a", {href: campaign.home}, "All runs") : null,
+    ),
+    element("h1", {}, element("span", {class: campaign.verdict}, campaign.verdict.toUpperCase()), ` ${campaign.headline}`),
+    ...campaign.setup.map(line => note(line)),
+    ...campaign.notes.map(line => element("p", {class: "caveat"}, capital(line))),
+    ...seedGrid(campaign.grid),
+  );
+}
+
+function explanation(violation) {
+  if (!violation) return [note("These runs are no longer in the store, or there were too many to read.")];
+  return [
+    element("p", {class: "message"}, unbroken(violation.message)),
+    element("dl", {class: "lead"}, ...recordTerms(violation)),
+    ...violation.causes.map(line => element("p", {}, capital(line))),
+    ...differenceTable(violation.difference, "h4"),
+    violation.steps.length ? element("h4", {}, "What came before") : null,
+    element("ol", {class: "steps"}, ...violation.steps.map((step, index) => stepItem(step, index))),
+    ...situationWords(violation.before, "h4"),
+  ];
+}
+
+function failureCard(failure, index) {
+  const unlisted = failure.total - failure.seeds.length;
+  const seeds = failure.seeds.map(seed => element(seed.report ? "a" : "span", {href: seed.report}, seed.name));
+  const side = element(
+    "aside",
+    {},
+    failure.report ? element("a", {class: "open", href: failure.report}, "Open the report") : null,
+    element("h4", {}, "Failed in"),
+    element("p", {class: "chips"}, ...seeds, unlisted ? `and ${number(unlisted)} more` : null),
+    element("h4", {}, "Shrunk faults"),
+    note(failure.shrunk || "This failure was not shrunk."),
+    failure.faults.length > OPEN_FAULTS
+      ? folded(counted(failure.faults.length, "fault"), bullets(failure.faults))
+      : bullets(failure.faults),
+    ...(failure.replay ? [element("h4", {}, "Replay"), element("code", {}, failure.replay)] : []),
+  );
+  return element(
+    "details",
+    {class: "failure", open: index < OPEN_FAILURES},
+    element(
+      "summary",
+      {},
+      element("h3", {}, failure.title),
+      element("span", {class: "facts"}, ` in ${counted(failure.total, "run")}`),
+      failure.violation?.means ? element("span", {class: "statement"}, failure.violation.means) : null,
+    ),
+    element("div", {class: "sides"}, element("div", {}, ...explanation(failure.violation)), side),
+  );
+}
+
+function claimCards(claims) {
+  const card = claim =>
+    element(
+      "div",
+      {class: "claim", "data-status": claim.status},
+      element("h3", {}, capital(claim.title)),
+      element("strong", {}, `${STATUS_MARKS[claim.status] || "○"} ${claim.status}`),
+      claim.statement ? note(claim.statement) : null,
+      element("p", {}, capital(claim.evidence)),
+      claim.checked ? note(claim.checked) : null,
+    );
+  return element("div", {class: "claims"}, ...claims.map(card));
+}
+
+function lossList(losses) {
+  if (!losses) return [element("p", {}, "This summary does not record them.")];
+  const rows = losses.rows.map(loss =>
+    element(
+      "div",
+      {class: "caveat"},
+      element("p", {}, element("strong", {}, loss.amount), `: ${loss.reason}`),
+      note(loss.description),
+    ),
+  );
+  return [
+    ...(rows.length ? rows : [element("p", {}, "No acknowledged record or commit was lost by design.")]),
+    ...(losses.findings.length ? [element("h4", {}, "Not counted as violations"), bullets(losses.findings)] : []),
+  ];
+}
+
+function untriedLists({lines, lists}) {
+  const folds = Object.entries(lists).map(([title, names]) => folded(`${title} (${names.length})`, bullets(names)));
+  if (lines.length || folds.length) return [bullets(lines.map(capital)), ...folds];
+  return [element("p", {}, "Each selected kind of fault, operation, fencing check and rule came up at least once.")];
+}
+
+function ruleRow(rule) {
+  return element(
+    "div",
+    {class: "rule"},
+    element("strong", {class: rule.violated ? "invalid" : null}, rule.rule),
+    element("div", {}, rule.statement, rule.skipped ? note(rule.skipped) : null),
+    note(
+      (rule.violated ? `${counted(rule.violated, "violation")}, ` : "") +
+        (rule.checked ? counted(rule.checked, "check") : "not tried"),
+    ),
+  );
+}
+
+const {failures, unknown, program, others, rules} = campaign;
 fill(
   document.getElementById("store"),
-  element("h1", {}, campaign.name),
-  element("p", {}, verdictCell(campaign), `: ${campaign.seeds}. `, element("a", {href: "/"}, "All runs")),
-  ...(campaign.claims.length
-    ? [element("p", {}, search), ...claims, ...rules]
-    : [element("p", {}, "An earlier release stored this campaign without its claims.")]),
+  headline(),
+  failures.length ? section("failures", "Failures, by cause", null, ...failures.map(failureCard)) : null,
+  unknown.length ? section("unknown", "What could not be checked", null, bullets(unknown)) : null,
+  program.length ? section("program", "Your program", null, claimCards(program)) : null,
+  section(
+    "invariants",
+    "The four invariants",
+    null,
+    claimCards(campaign.invariants),
+    ...(others.length ? [element("h4", {}, "Further guarantees"), claimCards(others)] : []),
+  ),
+  element(
+    "div",
+    {class: "halves"},
+    section("faults", "Faults, by kind and role", campaign.faults.summary, ...faultTable(campaign.faults)),
+    section("failovers", "Time until a new controller", null, ...failoverChart(campaign.failovers)),
+  ),
+  element(
+    "div",
+    {class: "halves"},
+    section("losses", "Losses by design", "Kafka allows these with the runs' settings and faults.", ...lossList(campaign.losses)),
+    section("untried", "Not tried", "The verdict says nothing about these.", ...untriedLists(campaign.untried)),
+  ),
+  rules.length
+    ? section("rules", "Rules", null, folded(`${counted(rules.length, "rule")} and their checks`, ...rules.map(ruleRow)))
+    : null,
+  element("footer", {}, note("This page needs no network. Its links to reports need the runs' folders beside it.")),
 );
+document.documentElement.dataset.ready = "yes";

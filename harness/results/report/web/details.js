@@ -56,9 +56,13 @@ function valueOf(name, value, isChange) {
     );
   // A metadata record is [type, fields], or [offset, type, fields].
   const isRecord = item => Array.isArray(item) && /Record$/.test(item.at(-2)) && isNested(item.at(-1));
-  return fieldTable(
-    value.map((item, place) => (isRecord(item) ? [item.at(-2), item.at(-1), item.at(-2)] : [`${place + 1}`, item])),
-  );
+  const field = (item, index) => {
+    if (isRecord(item)) return [item.at(-2), item.at(-1), item.at(-2)];
+    // A list such as [partition, old value, new value] is one row under its name, not a table of numbered parts.
+    if (Array.isArray(item) && typeof item[0] === "string") return [item[0], item.slice(1).map(plain).join("; "), item[0]];
+    return [`${index + 1}`, item];
+  };
+  return fieldTable(value.map(field));
 }
 
 function nodeName(picture, node) {

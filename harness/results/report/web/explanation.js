@@ -1,20 +1,6 @@
 "use strict";
 /* The top of the page: the rule, the violation, the steps that led to it, and the experiments. */
 
-function capital(text) {
-  return unbroken(text.charAt(0).toUpperCase() + text.slice(1));
-}
-
-/** Keep a time and its unit on one line. */
-function unbroken(text) {
-  return text.replace(/(\d) s\b/g, "$1\u00a0s");
-}
-
-/** The badge of a step or, with "!", of the violation. */
-function badge(mark) {
-  return element("span", {class: mark === "!" ? "pin broken" : "pin"}, mark);
-}
-
 /** Write the top of the page. */
 function writeWords(picture) {
   const broken = picture.violations[violation],
@@ -43,12 +29,14 @@ function writeWords(picture) {
     element(
       "dl",
       {class: broken.headings ? "lead long" : "lead"},
+      ...recordTerms(broken),
       ...(broken.means ? [element("dt", {}, "Rule"), element("dd", {}, broken.means)] : []),
       element("dt", {class: "invalid"}, what),
       element("dd", {class: "violation"}, message),
     ),
+    ...differenceTable(broken.difference),
     broken.steps.length ? element("h2", {}, why) : null,
-    element("ol", {class: "steps"}, ...broken.steps.map(stepItem)),
+    element("ol", {class: "steps"}, ...broken.steps.map((step, index) => stepItem(step, index, chooseStep))),
     ...situationWords(broken.before),
     ...(broken.faults?.length ? [element("h2", {}, "Faults in force"), bullets(broken.faults)] : []),
     ...(broken.logged?.length
@@ -60,31 +48,7 @@ function writeWords(picture) {
   return fill(places.words, ...head, element("div", {class: side ? "columns" : ""}, chain, side));
 }
 
-/** The subject's state and the operations in progress, just before the wrong decision. */
-function situationWords(before) {
-  if (!before) return [];
-  const lines = [...before.state, ...before.in_progress.map(line => `In progress: ${line}`)];
-  return [element("h2", {}, `Just before step ${before.step}`), bullets(lines)];
-}
-
-function stepItem(step, place) {
-  const [, words, time] = step.words.match(/^(.*?),?(?: at (\d+\.\d+ s))?$/s);
-  const remarks = step.remarks.map(remark => `${capital(remark)}.`).join(" ");
-  return element(
-    "li",
-    {class: step.kind},
-    badge(place + 1),
-    element("time", {}, time || seconds(step.time_us)),
-    element(
-      "div",
-      {},
-      element("button", {class: "step", onclick: () => chooseStep(step)}, capital(words)),
-      remarks ? element("p", {class: "remarks"}, remarks) : null,
-    ),
-  );
-}
-
-/** The results of the experiments, and where the run parts from the nearest one that passes. */
+/** The results of the experiments, and where the run diverges from the nearest one that passes. */
 function experimentWords({experiments, untried, parting}) {
   const heading = element("h2", {}, "Experiments");
   if (!experiments?.length) {
@@ -110,15 +74,11 @@ function experimentWords({experiments, untried, parting}) {
     untried ? element("p", {}, `${untried} more would have taken too long.`) : null,
     ...(parting
       ? [
-          element("h2", {}, `The runs part at ${seconds(parting.time_us)}`),
+          element("h2", {}, `The runs diverge at ${seconds(parting.time_us)}`),
           element("p", {}, `The nearest passing run is the one ${parting.run}.`),
           ...(parting.failing.length ? [element("h3", {}, "Only in this run"), bullets(parting.failing)] : []),
           ...(parting.passing.length ? [element("h3", {}, "Only in the passing run"), bullets(parting.passing)] : []),
         ]
       : []),
   );
-}
-
-function bullets(lines) {
-  return element("ul", {}, ...lines.map(line => element("li", {}, unbroken(line))));
 }

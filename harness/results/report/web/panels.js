@@ -5,7 +5,8 @@ function writePanels(broken) {
   const sections = (broken?.panels || []).map(panel =>
     element("section", {}, ...(panel.kind === "logs" ? logPanel(panel) : tablePanel(panel))),
   );
-  fill(places.panels, ...sections);
+  const isFolded = broken?.is_cluster_healthy && sections.length;
+  fill(places.panels, ...(isFolded ? [folded("The cluster broke no rule. Show its state", ...sections)] : sections));
 }
 
 /** The badges of the steps that a state belongs to, and their times. */

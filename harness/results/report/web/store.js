@@ -44,6 +44,6 @@ fill(
   document.getElementById("store"),
   element("h1", {}, store.store),
   element("p", {}, search),
-  ...runs,
   ...(store.campaigns.length ? campaigns : []),
+  ...runs,
 );

@@ -53,7 +53,8 @@ const head = element(
 function table(title, hasColumns) {
   const rows = sweep.rows.filter(row => row.has_columns === hasColumns).map(gridRow);
   const parts = [...(hasColumns ? [head] : []), element("tbody", {}, ...rows)];
-  return rows.length ? [element("h2", {}, title), element("table", {}, ...parts)] : [];
+  const grid = element("div", {class: "scrolls"}, element("table", {}, ...parts));
+  return rows.length ? [element("h2", {}, title), grid] : [];
 }
 
 fill(

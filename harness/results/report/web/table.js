@@ -1,10 +1,5 @@
 "use strict";
-/* What the pages of a store share: tables that can be sorted, and the field that filters them. */
-
-/** Return a count with its noun. */
-function counted(rows, thing) {
-  return `${rows.length} ${thing}${rows.length === 1 ? "" : "s"}`;
-}
+/* The tables of the store page, which can be sorted, and the field that filters them. */
 
 /** The verdict, in its colour. */
 function verdictCell(row) {
@@ -18,14 +13,15 @@ function table(rows, thing, columns) {
     title = element("h2");
   let by = null,
     way = 1;
+  const cell = (row, [name, make]) => element("td", {"data-label": name || null}, make ? make(row) : row[name]);
   const show = () => {
     const words = search.value.toLowerCase().split(/\s+/);
     const kept = rows.filter(row => words.every(word => Object.values(row).join(" ").toLowerCase().includes(word)));
     if (by) kept.sort((one, other) => way * String(one[by]).localeCompare(String(other[by]), "en", {numeric: true}));
-    title.textContent = (kept.length < rows.length ? `${kept.length} of ` : "") + counted(rows, thing);
+    title.textContent = (kept.length < rows.length ? `${kept.length} of ` : "") + counted(rows.length, thing);
     body.replaceChildren(
       ...kept.map(row =>
-        element("tr", {}, ...columns.map(([name, make]) => element("td", {}, make ? make(row) : row[name]))),
+        element("tr", {}, ...columns.map(column => cell(row, column))),
       ),
     );
   };
@@ -39,7 +35,7 @@ function table(rows, thing, columns) {
   });
   search.addEventListener("input", show);
   show();
-  return [title, element("table", {}, element("thead", {}, element("tr", {}, ...heads)), body)];
+  return [title, element("table", {class: "stacks"}, element("thead", {}, element("tr", {}, ...heads)), body)];
 }
 
 const search = element("input", {type: "search", placeholder: "Filter", "aria-label": "Filter"});

@@ -1,7 +1,7 @@
 "use strict";
 /* The timeline: rows under one time axis, panned and zoomed; marks on the events that explain a violation. */
 
-const LABELS = 166,
+const LABELS = window.innerWidth < 700 ? 104 : 166,
   AXIS = 22,
   GAP = 10,
   NEAR = 9,
@@ -60,7 +60,8 @@ class Timeline {
     const isFolded =
       violation?.nodes !== undefined && !this.showsAllLanes && Object.values(filter).every(each => each === "");
     const kept = (name, value, matters) => (isFolded ? matters : filter[name] === "" || filter[name] === String(value));
-    const isAbout = lane => violation?.partitions?.includes(lane.key);
+    const hidesCluster = isFolded && violation.is_cluster_healthy;
+    const isAbout = lane => !hidesCluster && violation?.partitions?.includes(lane.key);
     const replicas = picture.partitions.filter(isAbout).flatMap(lane => lane.replicas);
     const involved = [
       ...(violation?.nodes || []),
@@ -73,6 +74,8 @@ class Timeline {
         : involved.includes(lane.node) ||
           (!replicas.length && !violation?.key && (leads(lane) || lane.epoch === "quorum epoch"));
     const marked = [...(violation?.events || []), ...steps.flatMap(step => step.events)];
+    const hasStep = lane => marked.some(position => this.events[position][NODE] === lane.node);
+    const nodes = picture.nodes.filter(lane => kept("node", lane.node, hidesCluster ? hasStep(lane) : matters(lane)));
     const operations = picture.operations.filter(each => isFolded || kept("client", each[0]));
     const byClient = new Map(picture.clients.map(([client]) => [client, []]));
     for (const each of operations) byClient.get(each[0]).push(each);
@@ -89,8 +92,8 @@ class Timeline {
       faultRows(picture.faults),
       ...rowsOf(partitions.filter(isAbout)),
       [
-        ...picture.nodes.filter(lane => kept("node", lane.node, matters(lane))).map(lane => new NodeRow(lane)),
-        ...(isFolded && replicas.length ? [] : outageRows(picture.no_controller || [], "unavailable")),
+        ...nodes.map(lane => new NodeRow(lane)),
+        ...(hidesCluster || (isFolded && replicas.length) ? [] : outageRows(picture.no_controller || [], "unavailable")),
       ],
       ...rowsOf(partitions.filter(lane => !isAbout(lane))),
       clients.map(([client, name]) => new ClientRow(name, byClient.get(client), this.events, picture, client)),

@@ -74,3 +74,17 @@ function plain(value) {
 function spaced(name) {
   return name.replaceAll("_", " ");
 }
+
+function number(value) {
+  return value.toLocaleString("en");
+}
+
+/** Return a count with its noun. */
+function counted(count, noun) {
+  return `${number(count)} ${noun}${count === 1 ? "" : "s"}`;
+}
+
+/** Content that is hidden until the reader opens it. */
+function folded(title, ...content) {
+  return element("details", {}, element("summary", {}, title), ...content);
+}

@@ -14,7 +14,7 @@ def test_two_images_at_one_offset():
     history.applied(11, 10, "another", role="broker")
     (violation,) = history.violations("StateMachineDeterminism")
     assert violation.node == 11
-    assert "the controller of node 1 had the image image there" in violation.message
+    assert "its image differs from that of the controller of node 1 there" in violation.message
 
 
 def test_equal_images_at_equal_offsets_are_valid():

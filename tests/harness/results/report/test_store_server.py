@@ -106,12 +106,17 @@ def test_a_browser_shows_the_share_of_skipped_checks_by_rule(server: StoreServer
     url = f"http://127.0.0.1:{server.server_address[1]}/campaigns/campaign-zk-1-to-1"
     document, console = opened(url, tmp_path / "profile")
     assert console == []
-    assert [re.findall("<td>(.*?)</td>", row) for row in re.findall("<tr>(<td>.*?)</tr>", document)] == [
-        ["replicated logs", "held", "not tried: no failover or restart"],
-        ["Often", "30", "10", "25%", "8 lost-with-log, 2 deleted-topic"],
-        ["Rarely", "1,999", "1", "&lt;1%", "1 &lt;img src=x&gt;"],
-        ["Complete", "7", "0", "", ""],
+    assert re.findall(r">([^>]*% skipped: [^<]*)</p>", document) == [
+        "25% skipped: 8 because a log had lost what they rest on, 2 because the topic was deleted",
+        "&lt;1% skipped: 1 because &lt;img src=x&gt;",
     ]
+
+
+def test_a_campaign_links_only_to_the_runs_of_its_store(server: StoreServer) -> None:
+    seeds = [{"seed": 1, "verdict": "invalid", "run_directory": f"store/{name}"} for name in ("kraft-1", "linked")]
+    (server.store / "campaign-kraft-1-to-2.json").write_text(json.dumps({"verdict": "invalid", "seeds": seeds}))
+    _, page = _get(server, "/campaigns/campaign-kraft-1-to-2")
+    assert set(re.findall(r'"/runs/[^"]*"', page)) == {'"/runs/kraft-1/report"'}
 
 
 def test_a_campaign_without_claims_has_a_page_but_a_damaged_one_has_none(server: StoreServer) -> None:

@@ -57,7 +57,7 @@ def test_a_written_out_spec_gives_the_same_history(result):
 
 def test_the_summaries_are_computed_when_they_are_first_read(result):
     fresh = pickle.loads(pickle.dumps(runs.run(result.spec)))
-    assert fresh.coverage == coverage(result.events)
+    assert fresh.coverage == coverage(result.events, result.header)
     assert fresh.coverage is fresh.coverage
     assert fresh.away == OutageStats.of(outages(result.header, result.events)) != OutageStats()
 

@@ -1,0 +1,134 @@
+"""Collects what a finished campaign's page shows, stores that in its summary, and writes the page."""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+
+from fencepost.checkers.core.plugin_claims import plugin_lines
+from fencepost.harness.cli.commands import campaign_output
+from fencepost.harness.results.analysis.outages.measurement import CONTROLLER
+from fencepost.harness.results.report.campaign.files import write_campaign_page
+from fencepost.harness.results.report.campaign.summary import (
+    CampaignSummary,
+    FailureGroup,
+    Overview,
+    SeedResult,
+    run_name,
+)
+from fencepost.harness.results.runs.cluster_under_test import cluster_under_test
+from fencepost.harness.results.terminal.failure import FailureSummary
+from fencepost.harness.runtime.text.words import joined
+from fencepost.harness.search.outcome import SeedOutcome
+from fencepost.harness.search.results import Campaign
+from fencepost.harness.search.summary import store_campaign
+from fencepost.harness.search.untested import untested
+from fencepost.histories.errors import FencepostError
+from fencepost.histories.text.durations import clock
+
+
+def store_page(
+    campaign: Campaign,
+    smallest: Mapping[str, FailureSummary],
+    notes: Sequence[str] = (),
+    setup: Sequence[str] = (),
+    not_checked: Sequence[str] = (),
+) -> None:
+    """Write the page, and set `campaign.page`. If that fails, `campaign.unwritten` says why.
+
+    smallest: the shrunk failure of each rule.
+    notes, setup, not_checked: what the command adds to these fields of the `Overview`.
+    """
+    if campaign.summary is None:
+        return
+    overview = Overview(
+        headline=campaign_output.headline(campaign, smallest),
+        setup=list(setup),
+        notes=[*notes, *_notes(campaign)],
+        failures=_by_flaw(campaign, smallest) if campaign.runs_by_cause else _by_rule(campaign, smallest),
+        unknown=[line for line, _ in campaign_output.unknown_reasons(campaign)],
+        faults=campaign.coverage.fault_roles,
+        failovers=campaign.away.to_data().get(CONTROLLER, {}).get("by_fault", {}),
+        not_checked=list(not_checked),
+    )
+    if campaign.config.is_simulation:
+        _add_simulation(overview, campaign)
+    else:
+        overview.setup.append(f"{campaign.runs_words()} in {clock(campaign.ended - campaign.started)}")
+    conclusion = campaign.conclusion()
+    seeds = (_seed(campaign, outcome) for outcome in campaign.all_outcomes(with_claims=False))
+    try:
+        campaign.summary = store_campaign(campaign, overview)
+        summary = CampaignSummary(
+            campaign.summary, conclusion.verdict, conclusion.claims, campaign.done, seeds, overview
+        )
+        campaign.page = write_campaign_page(summary)
+    except FencepostError as error:
+        campaign.unwritten.append(str(error))
+
+
+def _notes(campaign: Campaign) -> list[str]:
+    notes = [f"in every run: {note}" for note in campaign.common_notes]
+    if campaign.stopped is not None:
+        notes.append(f"ended early: {campaign.stopped} after {campaign.runs_words()}")
+    if campaign.resume_warning is not None:
+        notes.append(campaign.resume_warning)
+    return notes
+
+
+def _add_simulation(overview: Overview, campaign: Campaign) -> None:
+    spec = campaign.config.spec
+    cluster = cluster_under_test(spec)
+    overview.setup += [campaign_output.runs_words(campaign), *cluster.lines(with_generated=False)]
+    if cluster.model is not None:
+        overview.setup.append(f"The model is {cluster.model.words()}")
+    if spec.plugins:
+        files = joined(plugin.file for plugin in spec.plugins)
+        overview.setup.append("; ".join([f"Plugin: {files}", *plugin_lines(campaign.conclusion().claims)]))
+    overview.notes += cluster.surprises
+    overview.times_divided_by = cluster.times_divided_by
+    overview.untested = untested(campaign)._asdict()
+    overview.statements = {rule.name: rule.statement for rule in spec.user_rules}
+
+
+def _by_rule(campaign: Campaign, smallest: Mapping[str, FailureSummary]) -> list[FailureGroup]:
+    return [
+        _group(campaign, broken.rule, broken.total, broken.outcomes, broken.failure)
+        for broken in campaign_output.broken_rules(campaign, smallest)
+    ]
+
+
+def _by_flaw(campaign: Campaign, smallest: Mapping[str, FailureSummary]) -> list[FailureGroup]:
+    """For a campaign as released, group the failures by the known flaws behind them. Unexplained ones come first."""
+    groups, shrunk_from = [], campaign.failures_to_tell()
+    for flaws, total in sorted(campaign.runs_by_cause.most_common(), key=lambda entry: bool(entry[0])):
+        first = campaign.first_by_cause[flaws]
+        violation = first.causes[flaws]
+        failure = campaign_output.failure_of(campaign, first)._replace(violation=violation)
+        if shrunk_from.get(violation.rule) is first:
+            failure = smallest.get(violation.rule, failure)
+        outcomes = [outcome for outcome in campaign.outcomes.values() if flaws in outcome.causes] or [first]
+        groups.append(
+            _group(campaign, f"{joined(flaws) or 'No known flaw'} ({violation.rule})", total, outcomes, failure)
+        )
+    return groups
+
+
+def _group(
+    campaign: Campaign, title: str, total: int, outcomes: Sequence[SeedOutcome], failure: FailureSummary
+) -> FailureGroup:
+    return FailureGroup(
+        title=title,
+        total=total,
+        seeds=[_seed(campaign, outcome) for outcome in outcomes],
+        # The page is made to be sent, so it has neither what the program printed nor the typed command line.
+        violation=replace(failure.violation, logged=None, output=None, requests=None),
+        replay=None if failure.run_directory is None else failure.replay,
+        run=run_name(failure.run_directory),
+        shrunk=failure.shrunk,
+        faults=failure.schedule,
+    )
+
+
+def _seed(campaign: Campaign, outcome: SeedOutcome) -> SeedResult:
+    return SeedResult(
+        outcome.name, outcome.verdict, run_name(outcome.run_directory), campaign.config.sets_aside(outcome)
+    )

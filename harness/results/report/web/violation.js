@@ -1,0 +1,67 @@
+"use strict";
+/* The parts of an explanation that the report of a run and the page of a campaign share. */
+
+function capital(text) {
+  return unbroken(text.charAt(0).toUpperCase() + text.slice(1));
+}
+
+/** Keep a time and its unit on one line. */
+function unbroken(text) {
+  return text.replace(/(\d) s\b/g, "$1\u00a0s");
+}
+
+/** The badge of a step or, with "!", of the violation. */
+function badge(mark) {
+  return element("span", {class: mark === "!" ? "pin broken" : "pin"}, mark);
+}
+
+/** The cluster's state and the operations in progress, just before the wrong decision. */
+function situationWords(before, heading = "h2") {
+  if (!before) return [];
+  const lines = [...before.state, ...before.in_progress.map(line => `In progress: ${line}`)];
+  return [element(heading, {}, `Just before step ${before.step}`), bullets(lines)];
+}
+
+/** One step with its remarks. onChoose: called with the step when the reader clicks it. */
+function stepItem(step, index, onChoose = null) {
+  const [, words, time] = step.words.match(/^(.*?),?(?: at (\d+\.\d+ s))?$/s);
+  const remarks = step.remarks.map(remark => `${capital(remark)}.`).join(" ");
+  return element(
+    "li",
+    {class: step.kind},
+    badge(index + 1),
+    element("time", {}, time || seconds(step.time_us)),
+    element(
+      "div",
+      {},
+      onChoose ? button(capital(words), () => onChoose(step), {class: "step"}) : capital(words),
+      remarks ? element("p", {class: "remarks"}, remarks) : null,
+    ),
+  );
+}
+
+function bullets(lines) {
+  return element("ul", {}, ...lines.map(line => element("li", {}, unbroken(line))));
+}
+
+/** The terms of a list that name an application's affected records, and the source lines that handled the first. */
+function recordTerms({keys = [], sources = []}) {
+  const term = (title, texts) =>
+    texts.length ? [element("dt", {}, title), element("dd", {}, ...texts.map(text => element("code", {}, text)))] : [];
+  return [...term(keys.length > 1 ? "Record keys" : "Record key", keys), ...term("Your code", sources)];
+}
+
+/** The entries in which two nodes differ, or why they are not known. */
+function differenceTable(difference, heading = "h2") {
+  if (!difference) return [];
+  const {sides, entries, total, note} = difference;
+  const rows = entries.map(([name, ...values]) =>
+    element("tr", {}, element("td", {}, name), ...values.map((value, side) => element("td", {"data-label": sides[side]}, value))),
+  );
+  const head = element("thead", {}, element("tr", {}, ...["entry", ...sides].map(text => element("th", {}, text))));
+  return [
+    element(heading, {}, total > rows.length ? `What differs: ${rows.length} of ${total} entries` : "What differs"),
+    rows.length ? element("table", {class: "difference stacks"}, head, element("tbody", {}, ...rows)) : null,
+    note ? element("p", {}, `${capital(note)}.`) : null,
+  ];
+}
