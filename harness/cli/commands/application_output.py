@@ -119,21 +119,21 @@ def _reduce_exact_failures(plan: Plan | None, outcomes: Sequence[ScheduleOutcome
                 return
 
 
-def add_reduced(screen: Screen, one: Reduced) -> None:
+def add_reduced(screen: Screen, reduced: Reduced) -> None:
     """Add whether a failure has returned, and the faults that it needs."""
-    how = f"returned in {one.returned} of {count(one.repeats, 'repeat')}"
+    how = f"returned in {reduced.returned} of {count(reduced.repeats, 'repeat')}"
     # In virtual time a repeat must have the very same history, so the number of repeats says nothing.
-    if one.is_exact and one.digests:
-        returned = "returned, but in another run" if one.returned else "did not return"
-        how = "repeats exactly" if one.difference is None and one.returned else returned
-    screen.listed("repeat", [f"{one.rule} of seed {one.seed} {how}"] if one.repeats else [])
-    screen.listed("differs", [one.difference] if one.difference else [])
-    if _was_shrunk(one):
-        screen.listed("shrunk", [f"{_size(one)}   ({count(one.runs, 'run')}, {clock(one.elapsed_s)})"])
-        if not one.finished:
-            why = "interrupted" if one.interrupted else "the time limit was reached; a larger --budget may help"
+    if reduced.is_exact and reduced.digests:
+        returned = "returned, but in another run" if reduced.returned else "did not return"
+        how = "repeats exactly" if reduced.difference is None and reduced.returned else returned
+    screen.listed("repeat", [f"{reduced.rule} of seed {reduced.seed} {how}"] if reduced.repeats else [])
+    screen.listed("differs", [reduced.difference] if reduced.difference else [])
+    if _was_shrunk(reduced):
+        screen.listed("shrunk", [f"{_size(reduced)}   ({count(reduced.runs, 'run')}, {clock(reduced.elapsed_s)})"])
+        if not reduced.finished:
+            why = "interrupted" if reduced.interrupted else "the time limit was reached; a larger --budget may help"
             screen.listed("shrunk", [why], style="yellow")
-        faults = [f"{number}. {line}" for number, line in enumerate(_fault_lines(one), 1)]
+        faults = [f"{number}. {line}" for number, line in enumerate(_fault_lines(reduced), 1)]
         screen.listed("shrunk", faults, Rank.SMALLEST_SCHEDULE, hang=3)
 
 
@@ -160,16 +160,16 @@ def _fault_lines(reduced: Reduced) -> list[str]:
     ]
 
 
-def shrunk_data(one: Reduced | None, original: str | None) -> dict[str, Any] | None:
+def shrunk_data(reduced: Reduced | None, original: str | None) -> dict[str, Any] | None:
     """Return the stored result of the smallest run, with its rule's violation first. None if it is `original`."""
-    if one is None or one.run_directory in (None, original):
+    if reduced is None or reduced.run_directory in (None, original):
         return None
-    directory = str(one.run_directory)
+    directory = str(reduced.run_directory)
     try:
         data = stored_results(Path(directory))
     except InputError:
         return None
-    violations = sorted(violations_in(data), key=lambda violation: violation.rule != one.rule)
+    violations = sorted(violations_in(data), key=lambda violation: violation.rule != reduced.rule)
     replay = output.replay_line(directory, data["application"]["has_records"])
     return data | {"violations": violations, "run_directory": directory, "replay": replay}
 
@@ -180,11 +180,13 @@ def _when(fault: Fault, schedule: Sequence[Fault]) -> str:
     if trigger is None:
         return f"at {rounded_duration(fault.begin_us)}"
     # A trigger may count from an earlier fault, which it names in `after`.
-    place = next((place for place, other in enumerate(schedule, 1) if other.name and other.name == trigger.after), None)
+    earlier_number = next(
+        (position for position, other in enumerate(schedule, 1) if other.name and other.name == trigger.after), None
+    )
     when = f"{rounded_duration(trigger.delay_us)} after" if trigger.delay_us else "at"
     if trigger.point in (FAULT_BEGAN, FAULT_ENDED):
-        return f"{when} the {'start' if trigger.point == FAULT_BEGAN else 'end'} of fault {place}"
-    since = f" since fault {place}" if place else ""
+        return f"{when} the {'start' if trigger.point == FAULT_BEGAN else 'end'} of fault {earlier_number}"
+    since = f" since fault {earlier_number}" if earlier_number else ""
     event = f"`{trigger.point.removeprefix(APPLICATION)}` event"
     number = trigger.count
     return f"{when} the first {event}{since}" if number == 1 else f"{when} {event} number {number}{since}"
@@ -236,7 +238,7 @@ def _add_scenarios(screen: Screen, outcomes: Sequence[ScheduleOutcome], conclusi
     if verdict == "valid":
         _add_totals(screen, [_data(outcome) for outcome in by_verdict["valid"]], refusals)
         output.add_unchecked(screen, verdict, conclusion.claims)
-    elif first := next((one for one in by_verdict[verdict] if one.result is not None), None):
+    elif first := next((outcome for outcome in by_verdict[verdict] if outcome.result is not None), None):
         own = _data(first)["application"]["refusals"]
         output.add_caveats(screen, verdict, "note", [line for line in refusals if line not in own])
         _add_outcome(screen, first, is_named=True)
@@ -249,7 +251,7 @@ def _add_totals(screen: Screen, runs: Sequence[Mapping[str, Any]], refusals: Col
     """Add what the valid runs have checked, and what qualifies that."""
     about = [run["application"] for run in runs]
     allowed = [run["schedule"] for run in runs if _has_allowed_damage(run)]
-    common = reduce(shared_notes, (one["notes"] for one in about))
+    common = reduce(shared_notes, (application["notes"] for application in about))
     notes = [*refusals, *(f"in every run: {note}" for note in common if note not in refusals)]
     screen.caveats("note", notes + ([f"allowed damage in {', '.join(allowed)}"] if allowed else []))
     output.add_tolerated(screen, "valid", (loss for run in runs for loss in run["excused"]))
@@ -292,8 +294,8 @@ def _add_left_to_sweep(screen: Screen, outcomes: Sequence[ScheduleOutcome], verd
 
 def _add_triggered(screen: Screen, outcomes: Sequence[ScheduleOutcome]) -> None:
     """If the application reached the trigger of only some scenarios, add the option that selects those."""
-    applicable = [one for one in outcomes if one.verdict != NOT_APPLICABLE]
-    happened = [one.name for one in applicable if not _is_not_triggered(_data(one))]
+    applicable = [outcome for outcome in outcomes if outcome.verdict != NOT_APPLICABLE]
+    happened = [outcome.name for outcome in applicable if not _is_not_triggered(_data(outcome))]
     if 0 < len(happened) < len(applicable):
         advice = f"to leave out those that were not triggered: --schedule {','.join(happened)}"
         screen.listed("advice", [advice], Rank.NEXT_STEP)
@@ -310,11 +312,13 @@ def _print_table(page: Printer, outcomes: Sequence[ScheduleOutcome], conclusion:
         ("scenario", "verdict", "why"),
         [
             (
-                one.name,
-                one.verdict.replace("-", " ") if one.verdict in (NOT_APPLICABLE, NOT_RUN) else one.verdict.upper(),
-                _why(one),
+                outcome.name,
+                outcome.verdict.replace("-", " ")
+                if outcome.verdict in (NOT_APPLICABLE, NOT_RUN)
+                else outcome.verdict.upper(),
+                _why(outcome),
             )
-            for one in outcomes
+            for outcome in outcomes
         ],
     )
     page.line()

@@ -133,8 +133,8 @@ def _add_rows(done: Campaign, grid: Grid, conclusion: Conclusion, page: Path | N
     else:
         for line in lines:
             screen.table_row(line, hang=4)
-    for place, (cause, cells) in enumerate(causes.items()):
-        _add_cause(screen, cause, cells, place)
+    for position, (cause, cells) in enumerate(causes.items()):
+        _add_cause(screen, cause, cells, position)
     _add_open_cases(screen, grid, conclusion)
     about = [outcome.extra for outcome in grid.outcomes if outcome.extra]
     add_outcomes(screen, about)
@@ -149,7 +149,7 @@ def _add_rows(done: Campaign, grid: Grid, conclusion: Conclusion, page: Path | N
         screen.listed("checked", [f"{summary.totals_words(about)}, in {took}{resumed}"], Rank.RUN)
         summary.add_release(screen, about)
         add_durations(screen, about)
-    screen.listed("cases", [f"{one.case.name}: {one.state.words}" for one in grid.cells], Rank.VERBOSE)
+    screen.listed("cases", [f"{cell.case.name}: {cell.state.words}" for cell in grid.cells], Rank.VERBOSE)
     if page is not None:
         screen.path("page", page)
     if done.can_resume:
@@ -162,19 +162,19 @@ def _rows_that_fit(causes: int, verdict: Verdict) -> int:
     return _ROWS_BESIDE_ONE if causes or verdict == "unknown" else _ROWS_ALONE
 
 
-def _add_cause(screen: Screen, cause: CommonCause, cells: Sequence[Cell], place: int) -> None:
+def _add_cause(screen: Screen, cause: CommonCause, cells: Sequence[Cell], position: int) -> None:
     """Each cause gets its message, which names the change, or the line that rules its input out."""
     case, outcome = cells[0].case, cells[0].outcome
     assert outcome is not None
-    rank = Rank.ALWAYS if place < _SURE_CAUSES else Rank.CAVEAT
-    message_rank = Rank.IMPORTANT if place and case.never is not None else rank
+    rank = Rank.ALWAYS if position < _SURE_CAUSES else Rank.CAVEAT
+    message_rank = Rank.IMPORTANT if position and case.never is not None else rank
     row = screen.heading((str(cause), "bold"), f", in {count(len(cells), 'case')}", rank=rank)
-    message = next(one.message for one in outcome.violations if one.rule == cause.rule)
+    message = next(violation.message for violation in outcome.violations if violation.rule == cause.rule)
     screen.heading(f"  When {cells[0].what}: {message}", rank=message_rank, below=row)
-    with screen.verbose_if(place > 0):
+    with screen.verbose_if(position > 0):
         add_details(screen, outcome.details)
     if case.never is not None:
-        never = ",".join(dict.fromkeys(one.case.never for one in cells if one.case.never))
+        never = ",".join(dict.fromkeys(cell.case.never for cell in cells if cell.case.never))
         screen.listed("advice", [f"if that cannot happen, give --never {never}"], rank, below=row)
     screen.command("repeat", _repeat_line(cells[0]), rank, below=row)
 

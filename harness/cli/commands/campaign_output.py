@@ -4,7 +4,7 @@ This module only presents the `SeedOutcome` of each run: on the terminal, as JSO
 added to a `Screen`, each with a `Rank`. The screen leaves out the lowest ranks until the rest fits, unless `--verbose`
 is given.
 
-A campaign with a subject tests a user's program or real servers instead of the simulated clients. With `--bug`, the
+A campaign may also test a user's program or real servers instead of the simulated clients. With `--bug`, the
 *sought* rules are those that must catch that bug.
 """
 
@@ -69,7 +69,7 @@ _EXAMPLES = {
 
 
 def progress_callback(watch: ProgressListener, what: str, config: CampaignConfig) -> Callable[[Campaign], None]:
-    """Return the function to call after every run, and when a round begins."""
+    """Return the function that updates a campaign's progress line, and prints new failures at once."""
     of_seeds = (what, "runs", config.seeds if config.time_limit_s is None else None, config.time_limit_s)
     shown: Round | None = None
     done_before = resumed_before = 0
@@ -133,7 +133,7 @@ def print_campaign(
 
 
 def _add_untested(screen: Screen, campaign: Campaign) -> None:
-    """Add how much had no chance. --verbose names it; the lines about coverage have the faults."""
+    """Add how many faults, rules, operations and fencing checks never came up. --verbose names them."""
     missed = untested(campaign)
     if screen.verbose:
         lists = {
@@ -230,7 +230,7 @@ def add_last_details(screen: Screen, campaign: Campaign) -> None:
 
 
 def failure_of(campaign: Campaign, outcome: SeedOutcome) -> FailureSummary:
-    """Return the failure of a seed as it was found."""
+    """Return the failure of a seed in its original form, before shrinking."""
     return FailureSummary(
         lowest_first(outcome.violations)[0], outcome.details, replay_of(campaign, outcome), outcome.run_directory
     )
@@ -271,11 +271,11 @@ def broken_rules(campaign: Campaign, smallest: Mapping[str, FailureSummary]) -> 
 
 def _add_failures(screen: Screen, campaign: Campaign, smallest: Mapping[str, FailureSummary]) -> None:
     """Explain the first rule's failure in full. The other rules get their message and command, unless --verbose."""
-    for place, (rule, total, outcomes, failure) in enumerate(broken_rules(campaign, smallest)):
+    for position, (rule, total, outcomes, failure) in enumerate(broken_rules(campaign, smallest)):
         first = outcomes[0]
         seeds = _seeds_words(campaign, outcomes, total)
-        if place and not screen.verbose:
-            rank = Rank.ALWAYS if place < output.MAX_SHOWN else Rank.IMPORTANT
+        if position and not screen.verbose:
+            rank = Rank.ALWAYS if position < output.MAX_SHOWN else Rank.IMPORTANT
             shrunk = "" if failure.faults is None else f", shrunk to {count(failure.faults, 'fault')}"
             row = screen.heading((f"  {rule}", "bold"), f" in {seeds}{shrunk}", hang=4, rank=rank)
             message_rank = Rank.SHRUNK_VIOLATION if shrunk else Rank.OTHER_VIOLATION
@@ -292,7 +292,7 @@ def _add_failures(screen: Screen, campaign: Campaign, smallest: Mapping[str, Fai
 
 
 def _add_failures_as_released(screen: Screen, campaign: Campaign, smallest: Mapping[str, FailureSummary]) -> None:
-    """Tell the failures that no flaw explains, or else the first one. Then add a row for each flaw."""
+    """Explain the failures that no known flaw of Kafka causes, or else the first. Then list each flaw."""
     for rule, outcome in campaign.failures_to_tell().items():
         violation = next(violation for violation in outcome.violations if violation.rule == rule)
         smallest.get(rule, failure_of(campaign, outcome)._replace(violation=violation)).add_to(screen)
@@ -305,10 +305,10 @@ def _seeds_words(campaign: Campaign, outcomes: Sequence[SeedOutcome], total: int
         return outcomes[0].name + (f" and {total - 1:,} more" if total > 1 else "")
     has_schedules = campaign.config.subject.about.draw_from is None
     seeds = [
-        f"{one.seed} ({one.extra['schedule']})"
-        if has_schedules and "schedule" in one.extra
-        else f"{one.seed}{' (a branch)' if one.branches.failed else ''}"
-        for one in outcomes[:MAX_SEEDS]
+        f"{outcome.seed} ({outcome.extra['schedule']})"
+        if has_schedules and "schedule" in outcome.extra
+        else f"{outcome.seed}{' (a branch)' if outcome.branches.failed else ''}"
+        for outcome in outcomes[:MAX_SEEDS]
     ]
     seeds += [f"{total - len(seeds):,} more"] if total > len(seeds) else []
     return f"{'seeds' if total > 1 else 'seed'} {joined(seeds)}"
@@ -375,7 +375,7 @@ def _verdict_words(campaign: Campaign, smallest: Mapping[str, FailureSummary]) -
 def _add_next(screen: Screen, campaign: Campaign) -> None:
     """If no run has failed, add the next step and its command."""
     config = campaign.config
-    if campaign.verdict != "valid" and any(one.verdict != "valid" for one in campaign.outcomes.values()):
+    if campaign.verdict != "valid" and any(outcome.verdict != "valid" for outcome in campaign.outcomes.values()):
         return
     if config.plugins and not config.spec.bugs:
         return
@@ -421,7 +421,7 @@ def print_json(campaign: Campaign, shrunk: Mapping[str, Shrunk]) -> None:
     """
     config = campaign.config
     of_model = {
-        "shrunk": {rule: one.to_data() for rule, one in shrunk.items()},
+        "shrunk": {rule: minimal.to_data() for rule, minimal in shrunk.items()},
         "flaws": flaw_rows(campaign, partial(replay_of, campaign)),
         "away": campaign.away.to_data(),
         "never": never_reached(campaign.coverage.to_data(), *_coverable(campaign)) | untested(campaign)._asdict(),
@@ -455,7 +455,7 @@ def campaign_data(campaign: Campaign) -> dict[str, Any]:
         "seeds": campaign.seeds,
         "done": campaign.done,
         "counts": {verdict: campaign.count(verdict) for verdict in ("valid", "invalid", "unknown")},
-        "violations": StreamedArray(lambda: (one for outcome in failures() for one in violations(outcome))),
+        "violations": StreamedArray(lambda: (violation for outcome in failures() for violation in violations(outcome))),
         "excused": StreamedArray(
             lambda: ({"seed": outcome.seed, **loss} for outcome in outcomes() for loss in outcome.excused)
         ),
@@ -486,11 +486,16 @@ def campaign_data(campaign: Campaign) -> dict[str, Any]:
 
 
 def runs_data(campaign: Campaign) -> dict[str, Any]:
-    """Return `campaign_data` with the field `runs`, which has what the subject has noted of each."""
+    """Return a campaign's JSON with the field `runs`: each run's seed, verdict, directory and own figures."""
 
     def runs() -> Iterator[dict[str, Any]]:
-        for one in campaign.all_outcomes():
-            yield {"seed": one.seed, "verdict": one.verdict, "run_directory": one.run_directory, **one.extra}
+        for outcome in campaign.all_outcomes():
+            yield {
+                "seed": outcome.seed,
+                "verdict": outcome.verdict,
+                "run_directory": outcome.run_directory,
+                **outcome.extra,
+            }
 
     return campaign_data(campaign) | {"runs": StreamedArray(runs)}
 

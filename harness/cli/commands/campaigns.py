@@ -111,8 +111,8 @@ def campaign(options: CampaignOptions) -> int:
         else:
             campaign_output.print_campaign(done, options.verbose, asked.caveats, shrunk)
     # `unstored` says why a run could not be written to disk.
-    output.warn_unstored([*done.unstored, *(one.unstored for one in shrunk.values())])
-    minimal = {rule: one.result.run_directory for rule, one in shrunk.items()}
+    output.warn_unstored([*done.unstored, *(minimal.unstored for minimal in shrunk.values())])
+    minimal = {rule: minimal.result.run_directory for rule, minimal in shrunk.items()}
     write_junit(options.junit, "campaign", lambda: campaign_output.junit_cases(done, minimal, asked.all_notes(cluster)))
     return EXIT_CODES[done.verdict]
 

@@ -70,7 +70,7 @@ def print_shrunk(shrunk: Shrunk, verbose: bool = False) -> None:
 
 def failure_of(shrunk: Shrunk) -> FailureSummary:
     """Return the minimal failure. If it could not be stored, it has no command."""
-    violation = next(one for one in violations_in(report(shrunk.result)) if one.rule == shrunk.rule)
+    violation = next(violation for violation in violations_in(report(shrunk.result)) if violation.rule == shrunk.rule)
     directory = shrunk.result.run_directory
     replay = None if directory is None else output.replay_line(str(directory), plugins=shrunk.result.spec.plugins)
     size = sizes(shrunk.before, shrunk.after) + ("" if shrunk.finished else "; shrinking was cut short")
@@ -103,8 +103,8 @@ def _add_size(shrunk: Shrunk, screen: Screen) -> None:
     screen.listed("faults", _fault_lines(shrunk), Rank.SHRUNK_FAULTS, hang=2)
     operations = spec.operations
     lines = [
-        f"{rounded_duration(one.at_us)}: client {one.client}: {one.f}{_rest(one)}"
-        for one in operations[:MAX_OPERATIONS]
+        f"{rounded_duration(operation.at_us)}: client {operation.client}: {operation.f}{_rest(operation)}"
+        for operation in operations[:MAX_OPERATIONS]
     ]
     if len(operations) > MAX_OPERATIONS:
         lines.append(f"and {count(len(operations) - MAX_OPERATIONS, 'more operation')} (spec.json has them)")

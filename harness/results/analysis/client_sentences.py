@@ -1,4 +1,4 @@
-"""The sentences whose words depend on an event's values: about groups, transactions and an application's requests.
+"""Describes the events of consumer groups, transactions and an application's requests, a sentence each.
 
 Explanations, reports and the debugger show each event as one sentence, without its time. Most kinds of event have a
 fixed template; these need code. The `..._words` functions return only the predicate, which follows the name of a node.
@@ -73,7 +73,7 @@ def group_change_words(event: ev.ConsumerGroupChanged) -> str:
     if event.why in _CHANGES or member is None:
         did = _CHANGES.get(event.why, "updated group {group}").format(group=event.key, member=event.member)
         return f"{did}, in epoch {event.group_epoch}"
-    waiting = [one for one in member["target"] if one not in member["assigned"]]
+    waiting = [partition for partition in member["target"] if partition not in member["assigned"]]
     states = {"has": member["assigned"], "must revoke": member["revoking"], "waits for": waiting}
     parts = "; ".join(f"{words} {_names(names)}" for words, names in states.items() if names) or "has no partition"
     return f"decided that {event.member} of group {event.key}, in epoch {member['epoch']}, {parts}"
@@ -95,7 +95,7 @@ def transaction_state_words(event: ev.TxnStateWritten) -> str:
 
 
 def transaction_sentence(event: ev.TransactionalOperation) -> str:
-    """Describe an invocation or a completion."""
+    """Describe the start or the result of a client's transaction."""
     who, key = f"process {event.process}", event.key
     if not isinstance(event, ev.Txn):
         if event.type == INVOKE:
@@ -131,7 +131,7 @@ def _content(event: ev.Txn) -> str:
 
 
 def application_sentence(event: ev.AppRequest) -> str:
-    """Describe an invocation or a completion."""
+    """Describe a request of the user's application, or the response to it."""
     who, (verb, done, what) = f"instance {event.instance}", _request(event)
     if event.type == INVOKE:
         return f"{who} began to {verb} {what}"
@@ -143,7 +143,7 @@ def application_sentence(event: ev.AppRequest) -> str:
 
 
 def _request(event: ev.AppRequest) -> tuple[str, str, str]:
-    """Return the verb, its past tense and its object."""
+    """Return the parts of a sentence about an application's request: the verb, its past tense and its object."""
     key, owner = event.key, event.transactional_id if isinstance(event, ev.AppProduce | ev.AppCommit) else None
     within = f" in a transaction of {owner}" if owner else ""
     match event:

@@ -1,4 +1,4 @@
-"""The words for the flaws behind the violations of a run as released, and for the part of a plugin's change."""
+"""Says whether a known flaw of the tested Kafka release, or a plugin's change, causes a violation."""
 
 from collections.abc import Iterable, Sequence
 
@@ -6,7 +6,7 @@ from fencepost.harness.results.violations.reported import ReportedViolation
 
 
 def flaw_lines(violations: Iterable[ReportedViolation]) -> list[str]:
-    """Return a line for each traced violation that no flaw explains, and then one for each flaw."""
+    """Return a line for each violation that no known flaw of Kafka explains, then one for each flaw that does."""
     traced = [violation for violation in violations if violation.flaws is not None]
     lines = [f"no known flaw of this release explains {other.rule}" for other in traced if not other.flaws]
     lines += [f"{flaw['id']}: {flaw['summary']}" for violation in traced for flaw in violation.flaws or ()]

@@ -1,4 +1,4 @@
-"""A finished history for those who explain it: its timeline, and the words for its nodes and faults.
+"""Indexes a finished history for explanations and reports, and describes its nodes and faults.
 
 The timeline answers which events came before or after another, and what state a node or a partition had at any event.
 The module also sorts observations into routine and notable ones, and defines the `Remark` that explanations attach to
@@ -59,7 +59,7 @@ _STOPS = Trait.PAUSES_PROCESS | Trait.KILLS_PROCESS | Trait.SHUTS_DOWN_PROCESS
 
 
 class RemarkKind(Enum):
-    """What a remark says, as far as code depends on that."""
+    """The kinds of remark on an event that the explanation treats specially."""
 
     OTHER = auto()
     #: A node acted as the controller although it had a successor.
@@ -85,7 +85,7 @@ class Remark(NamedTuple):
 
 
 class HistoryIndex(Timeline):
-    """The timeline of a whole history.
+    """A whole history, indexed to find events and the state of any node or partition at any event.
 
     end_us: the time of its last event.
     session_owners: by ZooKeeper session.
@@ -116,7 +116,9 @@ class HistoryIndex(Timeline):
         """Return when a fault ended, or its target ran again. None if it lasted to the end of the run."""
         if has_trait(fault.f, _STOPS) and KINDS[fault.f].plane == "process" and (nodes := fault_nodes(fault)):
             recovery = ev.NodeResumed if has_trait(fault.f, Trait.PAUSES_PROCESS) else ev.NodeStarted
-            return next((one.time_us for one in self.all(recovery, node=nodes[0]) if one.time_us > fault.time_us), None)
+            return next(
+                (event.time_us for event in self.all(recovery, node=nodes[0]) if event.time_us > fault.time_us), None
+            )
         end_us = self.fault_end_us(fault)
         return None if end_us is None else min(end_us, self.end_us)
 
@@ -189,7 +191,7 @@ class HistoryIndex(Timeline):
 
 
 def at(event: Event) -> str:
-    """Return "at 1.500 s"."""
+    """Return the time of an event as a phrase: "at 1.500 s"."""
     return f"at {seconds(event.time_us)}"
 
 

@@ -229,7 +229,7 @@ def event_sentence(event: Event, history_index: HistoryIndex) -> str:
 
 
 def _observation(event: Event, who: str, history_index: HistoryIndex) -> str:
-    """Fill in the template of an observation."""
+    """Describe an event that a server has recorded, from the template for its kind."""
     kind, value = f"{event.f} refused" if event.error else event.f, {**fields_of(event)}
     with suppress(KeyError, TypeError):
         match event:
@@ -247,7 +247,9 @@ def _observation(event: Event, who: str, history_index: HistoryIndex) -> str:
             case ev.ZkSessionExpired() if event.session in history_index.session_owners:
                 kind, value = "broker session expired", {"broker": history_index.session_owners[event.session]}
             case ev.ShareAcquired() | ev.ShareAcknowledging() | ev.ShareAcknowledged() | ev.ShareReleased():
-                value.update(offsets="offsets " + ", ".join(f"{one[0]} to {one[1]}" for one in event.ranges))
+                value.update(
+                    offsets="offsets " + ", ".join(f"{offsets[0]} to {offsets[1]}" for offsets in event.ranges)
+                )
             case ev.SegmentCopying() | ev.StoreEvent() | ev.RemoteRead():
                 value.update(offsets=offsets_words(event.start_offset, event.end_offset))
             case ev.LogReset(segment=str()):
@@ -349,14 +351,14 @@ def _field(name: str, value: Any, names: NodeNames) -> str:
     if name in _NODES and isinstance(value, int):
         return names(value) if value >= 0 else "no node"
     if name in ("voters", "brokers") and isinstance(value, list):
-        return str([one[0] if isinstance(one, list | tuple) else one for one in value])
+        return str([item[0] if isinstance(item, list | tuple) else item for item in value])
     if name == "records" and isinstance(value, str):
         return value
     return str(list(value)) if name == "isr" and isinstance(value, list | tuple) else brief(value)
 
 
 class _Placeholders(dict[str, Any]):
-    """Gives "?" for a missing field, because a history from another version may lack it."""
+    """The fields for a sentence's template. A missing one is "?", because an older history may lack it."""
 
     def __missing__(self, name: str) -> str:
         return "?"
@@ -429,7 +431,7 @@ def _given_fields(content: Any, words: Callable[[Any], str]) -> str:
 
 
 def _whole(fact: Any) -> str:
-    """Return a value with all its parts. A record is named by its value, and bytes by their number."""
+    """Format a message's field without abbreviating it. A record is named by its value, and bytes by their number."""
     if isinstance(fact, Record):
         return str(fact.value)
     if _is_record(fact):

@@ -18,13 +18,13 @@ from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAULT, INVOKE, OBSERVE, Event
 
 #: Frequent events, which are left out of sequences.
-_COMMON = {one for one in ROUTINE if not one.startswith("zk-")} | RECORD_TRAFFIC
+_COMMON = {name for name in ROUTINE if not name.startswith("zk-")} | RECORD_TRAFFIC
 _COMMON |= {"metadata-write", "group-member-expired", "member-epoch-sent"}
 _ROLES = ("leader", "candidate", "prospective")
 
 
 class States:
-    """Collects the states of one history, in the order of their first occurrence."""
+    """Collects the abstract protocol states of one history, in the order of their first occurrence."""
 
     def __init__(self) -> None:
         self.reached: dict[str, None] = {}

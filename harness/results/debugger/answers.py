@@ -80,13 +80,19 @@ class Answers:
         if at is not None and step.kind in ("event", "contrary"):
             is_sent = isinstance(at, Message) and (at.destination, at.read_us) != (step.node, step.time_us)
             handlers = handlers_of(self._run, at, is_sent)
-            self._printer.listed("handler", [f"{one.function} ({one.file}:{one.line})" for one in handlers])
+            self._printer.listed(
+                "handler", [f"{handler.function} ({handler.file}:{handler.line})" for handler in handlers]
+            )
 
     def messages(self, position: Position, words: Sequence[str]) -> None:
         """Print the last messages that arrived before a position, and those in flight."""
         positions = self._positions
-        in_flight = [one for one in positions.in_flight(position.time_us) if self._message_matches(one, words)]
-        arrived = [one for one in positions.arrivals[: position.arrivals] if self._message_matches(one, words)]
+        in_flight = [
+            message for message in positions.in_flight(position.time_us) if self._message_matches(message, words)
+        ]
+        arrived = [
+            message for message in positions.arrivals[: position.arrivals] if self._message_matches(message, words)
+        ]
         if not arrived and not in_flight:
             raise InputError("no matching message was sent up to this point")
         print_messages(self._printer, self._positions, arrived[-_MESSAGES:], "arrived")
@@ -97,16 +103,18 @@ class Answers:
 
     def diff(self, before: ClusterState, after: ClusterState, words: Sequence[str]) -> None:
         """Print the differences between two states that match all the words."""
-        found = [
-            one for one in _differences(before, after, self._history_index.names) if has_words(" ".join(one), words)
+        differences = [
+            difference
+            for difference in _differences(before, after, self._history_index.names)
+            if has_words(" ".join(difference), words)
         ]
         span = f"{seconds(before.time_us)} -> {seconds(after.time_us)}"
-        self._printer.line((span, "bold"), "" if found else "  no difference")
-        for subject, change in found[:_DIFFERENCES]:
-            self._printer.line((f"  {subject}  ", "bold"), change, hang=6)
-        if len(found) > _DIFFERENCES:
+        self._printer.line((span, "bold"), "" if differences else "  no difference")
+        for owner, change in differences[:_DIFFERENCES]:
+            self._printer.line((f"  {owner}  ", "bold"), change, hang=6)
+        if len(differences) > _DIFFERENCES:
             self._printer.line(
-                (f"  and {len(found) - _DIFFERENCES} more; add a node or a partition to filter them", "dim")
+                (f"  and {len(differences) - _DIFFERENCES} more; add a node or a partition to filter them", "dim")
             )
 
     def faults(self) -> None:
@@ -128,9 +136,9 @@ class Answers:
         self._printer.line((f"from {seconds(time_us)} on, {what}", "bold"))
         unchecked = "UNKNOWN  recorded requests cannot react, so only the cluster was checked"
         if_clean = {"original": "VALID", "changed": unchecked if self._run.has_application else "VALID"}
-        for label, found in (("original", outcome.was), ("changed", outcome.now)):
-            rules = ", ".join(dict.fromkeys(rule for rule, _, _ in found))
-            self._printer.line(f"  {label:<9} " + (f"INVALID  {rules}" if found else if_clean[label]), hang=12)
+        for label, violations in (("original", outcome.was), ("changed", outcome.now)):
+            rules = ", ".join(dict.fromkeys(rule for rule, _, _ in violations))
+            self._printer.line(f"  {label:<9} " + (f"INVALID  {rules}" if violations else if_clean[label]), hang=12)
         old_rules = {rule for rule, _, _ in outcome.was}
         for rule, violated_us, message in outcome.now:
             if rule not in old_rules:
@@ -167,7 +175,7 @@ def _all_fields(event: Event) -> dict[str, Any]:
 
 
 def _differences(before: ClusterState, after: ClusterState, names: NodeNames) -> Iterator[tuple[str, str]]:
-    """Yield (subject, "old -> new"): first for the committed metadata, then for each node's own state."""
+    """Yield (owner, "old -> new"): first for the committed metadata, then for each node's own state."""
     if before.controller != after.controller:
         yield "active controller", f"{_node(before.controller, names)} -> {_node(after.controller, names)}"
     for name in sorted({*before.partitions, *after.partitions}):
@@ -204,15 +212,15 @@ def _without(fields: dict[str, Any], names: Sequence[str]) -> dict[str, Any]:
     return {name: value for name, value in fields.items() if name not in names}
 
 
-def _change(subject: str, old: dict[str, Any], new: dict[str, Any]) -> Iterator[tuple[str, str]]:
-    """Yield one line about the subject, unless its fields are the same."""
+def _change(owner: str, old: dict[str, Any], new: dict[str, Any]) -> Iterator[tuple[str, str]]:
+    """Yield a line with the fields of a node or a partition that differ between two times, if any do."""
     if old and not new:
-        yield subject, "removed"
+        yield owner, "removed"
     elif new and not old:
-        yield subject, "added"
+        yield owner, "added"
     elif changed := [name for name in old | new if old.get(name) != new.get(name) and name not in _LEFT_OUT]:
         words = (f"{name.replace('_', ' ')} {plain(old.get(name))} -> {plain(new.get(name))}" for name in changed)
-        yield subject, ", ".join(words)
+        yield owner, ", ".join(words)
 
 
 def _node(node: int | None, names: NodeNames) -> str:

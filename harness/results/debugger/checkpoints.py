@@ -106,7 +106,7 @@ class _Pickler(pickle.Pickler):
 
 
 def _no_trace() -> None:
-    """Replaces the trace in a restored checkpoint."""
+    """Stand in for the message trace in a restored checkpoint, which does not need one."""
 
 
 @cache

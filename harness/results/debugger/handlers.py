@@ -27,20 +27,20 @@ def handlers_of(run: StoredRun, at: Event | Message, is_sent: bool = False) -> l
     step = run.trace.step_of(at.index) if isinstance(at, Event) else at.sent_step if is_sent else at.read_step
     time_us = run.trace.time_us(step)
     execution = run.checkpoints.run_before(time_us - 1, list(run.events))
-    scheduler, found = execution.cluster.simulation.scheduler, list[Handler]()
+    scheduler, handlers = execution.cluster.simulation.scheduler, list[Handler]()
 
     def on_event(event: Event) -> None:
         if isinstance(at, Event) and event.index == at.index:
-            found.extend(_stack(sys._getframe()))
+            handlers.extend(_stack(sys._getframe()))
 
     def on_call(frame: FrameType, what: str, _: Any) -> None:
         if what != "call" or scheduler.events != step + 1 or isinstance(at, Event):
             return
         if any(type(argument) is type(at.content) for argument in frame.f_locals.values()):
             if not is_sent and _is_handler(frame):
-                found.append(_handler(frame))
-            elif is_sent and not found and frame.f_globals["__name__"].startswith(_KERNEL):
-                found.extend(_stack(frame))
+                handlers.append(_handler(frame))
+            elif is_sent and not handlers and frame.f_globals["__name__"].startswith(_KERNEL):
+                handlers.extend(_stack(frame))
 
     execution.recorder.subscribe(on_event)
     execution.run_until(time_us - 1)
@@ -51,7 +51,7 @@ def handlers_of(run: StoredRun, at: Event | Message, is_sent: bool = False) -> l
             execution.run_until(time_us)
     finally:
         sys.setprofile(profiler)
-    return list(dict.fromkeys(found))
+    return list(dict.fromkeys(handlers))
 
 
 def _stack(frame: FrameType | None) -> list[Handler]:

@@ -103,9 +103,9 @@ def _topics(state: ClusterState, only: str | None, server: int | None) -> Iterat
                 f"ReplicationFactor: {len(known[topic][0].replicas)}  "
                 f"Configs: {','.join(f'{name}={value}' for name, value in settings.items())}"
             )
-            for place, leader, replicas, isr, eligible in known[topic]:
+            for index, leader, replicas, isr, eligible in known[topic]:
                 yield (
-                    f"  Topic: {topic}  Partition: {place}  Leader: {leader if leader >= 0 else 'none'}  "
+                    f"  Topic: {topic}  Partition: {index}  Leader: {leader if leader >= 0 else 'none'}  "
                     f"Replicas: {_ids(replicas)}  Isr: {_ids(isr)}  "
                     + (f"Elr: {_ids(eligible)}  LastKnownElr: " if in_quorum else "Elr: N/A  LastKnownElr: N/A")
                 )
@@ -115,9 +115,11 @@ def _partitions_by_topic(state: ClusterState, image: MetadataImage | None) -> di
     """Return the partitions in a broker's metadata, or without that the committed ones."""
     topics: dict[str, list[_DescribedPartition]] = {}
     if image is None:
-        for one in map(state.partition, state.partitions):
-            topic, index = split_partition(one.name)
-            partition = _DescribedPartition(int(index), one.leader, one.replicas, one.isr, one.eligible_leader_replicas)
+        for committed in map(state.partition, state.partitions):
+            topic, index = split_partition(committed.name)
+            partition = _DescribedPartition(
+                int(index), committed.leader, committed.replicas, committed.isr, committed.eligible_leader_replicas
+            )
             topics.setdefault(topic, []).append(partition)
     else:
         for (topic_id, number), view in sorted(image.partitions.items()):
@@ -152,31 +154,40 @@ def _groups(state: ClusterState, only: str | None) -> list[str]:
         if only not in (None, group.group_id):
             continue
         if isinstance(group, ConsumerGroup):
-            owners = {place: name for name, one in group.current.items() for place in by_name(one.held, image)}
+            owners = {
+                partition: name for name, member in group.current.items() for partition in by_name(member.held, image)
+            }
         else:
-            owners = {place: member.member_id for member in group.members.values() for place in member.assignment}
-        offsets = {place: commit.offset for (owner, place), commit in shard.latest.items() if owner == group.group_id}
-        for place in sorted({*owners, *offsets}):
-            offset, end = offsets.get(place), _log_end(state, partition_name(place))
+            owners = {
+                partition: member.member_id for member in group.members.values() for partition in member.assignment
+            }
+        offsets = {
+            partition: commit.offset for (owner, partition), commit in shard.latest.items() if owner == group.group_id
+        }
+        for partition in sorted({*owners, *offsets}):
+            offset, end = offsets.get(partition), _log_end(state, partition_name(partition))
             lag = None if offset is None or end is None else end - offset
-            cells = group.group_id, *place, offset, end, lag, owners.get(place), None, None
+            cells = group.group_id, *partition, offset, end, lag, owners.get(partition), None, None
             rows.append(["-" if cell is None else cell for cell in cells])
     return _table(_GROUP_HEADER, rows) if rows else ["no group has members or offsets"]
 
 
 def _transactions(state: ClusterState, only: str | None, describes: bool) -> list[str]:
-    newest = {one.transactional_id: one for one in coordinated(state)}
+    newest = {transaction.transactional_id: transaction for transaction in coordinated(state)}
     if only is not None and only not in newest:
         raise InputError(
             f"kafka-transactions --transactional-id {only}: no broker coordinates this id now; "
             f"there are {', '.join(newest) or 'none'}"
         )
-    found = [one for key, one in newest.items() if only in (None, key)]
+    transactions = [transaction for key, transaction in newest.items() if only in (None, key)]
     if not describes:
-        listed = [(one.transactional_id, one.broker, one.value.producer_id, one.value.state) for one in found]
+        listed = [
+            (transaction.transactional_id, transaction.broker, transaction.value.producer_id, transaction.value.state)
+            for transaction in transactions
+        ]
         return _table("TransactionalId Coordinator ProducerId TransactionState", listed)
     rows = []
-    for key, broker, _, _, value in found:
+    for key, broker, _, _, value in transactions:
         times = (value.start_us // 1000, (state.time_us - value.start_us) // 1000) if value.partitions else (None, None)
         producer = value.producer_id, value.producer_epoch
         partitions = ",".join(map(partition_name, value.partitions))

@@ -37,7 +37,7 @@ MESSAGE = "message"
 
 
 class Position(NamedTuple):
-    """A position in a run.
+    """The debugger's position in a run: a time, and the event or message at which it stands.
 
     events, arrivals: the number of events and of message arrivals up to here.
     at: the current event or message; None if the position is only a time.
@@ -50,7 +50,7 @@ class Position(NamedTuple):
 
 
 class Positions:
-    """Navigates within one run."""
+    """Finds the debugger's positions in one run: by time, by event, or by searching forwards and back."""
 
     def __init__(self, run: StoredRun) -> None:
         self._events: Sequence[Event] = run.events
@@ -90,24 +90,26 @@ class Positions:
         """Return the messages in flight at a time, oldest first. A lost message is in flight for one second."""
         sent = self.messages[: bisect_right(self.messages, time_us, key=lambda message: message.sent_us)]
         return [
-            one for one in sent if (one.sent_us + 1_000_000 if one.arrived_us is None else one.arrived_us) > time_us
+            message
+            for message in sent
+            if (message.sent_us + 1_000_000 if message.arrived_us is None else message.arrived_us) > time_us
         ]
 
     def next(self, position: Position, kind: str, words: Sequence[str]) -> Position | None:
         """Return the next event or message of a kind whose sentence has all the words, or None."""
         if kind == MESSAGE:
-            found = range(position.arrivals, len(self.arrivals))
-            return next((self._at_arrival(number) for number in found if self._message_matches(number, words)), None)
+            numbers = range(position.arrivals, len(self.arrivals))
+            return next((self._at_arrival(number) for number in numbers if self._message_matches(number, words)), None)
         ahead = range(position.events, len(self._events))
         return next((self.at_event(index) for index in ahead if self._event_matches(index, kind, words)), None)
 
     def back(self, position: Position, kind: str, words: Sequence[str]) -> Position | None:
-        """Like `next`, but search backwards."""
+        """Return the previous event or message of a kind whose sentence has all the words, or None."""
         if kind == MESSAGE:
             # The counts include the current message or event, which must not be found again.
             last = position.arrivals - (1 if isinstance(position.at, Message) else 0)
-            found = range(last - 1, -1, -1)
-            return next((self._at_arrival(number) for number in found if self._message_matches(number, words)), None)
+            numbers = range(last - 1, -1, -1)
+            return next((self._at_arrival(number) for number in numbers if self._message_matches(number, words)), None)
         last = position.events - (1 if isinstance(position.at, Event) else 0)
         behind = range(last - 1, -1, -1)
         return next((self.at_event(index) for index in behind if self._event_matches(index, kind, words)), None)

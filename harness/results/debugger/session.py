@@ -52,7 +52,7 @@ class Command(NamedTuple):
 
 
 class Session:
-    """Executes command lines and prints their output.
+    """Executes the debugger's commands on one stored run, and prints their output.
 
     watching: creates a context that shows the progress of a long operation.
     """
@@ -118,16 +118,16 @@ class Session:
     def begin(self) -> None:
         """Print a summary of the run, and go to the violation that is explained, if any."""
         run = self.run
-        found = ", ".join(dict.fromkeys(violation.rule for violation in explained_first(run.reported)))
+        broken_rules = ", ".join(dict.fromkeys(violation.rule for violation in explained_first(run.reported)))
         self._printer.listed("note", run.notes, style="yellow")
         self._printer.line(
             (str(run.run_directory), "bold"),
             f"  {run.spec.mode} seed {run.spec.seed}, {seconds(run.end_us)}, {count(len(run.events), 'event')}  ",
-            (f"{run.verdict.upper()}  {found}".rstrip(), "" if run.verdict == "valid" else "bold red"),
+            (f"{run.verdict.upper()}  {broken_rules}".rstrip(), "" if run.verdict == "valid" else "bold red"),
             changed_words(run.spec.plugins),
             hang=2,
         )
-        if found:
+        if broken_rules:
             self._go(self._moment("violation"))
 
     # --- input --------------------------------------------------------------------------------------------------------
@@ -160,14 +160,18 @@ class Session:
         name = typed.lower().removesuffix(".sh")
         if name == "exit":
             return "quit"
-        return name if name in self.commands else next((one for one in self.commands if one.startswith(name)), None)
+        return (
+            name
+            if name in self.commands
+            else next((command for command in self.commands if command.startswith(name)), None)
+        )
 
     def completions(self, words: Sequence[str]) -> Iterable[str]:
         """Return the candidates for the word that follows these words."""
         if not words:
             return self.commands
         name = self._command_name(words[0])
-        ids = dict.fromkeys(one.transactional_id for one in coordinated(self._now()))
+        ids = dict.fromkeys(transaction.transactional_id for transaction in coordinated(self._now()))
         things = [*self._nodes(), *self._now().partitions, *ids, *group_ids(self._now())]
         if name in ("next", "back"):
             return [*KINDS, MESSAGE, *things] if len(words) == 1 else things
@@ -277,12 +281,16 @@ class Session:
             self._log(words[1:])
         elif thing in state.partitions:
             print_partition(self._printer, state, self._names, thing)
-        elif found := [one for one in coordinated(state) if thing in ("transactions", one.transactional_id.lower())]:
-            print_transactions(self._printer, found)
+        elif transactions := [
+            transaction
+            for transaction in coordinated(state)
+            if thing in ("transactions", transaction.transactional_id.lower())
+        ]:
+            print_transactions(self._printer, transactions)
         elif " ".join(words) in group_ids(state):
             self._run_tool("kafka-consumer-groups", ["--group", " ".join(words)])
         else:
-            ids = [one.transactional_id for one in coordinated(state)]
+            ids = [transaction.transactional_id for transaction in coordinated(state)]
             known = [*nodes, "controller", *state.partitions, *group_ids(state), *ids]
             raise InputError(
                 f"{thing:.60}: no such node, partition, group or transactional id now; "

@@ -33,19 +33,25 @@ def coordinated(state: ClusterState) -> list[Coordinated]:
     """Return the ids of all running coordinators, by id. A deposed coordinator comes before its successor."""
     return sorted(
         (
-            Coordinated(one.transactional_id, node, one.shard.epoch, bool(one.pending), one.value)
+            Coordinated(
+                transaction.transactional_id,
+                node,
+                transaction.shard.epoch,
+                bool(transaction.pending),
+                transaction.value,
+            )
             for node, broker in state.cluster.running_brokers().items()
-            for one in broker.transactions.served()
+            for transaction in broker.transactions.served()
         ),
-        key=lambda one: (one.transactional_id, one.coordinator_epoch),
+        key=lambda transaction: (transaction.transactional_id, transaction.coordinator_epoch),
     )
 
 
-def print_transactions(printer: Printer, found: list[Coordinated], broker: int | None = None) -> None:
+def print_transactions(printer: Printer, transactions: list[Coordinated], broker: int | None = None) -> None:
     """Print one line for each id and coordinator; with `broker`, only for that coordinator."""
-    newest = {one.transactional_id: one.coordinator_epoch for one in found}
+    newest = {transaction.transactional_id: transaction.coordinator_epoch for transaction in transactions}
     rows = []
-    for transactional_id, coordinator, epoch, is_pending, value in found:
+    for transactional_id, coordinator, epoch, is_pending, value in transactions:
         if broker in (None, coordinator):
             who = f"{coordinator} (deposed)" if epoch < newest[transactional_id] else str(coordinator)
             state = f"{value.state} (changing)" if is_pending else value.state
@@ -63,8 +69,12 @@ def print_open_transactions(printer: Printer, state: ClusterState, name: str) ->
     if replica is None or not (replica.log.transactions.open or replica.log.transactions.ended):
         return
     index = replica.log.transactions
-    ids = {one.value.producer_id: one for one in coordinated(state)}  # the newest coordinator wins
-    aborted = ", ".join(f"{one.first_offset} to {one.marker_offset}" for one in index.aborted[-_MOST_ABORTED:])
+    ids = {
+        transaction.value.producer_id: transaction for transaction in coordinated(state)
+    }  # the newest coordinator wins
+    aborted = ", ".join(
+        f"{transaction.first_offset} to {transaction.marker_offset}" for transaction in index.aborted[-_MOST_ABORTED:]
+    )
     printer.line(
         f"  last stable offset {replica.last_stable_offset}"
         + (f"; the last aborted transactions are at {aborted}" if aborted else ""),

@@ -119,7 +119,7 @@ def _print_broker(printer: Printer, state: ClusterState, node: int, broker: Kafk
     if groups:
         printer.line(f"  {'groups':<12}{', '.join(groups)}", hang=14)
     hosted = [state.partition(name) for name in state.partitions]
-    rows = [(one.name, *_cells(state, one, node)) for one in hosted if node in one.on]
+    rows = [(partition.name, *_cells(state, partition, node)) for partition in hosted if node in partition.on]
     if rows:
         printer.table(("partition", *_COLUMNS), rows, 2)
     print_transactions(printer, coordinated(state), node)

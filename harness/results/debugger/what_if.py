@@ -72,18 +72,29 @@ def _copy(run: StoredRun, time_us: int) -> Execution:
 def _run_to_end(run: StoredRun, time_us: int, copy: Execution, header: Header, watch: ProgressListener) -> WhatIfResult:
     copy.with_progress(watch).run_to_end()
     events = copy.recorder.events
-    found = [
+    violations = [
         violation
         for result in check_events(header, events, watch, run.spec.user_rules)
         for violation in result.violations
     ]
-    was = [(one.rule, one.time_us, one.message) for one in run.reported if one.time_us > time_us]
-    now = [(one.rule, one.time_us, one.message) for one in found if one.time_us > time_us]
-    return WhatIfResult(was, sorted(now, key=lambda one: one[1]), _first_difference(run.events, events))
+    was = [
+        (violation.rule, violation.time_us, violation.message)
+        for violation in run.reported
+        if violation.time_us > time_us
+    ]
+    now = [
+        (violation.rule, violation.time_us, violation.message)
+        for violation in violations
+        if violation.time_us > time_us
+    ]
+    return WhatIfResult(was, sorted(now, key=lambda violation: violation[1]), _first_difference(run.events, events))
 
 
 def _first_difference(stored: Sequence[Event], now: Sequence[Event]) -> tuple[Event | None, Event | None]:
     """Return the first events that differ, ignoring fault events."""
     pairs = zip_longest(*([event for event in events if event.type != FAULT] for events in (stored, now)))
     # An event is a tuple that begins with its index. That is not compared, because a missing fault shifts it.
-    return next(((one, other) for one, other in pairs if not one or not other or one[1:] != other[1:]), (None, None))
+    return next(
+        ((original, other) for original, other in pairs if not original or not other or original[1:] != other[1:]),
+        (None, None),
+    )

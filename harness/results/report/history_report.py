@@ -58,7 +58,9 @@ def _anomaly_page(lines: list[HistoryOp], outcome: CheckOutcome) -> str:
     checked = outcome.data
     calls = pair(lines, checked["history"])
     nemesis = [
-        (place if line.time is None else line.time, line) for place, line in enumerate(lines) if line.process == NEMESIS
+        (line_number if line.time is None else line.time, line)
+        for line_number, line in enumerate(lines)
+        if line.process == NEMESIS
     ]
     violations = checked["violations"]
     involved = {index for violation in violations[:_SHOWN] for index in violation.get("operations", ())}
@@ -100,9 +102,9 @@ def _picture(calls: Sequence[Call], nemesis: Sequence[tuple[int, HistoryOp]], ou
         "faults": _faults(table, end, outcome.is_recording),
         "clients": [[name, name if " " in name else f"process {name}"] for name in names],
         "operations": [
-            [str(call.process), table.invoked[place], table.completed.get(place)] for place, call in enumerate(calls)
+            [str(call.process), table.invoked[number], table.completed.get(number)] for number, call in enumerate(calls)
         ],
-        "violations": [_violation(one, table) for one in outcome.data["violations"][:_SHOWN]],
+        "violations": [_violation(violation, table) for violation in outcome.data["violations"][:_SHOWN]],
     }
 
 
@@ -150,7 +152,7 @@ def _rows_of(call: Call, scale: _Scale) -> list[_Row]:
 
 
 class _Rows:
-    """The rows of a history in time order.
+    """The invocations and completions of a history in time order, as rows of the report's table.
 
     invoked, completed: the positions of each call's two rows. A call may have no completion.
     """
@@ -179,7 +181,7 @@ class _Rows:
             if call_place is not None:
                 positions = self.invoked if row.type == INVOKE else self.completed
                 positions[call_place] = position
-        self._by_index = {call.index: place for place, call in enumerate(calls)}
+        self._by_index = {call.index: number for number, call in enumerate(calls)}
 
     def at(self, index: int) -> int | None:
         """Find the call that was invoked at this index of the history."""

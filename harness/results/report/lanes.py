@@ -1,4 +1,4 @@
-"""The lanes of nodes and partitions, as JSON data. A span begins with [from_us, to_us].
+"""The rows of the report's timeline for nodes and partitions, as JSON data. A span begins with [from_us, to_us].
 
 A lane is one row of the HTML report's timeline, and a span is a stretch of it in which something held, such as a role.
 `history_index` answers what the state of a node or a partition was at any point of the history.
@@ -110,14 +110,21 @@ def _partition_lane(history_index: HistoryIndex, key: str) -> dict[str, Any]:
             partial(_replica_role, node), history_index.end_us
         )
     ]
-    truncations = [one for one in history_index.all(ev.LogTruncate, key=key) if one.end_offset < one.old_end_offset]
+    truncations = [
+        truncation
+        for truncation in history_index.all(ev.LogTruncate, key=key)
+        if truncation.end_offset < truncation.old_end_offset
+    ]
     return {
         "key": key,
         "replicas": list(brokers),
         "roles": sorted(roles),
         "isr": _changes(isrs),
         "watermarks": _watermarks(history_index, key),
-        "truncations": [[one.time_us, one.node, one.end_offset, one.old_end_offset] for one in truncations],
+        "truncations": [
+            [truncation.time_us, truncation.node, truncation.end_offset, truncation.old_end_offset]
+            for truncation in truncations
+        ],
     }
 
 
@@ -139,7 +146,7 @@ def _watermarks(history_index: HistoryIndex, key: str) -> list[list[int]]:
 
 
 def _thinned(steps: list[list[int]], end_us: int) -> list[list[int]]:
-    """Drop rising steps that are too close together to see. Keep the first, the last, and both ends of a decrease."""
+    """Drop the points of a high watermark's curve that are too close to see. Keep its ends and every decrease."""
     if len(steps) <= 2:
         return steps
     kept = [steps[0]]

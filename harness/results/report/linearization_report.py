@@ -44,7 +44,7 @@ class _Row(NamedTuple):
 
 
 class _Order(NamedTuple):
-    """A legal order: the first `shared` steps of the key's first order, and then its own, as (row, state)."""
+    """A linearization of some operations: the first `shared` steps of the key's first one, then (row, state)."""
 
     shared: int
     steps: list[tuple[int, str]]
@@ -52,7 +52,7 @@ class _Order(NamedTuple):
 
 
 class _Key(NamedTuple):
-    """One part of the history. `failing` and `related` are numbers of its rows."""
+    """The operations on one key, which is checked by itself. `failing` and `related` are numbers of its rows."""
 
     name: str | None
     verdict: Verdict
@@ -111,7 +111,7 @@ def _identity(operation: Operation | Call) -> tuple[Any, int]:
 
 
 def _parts(searched: SearchedHistory) -> dict[Hashable, list[_Member]]:
-    """Return the calls of each part. The failing parts come first, in the order of the messages."""
+    """Return the operations on each key. The keys that are not linearizable come first."""
     operations: dict[tuple[Any, int], list[tuple[Operation, Hashable]]] = {}
     parts: dict[Hashable, list[_Member]] = {part: [] for part in searched.counterexamples}
     for operation in searched.operations:
@@ -134,7 +134,7 @@ def _parts(searched: SearchedHistory) -> dict[Hashable, list[_Member]]:
 
 
 def _within_limit(parts: dict[Hashable, list[_Member]], searched: SearchedHistory) -> dict[Hashable, list[_Member]]:
-    """Return the calls that fit the page. Of a failing part, these are the ones nearest to its violation."""
+    """Return the operations that fit the page. Of a failing key, these are the nearest to its violation."""
     shown, room = {}, MAX_OPERATIONS
     for part, members in parts.items():
         if len(members) > room and (counterexample := searched.counterexamples.get(part)):
@@ -151,7 +151,7 @@ def _within_limit(parts: dict[Hashable, list[_Member]], searched: SearchedHistor
 
 
 class _KeyWriter:
-    """Makes the data of each key."""
+    """Turns the operations and linearizations of each key into the page's data."""
 
     def __init__(self, searched: SearchedHistory, ranks: dict[int, int], shows_violations: bool) -> None:
         self._searched, self._ranks = searched, ranks
@@ -201,7 +201,7 @@ class _KeyWriter:
 
 
 def _with_states(orders: Sequence[LegalOrder], model: PartModel, numbers: dict[Operation, int]) -> list[_Order]:
-    """Replay the orders. Each one after the first is replayed only from where it departs from the first."""
+    """Add the model's state to each step of the linearizations. A shared prefix is computed only once."""
     departures = [
         len(list(takewhile(lambda pair: pair[0] == pair[1], zip(orders[0].steps, order.steps, strict=False))))
         for order in orders[1:]
@@ -223,7 +223,7 @@ def _with_states(orders: Sequence[LegalOrder], model: PartModel, numbers: dict[O
 
 
 def _state_text(state: Any) -> str:
-    """A state may grow with each step, so only the ends of a long one are written."""
+    """Format a state of the model. Only the ends of a long one are kept, because it may grow with each step."""
     if isinstance(state, frozenset) and len(state) > _MAX_ITEMS:
         return _clipped(f"{len(state):,} elements, such as {literal(frozenset(islice(state, _MAX_ITEMS)))}")
     if type(state) is tuple and len(state) > _MAX_ITEMS:

@@ -19,7 +19,7 @@ _ENDS = {
 
 @dataclass(slots=True)
 class FaultSpan:
-    """A fault between the positions of two lines. `end` is None if it was never stopped."""
+    """A fault with the positions of its start and its stop in the history. `end` is None without a stop."""
 
     start: int
     end: int | None

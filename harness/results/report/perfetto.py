@@ -80,11 +80,11 @@ def _nodes(picture: dict[str, Any], threads: _ThreadNumbers) -> list[dict[str, A
         thread = threads.of(_NODES, event.node)
         trace.append({"ph": "i", "s": "t", "name": event.f, **thread, "ts": event.time_us, "args": args})
     for number, (sender, receiver) in enumerate(picture["arrows"]):
-        one, other = events[sender], events[receiver]
-        if one.node in nodes and other.node in nodes:
+        sent, other = events[sender], events[receiver]
+        if sent.node in nodes and other.node in nodes:
             common = {"cat": "message", "name": other.f, "id": number}
             trace += [
-                {**common, "ph": "s", **threads.of(_NODES, one.node), "ts": one.time_us},
+                {**common, "ph": "s", **threads.of(_NODES, sent.node), "ts": sent.time_us},
                 {**common, "ph": "f", "bp": "e", **threads.of(_NODES, other.node), "ts": other.time_us},
             ]
     return trace

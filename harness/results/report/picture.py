@@ -50,7 +50,7 @@ _OUTAGE_WORDS = {
 
 
 def picture(header: Header, events: Sequence[Event], violations: Sequence[dict[str, Any]]) -> dict[str, Any]:
-    """Return the picture of a history, or of some of its events.
+    """Return the JSON data from which the report draws a history, or some of its events.
 
     violations: as `explained_violations` returns them.
 
@@ -58,29 +58,29 @@ def picture(header: Header, events: Sequence[Event], violations: Sequence[dict[s
     Raises KeyError, TypeError, ValueError or similar if an event does not match the vocabulary.
     """
     history_index = HistoryIndex(header, events)
-    found = outages(header, events)
+    all_outages = outages(header, events)
     positions = {event.index: position for position, event in enumerate(events)}
     return {
         "end_us": history_index.end_us,
         "events": events,
         "nodes": node_lanes(history_index),
-        "partitions": _with_outages(partition_lanes(history_index), found),
-        "no_controller": [_outage_span(outage) for outage in found if outage.what == CONTROLLER],
+        "partitions": _with_outages(partition_lanes(history_index), all_outages),
+        "no_controller": [_outage_span(outage) for outage in all_outages if outage.what == CONTROLLER],
         **_operations(header, events),
         "faults": [
-            [*history_index.fault_span_us(one), history_index.fault_words(one), positions[one.index]]
-            for one in history_index.faults
+            [*history_index.fault_span_us(fault), history_index.fault_words(fault), positions[fault.index]]
+            for fault in history_index.faults
         ],
         "arrows": inferred_messages(events),
-        "violations": [_with_positions(one, positions) for one in violations],
+        "violations": [_with_positions(violation, positions) for violation in violations],
         "means": {f: OBSERVATIONS[f].meaning() for f in sorted({event.f for event in events}) if f in OBSERVATIONS},
     }
 
 
-def _with_outages(lanes: list[dict[str, Any]], found: Sequence[Outage]) -> list[dict[str, Any]]:
+def _with_outages(lanes: list[dict[str, Any]], all_outages: Sequence[Outage]) -> list[dict[str, Any]]:
     """Add to each partition's lane the intervals in which clients could not use it."""
     for lane in lanes:
-        lane["outages"] = sorted(_outage_span(outage) for outage in found if outage.key == lane["key"])
+        lane["outages"] = sorted(_outage_span(outage) for outage in all_outages if outage.key == lane["key"])
     return lanes
 
 
@@ -108,12 +108,12 @@ def explained_violations(
         if violation.story:
             steps = [line.as_step()._replace(kind="contrary" if line.failed else line.kind) for line in violation.story]
         stored = violation.to_data()
-        # The subject has the nodes and partitions that the violation is about.
-        subject = causes.scope(violation)
+        # The scope has the nodes and partitions that the violation is about.
+        scope = causes.scope(violation)
         rule = user_rules.get(violation.rule) or find_rule(violation.rule, violation.checker or None)
         indexes = {index for step in steps for index in step.events}
         keys = {event.key for event in events if event.index in indexes}.union(
-            shown_partitions(causes.history_index, subject)
+            shown_partitions(causes.history_index, scope)
         )
         shown.append(
             {
@@ -134,9 +134,9 @@ def explained_violations(
                 "logged": violation.logged or [],
                 "means": None if rule is None else rule.statement.replace("`", ""),
                 # A violation without steps gets panels only if it is the first.
-                "panels": panels(causes.history_index, subject, steps) if steps or not shown else [],
-                "partitions": [one for one in subject.partitions if one in keys],
-                "nodes": sorted(subject.nodes),
+                "panels": panels(causes.history_index, scope, steps) if steps or not shown else [],
+                "partitions": [partition for partition in scope.partitions if partition in keys],
+                "nodes": sorted(scope.nodes),
             }
         )
     return shown

@@ -117,12 +117,17 @@ def report_page(run: CheckedRun) -> str:
     shrunk, original = (run, other) if run.directory.name.endswith(SHRUNK) else (other, run)
     pictures = []
     room = MAX_BYTES
-    for name, one in (("Shrunk run", shrunk), ("Original run", original)):
-        if one is not None:
-            text, left_out = _fitting(one, room)
+    for name, version in (("Shrunk run", shrunk), ("Original run", original)):
+        if version is not None:
+            text, left_out = _fitting(version, room)
             room -= len(text)
             pictures.append(
-                {"name": name, "packed": text, "facts": _facts(one, original), "notes": [*_notes(one), *left_out]}
+                {
+                    "name": name,
+                    "packed": text,
+                    "facts": _facts(version, original),
+                    "notes": [*_notes(version), *left_out],
+                }
             )
     verdict = run.results.get("verdict", "unknown")
     rules = dict.fromkeys(violation.rule for violation in explained_first(violations_in(run.results)))
@@ -149,7 +154,7 @@ def _counterpart(run: CheckedRun) -> CheckedRun | None:
 
 
 def _fitting(run: CheckedRun, room: int) -> tuple[str, list[str]]:
-    """Return the packed picture of as many events as fit into `room` bytes, and a note if some were left out."""
+    """Return the compressed timeline of as many events as fit into `room` bytes, and a note if some did not."""
     with malformed_events_reported(run):
         violations = explained_violations(run.header, run.events, violations_in(run.results))
     lines = read_lines(run.directory)
@@ -180,7 +185,7 @@ def _shorter_and_shorter(run: CheckedRun) -> Iterator[Sequence[Event]]:
 def run_picture(
     run: CheckedRun, events: Sequence[Event] | None = None, violations: Sequence[dict[str, Any]] = ()
 ) -> dict[str, Any]:
-    """Return the picture of a run or of some of its events. Raises HistoryError if an event lacks required fields."""
+    """Return the timeline's data for a run or some of its events. Raises HistoryError for a malformed event."""
     with malformed_events_reported(run):
         return picture(run.header, run.events if events is None else events, violations)
 

@@ -32,7 +32,7 @@ _MIN_SHIFT_US = 500_000
 
 
 class Budget:
-    """The work that is left, in callbacks of the scheduler. 100,000 take about a second."""
+    """The simulation work left for explaining a failure, in scheduler callbacks. 100,000 take about a second."""
 
     def __init__(self, work: int) -> None:
         self.left = work
@@ -47,7 +47,7 @@ class Budget:
 
 
 class Variation(NamedTuple):
-    """One change of a run.
+    """A failing run's spec with one change, such as a fault left out or moved.
 
     without: the index of a fault to leave out.
     """
@@ -58,7 +58,7 @@ class Variation(NamedTuple):
 
 
 class Experiment(NamedTuple):
-    """A variation with its result.
+    """The result of repeating a failing run with one change.
 
     rules: those that it breaks.
     skipped: how many other faults no longer happened.
@@ -77,7 +77,7 @@ class Experiment(NamedTuple):
 
 
 def variations(spec: RunSpec, history_index: HistoryIndex, until_us: int) -> Iterator[Variation]:
-    """Yield the changes of what happens up to `until_us`, the most informative first."""
+    """Yield the failing run with one fault or kind of operation changed each time, the most informative first."""
     # `history_index.faults` are the events of the injected faults. Their field `fault` is the index in the schedule.
     injected = {
         fault.fault: fault for fault in history_index.faults if fault.time_us <= until_us and fault.fault is not None
@@ -94,7 +94,9 @@ def variations(spec: RunSpec, history_index: HistoryIndex, until_us: int) -> Ite
         last = seconds(operations[-1].at_us)
         words = f"{name} at {last}" if len(operations) == 1 else f"the {len(operations)} {name} operations up to {last}"
         gone = set(map(id, operations))
-        yield Variation(f"without {words}", spec.with_operations([one for one in workload if id(one) not in gone]))
+        yield Variation(
+            f"without {words}", spec.with_operations([operation for operation in workload if id(operation) not in gone])
+        )
     for index, fault in reversed(injected.items()):
         faults = list(spec.schedule)
         shift_us = max(_MIN_SHIFT_US, faults[index].duration_us)
@@ -113,7 +115,7 @@ def _fault_name(fault: Injected, history_index: HistoryIndex) -> str:
 
 
 def try_variation(variation: Variation, rule: str, faults: set[int], budget: Budget) -> Experiment | None:
-    """Run a variation. Return None if it has no result: it cannot be run, the model crashes, or the budget ends.
+    """Run and check a changed spec. Return None if it cannot be run, the model crashes, or the budget ends.
 
     faults: the indexes of the faults that were injected before the violation.
     """

@@ -25,9 +25,9 @@ MAX_FAULTS = 8
 
 
 def explain(result: RunResult, rule: str | None = None, watch: ProgressListener = NO_PROGRESS) -> None:
-    """Explain the first violation of `rule`, or else of the lowest layer. `report` and `store_run` include that."""
+    """Add the explanation of one violation to a run's result: the first of `rule`, or else the leading one."""
     violations = violations_of(result.results)
-    violation = next((one for one in lowest_first(violations) if rule in (None, one.rule)), None)
+    violation = next((violation for violation in lowest_first(violations) if rule in (None, violation.rule)), None)
     if violation is None or not WORK:
         return
     watch.begin("explaining")
@@ -43,9 +43,17 @@ def explanation(
     causes: Causes, violation: ReportedViolation, experiments: list[Experiment], untried: int
 ) -> Explanation:
     """Return the explanation of a violation, with what the experiments have shown."""
-    passing = [PassingRun(one.variation.words, one.events) for one in experiments if one.outcome == PASSES]
+    passing = [
+        PassingRun(experiment.variation.words, experiment.events)
+        for experiment in experiments
+        if experiment.outcome == PASSES
+    ]
     # By the index of each fault that was left out: whether the violation then disappeared.
-    needed = {one.variation.without: one.outcome != FAILS for one in experiments if one.variation.without is not None}
+    needed = {
+        experiment.variation.without: experiment.outcome != FAILS
+        for experiment in experiments
+        if experiment.variation.without is not None
+    }
     steps = causes.steps(violation, passing, needed)
     return Explanation(
         steps,
@@ -70,18 +78,18 @@ def _trace(result: RunResult, until_us: int, budget: Budget) -> Trace | None:
         return None
     budget.left += share.left
     replayed = execution.recorder.events
-    return trace if all(one == other for one, other in zip(replayed, result.events, strict=False)) else None
+    return trace if all(event == other for event, other in zip(replayed, result.events, strict=False)) else None
 
 
 def _experiments(
     result: RunResult, causes: Causes, violation: ReportedViolation, budget: Budget
 ) -> tuple[list[Experiment], int]:
-    """Return the experiments that have a result, and the number of the others."""
+    """Repeat the failure with one change at a time. Return the results, and how many changes have none."""
     history_index, time_us = causes.history_index, violation.time_us
     faults = {fault.fault or 0 for fault in history_index.faults if fault.time_us <= time_us}
     changes = list(variations(result.spec, history_index, time_us))
     if len(faults) > MAX_FAULTS:
         return [], len(changes)
     tried = [try_variation(change, violation.rule, faults, budget) if budget.left > 0 else None for change in changes]
-    experiments = [one for one in tried if one is not None]
+    experiments = [experiment for experiment in tried if experiment is not None]
     return experiments, len(changes) - len(experiments)

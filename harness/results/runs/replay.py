@@ -53,7 +53,7 @@ SINCE = {
 
 @dataclass(frozen=True, slots=True)
 class Replay:
-    """The result of a replay.
+    """The comparison of a stored run with its repetition.
 
     spec: the complete spec, or None if the current model rejects it.
     difference: the index of the first event that differs, or None.
@@ -130,7 +130,7 @@ def stored_spec(run_directory: Path) -> RunSpec:
 
 
 def stored_execution(run_directory: Path, results: dict[str, Any], plugins: Sequence[Plugin] = ()) -> Execution:
-    """Return the stored run at its start. That of a real application takes the recorded requests. Raises InputError."""
+    """Return a stored run, ready to start again; an application's uses its recorded requests. Raises InputError."""
     if "application" not in results:
         return execution_of(stored_spec(run_directory).with_plugins(plugins))
     if change_names(plugins):
@@ -157,15 +157,15 @@ def stored_results(run_directory: Path) -> dict[str, Any]:
         raise InputError(f"{path}: stopped_at is {stopped_at!r:.60}; it must be a whole number from 0, or null")
     if not isinstance(violations, list):
         raise InputError(f"{path}: violations is {violations!r:.60}; it must be a list")
-    for number, one in enumerate(violations):
+    for number, violation in enumerate(violations):
         if not (
-            isinstance(one, dict)
-            and isinstance(one.get("rule"), str)
-            and isinstance(one.get("message"), str)
-            and _is_count(one.get("time_us"))
+            isinstance(violation, dict)
+            and isinstance(violation.get("rule"), str)
+            and isinstance(violation.get("message"), str)
+            and _is_count(violation.get("time_us"))
         ):
             raise InputError(f"{path}: violation {number} must be an object with a rule, a message and a time_us")
-        events = one.get("events") or []
+        events = violation.get("events") or []
         if not (isinstance(events, list) and all(map(_is_count, events))):
             raise InputError(
                 f"{path}: the events of violation {number} are {events!r:.60}; they must be a list of whole numbers"
@@ -263,8 +263,8 @@ def _rule_notes(run_directory: Path, header: Header) -> list[str]:
 
 def first_difference(stored: list[Event], replayed: list[Event]) -> int | None:
     """Return the position of the first event that differs between the histories, or None."""
-    for position, (one, other) in enumerate(zip(stored, replayed, strict=False)):
-        if one != other and event_line(one) != event_line(other):
+    for position, (event, other) in enumerate(zip(stored, replayed, strict=False)):
+        if event != other and event_line(event) != event_line(other):
             return position
     return None if len(stored) == len(replayed) else min(len(stored), len(replayed))
 
@@ -301,7 +301,7 @@ def moment(
         execution = stored_execution(run_directory, results, plugins).with_progress(watch, time_us)
         replayed = _replayed_moment(execution, time_us, why)
         pairs = zip(history.events, execution.recorder.events, strict=False)
-        if all(one == other or event_line(one) == event_line(other) for one, other in pairs):
+        if all(event == other or event_line(event) == event_line(other) for event, other in pairs):
             return replayed
     known = [event for event in history.events if event.time_us <= time_us]
     return Moment(

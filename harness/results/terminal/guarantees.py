@@ -66,17 +66,17 @@ def unchecked_words(claims: Iterable[Claim]) -> str:
 
 
 def runs_words(runs: int, faults: int) -> str:
-    """Return "24 runs with 588 faults", or "1 run without any fault"."""
+    """Return the size of a test for its headline: "24 runs with 588 faults", or "1 run without any fault"."""
     return f"{count(runs, 'run')} {faults_words(faults)}"
 
 
 def faults_words(faults: int) -> str:
-    """Return "with 588 faults", or "without any fault"."""
+    """Return the phrase for a number of injected faults: "with 588 faults", or "without any fault"."""
     return f"with {count(faults, 'fault')}" if faults else "without any fault"
 
 
 def add_guarantees(screen: Screen, claims: Sequence[Claim], has_faults: bool, in_pytest: bool = False) -> None:
-    """Add a line for each of these claims. A client library has a table of its own."""
+    """Add a line for each guarantee that says what tested it. A client library has a table of its own."""
     shown = [claim for claim in claims if claim.kind != ClaimKind.CLIENT_LIBRARY]
     width = max([_TITLE, *(len(claim.title) for claim in shown)])
     has_failover = any(claim.counts[Count.CHALLENGES] for claim in shown if claim.kind == ClaimKind.SINGLE_CONTROLLER)
@@ -196,7 +196,7 @@ def add_rule_table(screen: Screen, claims: Iterable[Claim]) -> None:
 
 def by_skipped_share(claims: Iterable[Claim]) -> list[tuple[str, Checks]]:
     """Return the checks of each rule, those with the largest share of skipped ones first."""
-    return sorted(checks_by_rule(claims).items(), key=lambda one: (-one[1].skipped_share, one[0]))
+    return sorted(checks_by_rule(claims).items(), key=lambda entry: (-entry[1].skipped_share, entry[0]))
 
 
 def reasons_words(checks: Checks) -> str:

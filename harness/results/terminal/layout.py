@@ -12,7 +12,7 @@ from enum import IntEnum, auto
 
 
 class Rank(IntEnum):
-    """What a row is, from the first to be left out to the last. Among rows of one rank, the earlier one stays."""
+    """The priority of a printed row, from the first to be left out to the last. Of equals, the earlier row stays."""
 
     #: Shown only with --verbose.
     VERBOSE = auto()

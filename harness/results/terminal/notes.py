@@ -34,7 +34,7 @@ def checker_notes(verdict: Verdict, checkers: Iterable[tuple[str, Iterable[str]]
 
 
 def notes_of(data: Mapping[str, Any]) -> list[str]:
-    """Return `checker_notes` for a verdict as `--json` prints it."""
+    """Return the notes to show beside the verdict of a result, which is given as `--json` prints it."""
     return checker_notes(data["verdict"], ((each["checker"], each["notes"]) for each in data.get("checkers", ())))
 
 

@@ -136,8 +136,9 @@ def add_cluster(screen: Screen, cluster: "ClusterUnderTest") -> None:
 
 
 def add_model(screen: Screen, cluster: "ClusterUnderTest", verdict: Verdict) -> None:
-    """Add whether the release was tested with its flaws. A failure of the repaired model does not depend on that."""
+    """Add whether the model had the known flaws of its Kafka release, or their fixes."""
     if cluster.model is not None:
+        # A failure of the repaired model does not depend on the flaws, so the row matters little then.
         is_aside = verdict == "invalid" and not cluster.model.is_as_released
         with screen.verbose_if(is_aside and not cluster.is_own):
             screen.listed("model", [cluster.model.words()], Rank.CONFIG if is_aside else Rank.ALWAYS)
@@ -211,7 +212,7 @@ def print_check(data: dict[str, Any], verbose: bool = False, report: Path | None
 
 
 def print_verdict(page: Printer, data: dict[str, Any], verbose: bool = False, label: str = "") -> None:
-    """Print the rows of `add_verdict`, however many lines they take."""
+    """Print a run's verdict with its violations and notes, without fitting them to one screen."""
     add_verdict(screen := Screen(page, verbose), data, label)
     screen.show()
 
@@ -232,15 +233,15 @@ def add_verdict(
         shown += "; the run ended without a controller"
     screen.heading(label, (verdict.upper(), COLOURS[verdict]), broken, shown, changed_words(plugins_in(data)), hang=9)
     add_guarantees(screen, verdict, claims)
-    for place, violation in enumerate(violations if screen.verbose else violations[:MAX_SHOWN]):
-        if place == 0:
+    for position, violation in enumerate(violations if screen.verbose else violations[:MAX_SHOWN]):
+        if position == 0:
             rank = Rank.ALWAYS
-        elif violation.rule in rules(violations[:place]):
+        elif violation.rule in rules(violations[:position]):
             rank = Rank.DETAIL
         else:
             rank = Rank.OTHER_VIOLATION
         add_message(screen, violation, rank)
-        if screen.verbose or place == 0:
+        if screen.verbose or position == 0:
             add_explanation(screen, violation)
     add_flaws(screen, violations)
     if len(violations) > 1 and not screen.verbose:
@@ -271,8 +272,8 @@ def _add_evidence(screen: Screen, data: Mapping[str, Any]) -> None:
     undecided = [checker for checker in data.get("checkers", ()) if checker["verdict"] == "unknown"]
     gaps = [f"{checker['checker']}: {note}" for checker in undecided for note in checker["notes"]]
     evidence = data.get("evidence") or {"left_out": {}, "gaps": gaps}
-    for place, gap in enumerate(evidence["gaps"]):
-        screen.listed("unknown", [gap], Rank.IMPORTANT if place or violations_in(data) else Rank.ALWAYS)
+    for position, gap in enumerate(evidence["gaps"]):
+        screen.listed("unknown", [gap], Rank.IMPORTANT if position or violations_in(data) else Rank.ALWAYS)
     add_caveats(screen, data["verdict"], "note", notes_of(data))
     left_out = ", ".join(f"{what}: {number}" for what, number in evidence["left_out"].items())
     screen.listed("left out", [left_out] if left_out else [], Rank.VERBOSE)

@@ -23,7 +23,7 @@ PLAIN_S = (10.0, 10.0)
 
 
 class Phase(NamedTuple):
-    """A phase of the work, with the arguments of `ProgressListener.begin`.
+    """A phase of long work, such as shrinking: its title, its unit, and its size or time limit.
 
     began: in monotonic seconds.
     """
@@ -36,7 +36,7 @@ class Phase(NamedTuple):
 
 
 class Done(NamedTuple):
-    """The arguments of the last `ProgressListener.at` call, and its time in seconds since the phase began."""
+    """How much of a phase was done at the last report, and how many seconds after the phase's start that was."""
 
     number: float
     also: str

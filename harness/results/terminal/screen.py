@@ -138,7 +138,7 @@ class Screen:
         return row
 
     def show(self, verdict: Verdict | None = None) -> None:
-        """Print as many rows as the verdict has room for. Without one, print all but those of --verbose."""
+        """Print the rows that fit: few for VALID, else a screenful. Without a verdict, the length has no limit."""
         rows = [row for row in self._rows if self.verbose or row.rank > Rank.VERBOSE]
         if verdict is not None and not self.verbose:
             table_lines = len(list(_rendered(self._table, max(COLUMNS, self.page.width or COLUMNS))))
@@ -157,7 +157,7 @@ class Screen:
 
 
 def _chosen(rows: Sequence[Row], most: int, width: int) -> list[Row]:
-    """Return the rows to show, in their order; of a caveat that does not fit, its brief form."""
+    """Return the rows that fit into `most` lines, in order. A caveat that does not fit is cut to one line."""
     shown = {row for row in rows if row.rank >= Rank.ALWAYS}
 
     def forms(whole: set[Row]) -> list[Row]:
@@ -192,7 +192,7 @@ def _rendered(rows: Sequence[Row], width: int | None) -> Iterator[Text]:
     previous = ""
     for row in rows:
         if row.form is _Form.HEADING:
-            parts = [printable(one) if isinstance(one, str) else (printable(one[0]), one[1]) for one in row.lines]
+            parts = [printable(part) if isinstance(part, str) else (printable(part[0]), part[1]) for part in row.lines]
             yield from _wrapped(Text.assemble(*parts, style=row.style), width, row.hang)
         elif row.form is _Form.BLOCK:
             for line in _lines(row, lead, width):
@@ -223,7 +223,7 @@ def _beginning(line: str, width: int) -> str:
 
 
 def _without_middle(line: str, width: int) -> str:
-    """Keep the kind of a line and its end: `File "/home/...lib/app.py", line 7, in main`."""
+    """Shorten a line by cutting out its middle: `File "/home/...lib/app.py", line 7, in main`."""
     if cell_len(line) <= width:
         return line
     start = max(1, width // 4)

@@ -25,7 +25,7 @@ _NOUNS = {ClaimKind.ACKNOWLEDGED_RECORDS: "record", ClaimKind.COMMITTED_OFFSETS:
 
 
 def fault_lines(injected: Mapping[str, int]) -> list[str]:
-    """Return one line with the number of faults in each family, or no line. injected: their number by kind."""
+    """Return a line that counts the injected crashes, pauses, partitions and delays, or none without faults."""
     families: Counter[str] = Counter()
     for kind, number in injected.items():
         families[next((name for name, traits in _FAMILIES.items() if has_trait(kind, traits)), _OTHER)] += number

@@ -1,4 +1,4 @@
-"""Says why nothing could have broken a claim, and which argument would try it."""
+"""Says why nothing in a run could have broken a guarantee, and which option or argument would test it."""
 
 from fencepost.checkers.core.claims import Claim, ClaimKind, Count
 
@@ -26,7 +26,7 @@ _NODES = {Count.SPARE_CONTROLLERS: "controller", Count.SPARE_BROKERS: "broker"}
 
 
 def why_unchallenged(claim: Claim, in_pytest: bool) -> str:
-    """Return what the cluster lacked, or else what the faults never caused.
+    """Return why a guarantee was not tested: the cluster had no spare node, or no fault caused a failover.
 
     in_pytest: name the arguments of the marker and the strategies. A command generates all kinds by default.
     """
@@ -39,7 +39,7 @@ def why_unchallenged(claim: Claim, in_pytest: bool) -> str:
 
 
 def operations_advice(claim: Claim, in_pytest: bool) -> str:
-    """Return the end of the line for a claim that had no operations to check. It may be empty."""
+    """Return which operations a pytest test must add so that a guarantee has something to check, or ""."""
     return (
         f"; use functions={_FUNCTIONS[claim.kind]}"
         if in_pytest and claim.kind in _FUNCTIONS and not claim.subject

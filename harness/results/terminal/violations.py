@@ -32,7 +32,7 @@ _OUTCOMES = {
 
 
 def rules_words(violations: Sequence[ReportedViolation]) -> str:
-    """Name the rule that is explained, and the others as what followed from it."""
+    """Name the broken rules for a headline: the explained one, "then" those that followed from it."""
     first, *others = rules(violations)
     if len(others) > _MOST_OTHERS + 1:
         others[_MOST_OTHERS:] = [f"{len(others) - _MOST_OTHERS} more rules"]
@@ -40,7 +40,7 @@ def rules_words(violations: Sequence[ReportedViolation]) -> str:
 
 
 def add_message(screen: Screen, violation: ReportedViolation, rank: Rank = Rank.ALWAYS) -> Row:
-    """Add the rule and what happened."""
+    """Add a row with the violation's rule, its time and its message."""
     message, when = plain_message(violation.message), seconds(violation.time_us)
     when = "" if when in message else f" at {when}"
     return screen.heading((f"  {violation.rule}", "bold"), f"{when}: {message}", hang=4, rank=rank)
@@ -127,10 +127,10 @@ def _add_steps(screen: Screen, violation: ReportedViolation) -> list[Row]:
         row = screen.listed("because", [step.words], Rank.ALWAYS if step in essential else rank, hang=3)
         rows.append(row)
         row.prefix = partial(_with_number, "{}. ", tuple(rows))
-        for place, remark in enumerate(step.remarks):
+        for position, remark in enumerate(step.remarks):
             rank = main_rank if remark == step.main_remark else Rank.STEP_REMARK
             # The first remark may say what triggered the step. Keep that for the last mistake and for the last step.
-            if place == 0 and step.has_trigger and step in (*mistakes[-1:], steps[-1]):
+            if position == 0 and step.has_trigger and step in (*mistakes[-1:], steps[-1]):
                 rank = Rank.LAST_MISTAKE_REMARK
             screen.listed("because", [f"   {remark}"], rank, "yellow" if is_mistake else "dim", hang=5, below=row)
     # A short step from the cluster's start must not take the room that a later, longer one could not use.
@@ -154,7 +154,7 @@ def add_details(screen: Screen, details: Iterable[Detail]) -> None:
             screen.listed(label, lines, hang=3)
         elif label is DetailKind.LOGGED and len(lines) > _ALWAYS_WHOLE_LINES:
             # If room is short, the last line that is no frame stays: it names the exception.
-            kept = max((place for place, line in enumerate(lines) if not line[:1].isspace()), default=0)
+            kept = max((position for position, line in enumerate(lines) if not line[:1].isspace()), default=0)
             screen.listed(label, lines[:kept], Rank.OTHER_STACKS)
             screen.listed(label, lines[kept : kept + 1])
             screen.listed(label, lines[kept + 1 :], Rank.OTHER_STACKS)

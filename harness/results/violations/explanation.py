@@ -184,5 +184,5 @@ class StoryLine(NamedTuple):
     words: str
 
     def as_step(self) -> Step:
-        """Return the line in the form of the cluster's steps."""
+        """Return this line of a record's story as a `Step`, so that reports and the debugger can show it."""
         return Step(self.time_us, None, self.kind, self.words, [], self.events, position=self.events[-1], message=None)

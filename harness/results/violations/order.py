@@ -10,12 +10,13 @@ from fencepost.harness.results.violations.reported import ReportedViolation
 def lowest_first(violations: Iterable[ReportedViolation]) -> list[ReportedViolation]:
     """Order violations by the layer of the system that they are about, consensus first. Equal ones keep their order.
 
-    A missed deadline only says that something is stuck. So it does not lead if a safety rule broke on its subject.
+    A missed deadline only says that something is stuck. So it does not lead if a safety rule broke on the same
+    partition, group or node.
     """
     ordered = sorted(violations, key=lambda violation: layer_of(violation.rule, violation.checker))
     deadlines = list(takewhile(lambda violation: is_deadline(violation.rule), ordered))
     for position, violation in enumerate(ordered):
-        if not is_deadline(violation.rule) and any(share_subject(deadline, violation) for deadline in deadlines):
+        if not is_deadline(violation.rule) and any(share_scope(deadline, violation) for deadline in deadlines):
             return [violation, *ordered[:position], *ordered[position + 1 :]]
     return ordered
 
@@ -30,7 +31,7 @@ def rules(violations: Iterable[ReportedViolation]) -> list[str]:
     return list(dict.fromkeys(violation.rule for violation in violations))
 
 
-def share_subject(first: ReportedViolation, second: ReportedViolation) -> bool:
+def share_scope(first: ReportedViolation, second: ReportedViolation) -> bool:
     """Return whether two violations name the same partition, group or id; if one names none, the same node."""
     if _keys(first) and _keys(second):
         return not _keys(first).isdisjoint(_keys(second))

@@ -72,7 +72,7 @@ class ReportedViolation:
         return list(dict.fromkeys(source for line in self.story or () for source in line.places))
 
     def without_records(self) -> Self:
-        """Return the violation without the application's own text."""
+        """Return the violation without the record keys and the output of the user's application."""
         return replace(self, keys=None, logged=None, output=None)
 
     def to_data(self) -> dict[str, Any]:

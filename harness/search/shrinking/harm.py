@@ -7,7 +7,7 @@ broker still obeys, but the request changes nothing.
 from collections.abc import Sequence
 
 from fencepost.checkers.suite.layers import is_deadline
-from fencepost.harness.results.violations.order import share_subject
+from fencepost.harness.results.violations.order import share_scope
 from fencepost.harness.results.violations.reported import ReportedViolation
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
@@ -22,7 +22,7 @@ def harm_of(
     """Return the harm of one of a run's violations: `CHANGED_STATE`, and the safety rules behind a missed deadline."""
     if is_deadline(violation.rule):
         return frozenset(
-            other.rule for other in violations if not is_deadline(other.rule) and share_subject(violation, other)
+            other.rule for other in violations if not is_deadline(other.rule) and share_scope(violation, other)
         )
     # The evidence of the effect can follow that of the violation, in the same step.
     step = (event for event in events if event.time_us == violation.time_us and event.node == violation.node)

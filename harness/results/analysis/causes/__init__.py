@@ -4,13 +4,13 @@
 
 - `steps`: what led to the violation? `origins` goes back from the offending state, and `waits` follows work that
   never ended. Their steps are *traced*. `ranking` fills the rest of at most six steps, by a heuristic.
-- `before`: what was the state of the subject just before the wrong decision, and what was in progress?
+- `before`: what was the state of the scope just before the wrong decision, and what was in progress?
 - `divergence`: where does the failing run first differ from a similar run that passes, such as one with a fault less?
 - `chain`: exactly which simulation step triggered an event, and which step triggered that one?
 
-A violation's *subject* is its partitions, groups and nodes, and its *evidence* the events that the checker named. It is
+A violation's *scope* is its partitions, groups and nodes, and its *evidence* the events that the checker named. It is
 *overdue* if something did not happen in time. A *candidate* is an event or a message that may become a step. Its
-*closeness*, from 0 to 1, says how much it concerns the subject, and its *remarks* what is unusual about it. *Steady*
+*closeness*, from 0 to 1, says how much it concerns the scope, and its *remarks* what is unusual about it. *Steady*
 messages flow all the time, as fetches and heartbeats do. A *series* is a run of equal requests with the same outcome.
 
 `steps` needs only the history, so it also works for real clusters. A `Trace` comes from replaying a simulation, and
@@ -43,12 +43,12 @@ from fencepost.histories.vocabulary import Injected
 
 __all__ = ["Cause", "Causes"]
 
-#: The number of events that are shown of each run after they part.
-_PARTING_EVENTS = 2
+#: The number of events that are shown of each run after they diverge.
+_DIVERGING_EVENTS = 2
 
 
 class _Difference(NamedTuple):
-    """The events about a violation's subject in which a passing run differs from the failing one."""
+    """The events on a violation's partitions, groups and nodes that only the failing or only a passing run has."""
 
     run: PassingRun
     only_failing: list[Event]
@@ -56,9 +56,9 @@ class _Difference(NamedTuple):
 
 
 class Causes:
-    """The causes within one history. Each index is built when it is first needed.
+    """Explains the violations of one history. Each index of the history is built when it is first needed.
 
-    trace: that of a replay, at least up to the violations that are asked about.
+    trace: the messages of a replay, at least up to the violations that are asked about.
     """
 
     def __init__(self, header: Header, events: Sequence[Event], trace: Trace | None = None) -> None:
@@ -75,7 +75,7 @@ class Causes:
         return None if self._trace is None else Exchanges(self.history_index, self._trace)
 
     def scope(self, violation: ReportedViolation) -> Scope:
-        """Return what a violation is about."""
+        """Return the partitions, groups and nodes that a violation is about."""
         indexes = list(violation.events)
         evidence = {event.index: event for event in self._events if event.index in indexes}
         return Scope(self.history_index, violation, [evidence[index] for index in indexes if index in evidence])
@@ -100,7 +100,7 @@ class Causes:
             return []  # the violation must still be reported
 
     def _of_procedure(self, violation: ReportedViolation, needed: Mapping[int, bool]) -> list[Step]:
-        """Return the faults, the operator's step, and the event with which the trouble began."""
+        """Explain a failed operating procedure by its faults, the operator's step and the first bad event."""
         faults = [fault.index for fault in self.history_index.faults if needed.get(fault.fault or 0, True)]
         indexes = {*faults, *violation.events[:-1]}
         return [
@@ -123,7 +123,7 @@ class Causes:
         return sentence if isinstance(event, Injected) else f"{sentence} at {seconds(event.time_us)}"
 
     def before(self, violation: ReportedViolation, steps: Sequence[Step]) -> Situation | None:
-        """Return the `Situation` before the decisive one of these steps, or None if there is none."""
+        """Return the cluster's state just before the wrong decision among these steps, or None if there is none."""
         try:
             return None if self._is_procedure else situation(self.history_index, self.scope(violation), steps)
         except MALFORMED:
@@ -137,7 +137,7 @@ class Causes:
             return []
 
     def divergence(self, violation: ReportedViolation, passing: Sequence[PassingRun]) -> Divergence | None:
-        """Compare the run with the passing run that differs least in what happens to the violation's subject.
+        """Return where the failing run first differs from the most similar run that passes.
 
         Returns None if no run differs in that.
         """
@@ -154,9 +154,7 @@ class Causes:
             return None
 
         def distance(difference: _Difference) -> tuple[bool, bool, int]:
-            """Prefer a run that differs before the violation, then one with events of its own, then the most
-            similar.
-            """
+            """Rank a passing run: best if it differs before the violation, has events of its own, and is similar."""
             differing = difference.only_failing + difference.only_passing
             is_after_violation = all(event.time_us > scope.last_us for event in differing)
             return is_after_violation, not difference.only_passing, len(differing)
@@ -165,9 +163,9 @@ class Causes:
         here = [event for event in here if event.index < scope.end]
 
         def lines(history_index: HistoryIndex, events: Sequence[Event]) -> list[str]:
-            """Describe the first event, and the next one that is about the subject itself, if there is such a one."""
-            later = sorted(events[1:], key=lambda event: scope.closeness(event) < Closeness.SUBJECT)
-            closest = [*events[:1], *later][:_PARTING_EVENTS]
+            """Describe the first event, and the next one that is about the scope itself, if there is such a one."""
+            later = sorted(events[1:], key=lambda event: scope.closeness(event) < Closeness.IN_SCOPE)
+            closest = [*events[:1], *later][:_DIVERGING_EVENTS]
             wording = Wording(history_index, scope, None)
             return [f"{wording.sentence(event)} at {seconds(event.time_us)}" for event in sorted(closest)]
 

@@ -65,12 +65,12 @@ _WEAKER_REMARKS = 0.3
 
 @dataclass(slots=True, eq=False)
 class Candidate:
-    """An event, or a message that left no event.
+    """An event or a message that may become a step in the explanation of a violation, with its score.
 
     position: the index of the event, or the number of events before the message.
-    message: the one that the node was handling; with `is_sent`, the one that it sent.
-    error: that of its response.
-    is_traced: following the data has led to it, so it becomes a step whatever its score.
+    message: the message that the node was handling; with `is_sent`, the one that it sent.
+    error: the error in the response to that message.
+    is_traced: it produced the state that the checker cited, so it becomes a step whatever its score.
     """
 
     time_us: int
@@ -87,7 +87,7 @@ class Candidate:
 
 
 def weight_of(event: Event) -> float:
-    """Return how much an event says by its kind and its error; 0 for a routine event."""
+    """Return how likely an event is to explain a violation, by its kind and its error; 0 for a routine event."""
     if event.type == INVOKE or (isinstance(event, ev.NodeStarted) and not event.time_us):
         return 0.0
     if event.type != OBSERVE:
@@ -107,13 +107,13 @@ def weight_of(event: Event) -> float:
 
 
 def notable(scope: Scope, events: Sequence[Event]) -> list[Event]:
-    """Return the state changes and refusals that concern the subject."""
+    """Return the state changes and refusals that concern a violation's partitions, groups or nodes."""
     changes = (event for event in events if event.type == OBSERVE and weight_of(event))
     return [event for event in changes if scope.closeness(event) >= Closeness.INVOLVED]
 
 
 class Candidates:
-    """The candidates of one violation. Each is made when it is first asked for.
+    """The events and messages that may explain one violation. Each is scored when it is first asked for.
 
     exchanges: the requests and responses of a replay. Without a replay, only events can be candidates.
     """
@@ -129,15 +129,15 @@ class Candidates:
         return iter(self._found.values())
 
     def ranked(self) -> list[Candidate]:
-        """Return the candidates, the best first."""
+        """Return the possible causes, the highest score first."""
         return sorted(self, key=lambda candidate: (-candidate.score, candidate.position))
 
     def add_fault(self, fault: Event, score: float) -> None:
-        """Add a fault. It has no weight and no remarks, so the caller gives the score."""
+        """Add an injected fault as a possible cause, with the score that the caller has computed."""
         self._found[fault.index] = Candidate(fault.time_us, fault.node, fault.index, score, fault)
 
     def of_event(self, event: Event) -> Candidate:
-        """Return the candidate for an event. It also has the remarks on the message that the node was handling."""
+        """Return an event as a possible cause, with remarks on it and on the message that its node was handling."""
         if event.index in self._found:
             return self._found[event.index]
         candidate = Candidate(event.time_us, self.history_index.node_of(event), event.index, event=event)
@@ -152,7 +152,7 @@ class Candidates:
         return candidate
 
     def of_message(self, message: Message, is_sent: bool = False) -> Candidate:
-        """Return the candidate for the reading of a message, or for its sending. Its score begins at 0."""
+        """Return the reading of a message, or its sending, as a possible cause. Its score begins at 0."""
         if (message, is_sent) in self._found:
             return self._found[message, is_sent]
         exchanges = self.exchanges
@@ -176,7 +176,7 @@ class Candidates:
         return candidate
 
     def of_answer(self, response: Message) -> Candidate:
-        """Return the candidate for the sending of a response to a client."""
+        """Return the sending of a response as a possible cause, scored by what is unusual about the response."""
         assert self.exchanges is not None
         if (response, True) not in self._found:
             answer = self.of_message(response, is_sent=True)
@@ -187,13 +187,13 @@ class Candidates:
 
 
 def strength(remarks: Sequence[Remark]) -> float:
-    """Return the weight of the strongest remark, and a little for the others."""
+    """Return the score that an event gets for its remarks: the largest weight, and a little for the others."""
     weights = sorted((remark.weight for remark in remarks), reverse=True)
     return weights[0] + min(UNUSUAL, _WEAKER_REMARKS * sum(weights[1:])) if weights else 0
 
 
 def is_repeated_until(times_us: Sequence[int], until_us: int) -> bool:
-    """Return whether something was repeated for more than half of the time from its beginning to `until_us`."""
+    """Return whether a request was retried for more than half of the time from its first try to `until_us`."""
     return len(times_us) >= MIN_RETRIES and until_us - times_us[-1] < (until_us - times_us[0]) / 2
 
 

@@ -31,7 +31,7 @@ _LONG_POLLS = (FetchRequest, FollowerFetchRequest, RaftFetchRequest)
 
 
 class Cause(NamedTuple):
-    """One cause, described in a sentence.
+    """One link in the chain of causes that the debugger's `why` prints.
 
     event: the index of the event that the sentence describes, if any.
     between: in a chain, the number of messages between this cause and its effect.
@@ -49,7 +49,7 @@ class Cause(NamedTuple):
 
 
 class StepChain:
-    """Follows the trace of one run backwards."""
+    """Follows a simulation backwards from an event, through the messages and timers that triggered it."""
 
     def __init__(self, history_index: HistoryIndex, trace: Trace) -> None:
         self._history_index, self._trace, self._events, self._names = (

@@ -32,14 +32,14 @@ class ConsensusMessages:
     def __init__(self, history_index: HistoryIndex, trace: Trace) -> None:
         self._history_index, self._trace = history_index, trace
         self._read: dict[int, list[Message]] = defaultdict(list)
-        for message in sorted(filter(is_consensus, trace.messages), key=lambda one: one.read_step):
+        for message in sorted(filter(is_consensus, trace.messages), key=lambda message: message.read_step):
             if message.read_us is not None:
                 self._read[message.destination].append(message)
 
     def behind(self, event: Action) -> Message | None:
-        """Return the message that made the node do this; None if it acted by itself, or if that is unclear."""
+        """Return the message that made a node record this event; None if it acted by itself, or if that is unclear."""
         read, step = self._read[event.node], self._trace.step_of(event.index)
-        end = bisect_right(read, event.index, key=lambda one: one.read_event)
+        end = bisect_right(read, event.index, key=lambda message: message.read_event)
         start = self._history_index.last(event.index, ev.NodeStarted, node=event.node)
         for message in reversed(read[max(0, end - _SEARCHED) : end]):
             if start is not None and message.read_event <= start.index:

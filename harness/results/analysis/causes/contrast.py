@@ -1,4 +1,4 @@
-"""Compares a failing run with runs that pass, and finds where they part.
+"""Compares a failing run with runs that pass, and finds where they diverge.
 
 Times and offsets shift with any change, so events are compared by what they mean: who did what, to which partition,
 with which result.
@@ -32,19 +32,19 @@ def _meaning(event: Event) -> tuple[Any, ...]:
 
 
 def unmatched(events: Iterable[Event], others: Iterable[Event]) -> list[Event]:
-    """Return the events that have no counterpart among the others. The n-th of a meaning matches the n-th."""
+    """Return the events of one run that another run lacks, ignoring times and offsets. Repetitions count."""
     left = Counter(map(_meaning, others))
-    found = []
+    without_match = []
     for event in events:
         meaning = _meaning(event)
         left[meaning] -= 1
         if left[meaning] < 0:
-            found.append(event)
-    return found
+            without_match.append(event)
+    return without_match
 
 
 def repetitions(events: Iterable[Event]) -> Iterator[int]:
-    """Yield the indexes of the events that say again what their node has said twice, with the same epochs."""
+    """Yield the indexes of the events that their node has already recorded twice, with the same epochs."""
     seen: Counter[tuple[Any, ...]] = Counter()
     for event in events:
         meaning = *_meaning(event), str(event.epochs), str(records_of(event)), *map(fields_of(event).get, _PROGRESS)

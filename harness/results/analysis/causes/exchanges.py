@@ -43,7 +43,7 @@ _MAX_OF_SERIES = 30
 
 
 class Exchanges:
-    """The requests of a trace with their responses.
+    """The requests of a replayed run, each paired with its response.
 
     series: consecutive requests of one node and one kind, with the same flags and the same outcome.
     """
@@ -82,7 +82,7 @@ class Exchanges:
                 self._requests.append(message)
 
     def _form_series(self) -> None:
-        """Group the requests. One without a response joins the current series of its kind."""
+        """Group consecutive requests of one sender, kind and outcome. An unanswered one joins the current group."""
         current: dict[object, list[Message]] = {}
         outcomes: dict[object, object] = {}
         for request in self._requests:
@@ -115,7 +115,7 @@ class Exchanges:
             return message
         # The trigger was read in an earlier step, so the node may have gone on to another unanswered request.
         queue = self._queued.get(event.node, [])
-        queue = queue[: bisect_right(queue, event.index, key=lambda one: one.read_event)][-_MAX_QUEUED:]
+        queue = queue[: bisect_right(queue, event.index, key=lambda request: request.read_event)][-_MAX_QUEUED:]
 
         def is_waiting(request: Message) -> bool:
             response = self.response(request)
@@ -127,15 +127,15 @@ class Exchanges:
             for index in trace.events_of(step)
             if index < len(self._history_index.events)
         ]
-        names = {(one.f.replace("-", "") + "request", broker_of(one)) for one in recorded}
-        named = [one for one in waiting if (type(one.content).__name__.lower(), one.source) in names]
+        names = {(observation.f.replace("-", "") + "request", broker_of(observation)) for observation in recorded}
+        named = [request for request in waiting if (type(request.content).__name__.lower(), request.source) in names]
         if not named and message in queue and message not in waiting:
             # The trigger was answered already. Guess only if exactly one rare request is waiting.
-            named = [one for one in waiting if not is_steady(one)]
+            named = [request for request in waiting if not is_steady(request)]
             return named[0] if len(named) == 1 else None
         if named:
             return named[0]
-        is_only = all(one is message or is_steady(one) for one in waiting)
+        is_only = all(request is message or is_steady(request) for request in waiting)
         return message if is_only and (not is_steady(message) or len(waiting) <= 1) else None
 
     def acted_on(self, event: Event | None) -> Message | None:
@@ -147,7 +147,12 @@ class Exchanges:
     def _signature(self, request: Message) -> tuple[tuple[Any, ...], tuple[Any, ...]]:
         """Return the kind of a request and its outcome. Consecutive requests that agree in both form a series."""
         response = self.response(request)
-        parts = [part for one in (request, response) if one is not None for part in messages.parts_of(one.content)]
+        parts = [
+            part
+            for message in (request, response)
+            if message is not None
+            for part in messages.parts_of(message.content)
+        ]
         flags: list[Any] = [fact for _, fact in parts if isinstance(fact, bool)]
         operation = getattr(request.content, "operation", None)
         is_named = operation is None or isinstance(operation, str)
@@ -157,21 +162,21 @@ class Exchanges:
         return (request.source, type(request.content), *about, *paths), (error_of(response), *flags)
 
     def notable(self) -> Iterator[tuple[Message, list[Message]]]:
-        """Yield each request that may matter, with its series."""
+        """Yield each request that is new, late or rare, with the series of equal requests that it belongs to."""
         for series in self.series:
             is_rare = not is_steady(series[0])
-            for place, request in enumerate(series):
-                if place == 0 or is_late(request) or (is_rare and len(series) - place <= _MAX_OF_SERIES):
+            for position, request in enumerate(series):
+                if position == 0 or is_late(request) or (is_rare and len(series) - position <= _MAX_OF_SERIES):
                     yield request, series
 
     def _alike(self, request: Message) -> Iterator[Message]:
         """Yield the requests with the same sender and of the same kind."""
         kind = type(request.content)
-        return (one for one in self._requests if one.source == request.source and type(one.content) is kind)
+        return (other for other in self._requests if other.source == request.source and type(other.content) is kind)
 
     def previous_failure(self, request: Message) -> Message | None:
-        """Return the response before a request of the same kind, if that had another error."""
-        earlier = [one for one in self._alike(request) if one.sent_us < request.sent_us]
+        """Return the response to the sender's previous request of this kind, if that had another error."""
+        earlier = [other for other in self._alike(request) if other.sent_us < request.sent_us]
         response = self.response(earlier[-1]) if earlier else None
         return response if error_of(response) not in (None, error_of(self.response(request))) else None
 
@@ -187,14 +192,14 @@ class Exchanges:
         if has_declined or messages.name_of(response.answers or response) == "FindCoordinator":
             return  # the broker did not act as the coordinator
         sent = self.trace.events_of(response.sent_step).stop
-        stored = [one for one in partitions if one.startswith(topic)]
+        stored = [partition for partition in partitions if partition.startswith(topic)]
         start = history_index.last(sent, ev.LeaderStart, key=stored[0]) if len(stored) == 1 else None
         if start is not None and start.node != response.source:
             takeover = f"{history_index.names(start.node)} had become the leader of {start.key} {at(start)}"
             yield Remark(CONTRARY, f"it was no longer the coordinator: {takeover}", start)
 
     def is_last(self, request: Message) -> bool:
-        """Return whether its sender never sent such a request again."""
+        """Return whether a request is the last of its kind that its sender ever sent."""
         return request in self._last
 
     def answer_remarks(self, response: Message, partitions: Sequence[str]) -> Iterator[Remark]:
@@ -205,8 +210,8 @@ class Exchanges:
         yield from self.coordinator_remarks(response, partitions)
         sent = self.trace.events_of(response.sent_step).stop
         appends = history_index.earlier(sent, ev.LogAppend, node=response.source)
-        meanwhile = takewhile(lambda one: one.index >= request.read_event, appends)
-        append = next((one for one in meanwhile if one.key in partitions and one.marker), None)
+        meanwhile = takewhile(lambda append: append.index >= request.read_event, appends)
+        append = next((append for append in meanwhile if append.key in partitions and append.marker), None)
         if append is not None and append.marker:
             waited = f"while the request waited, since {seconds(request.read_us)}"
             yield Remark(UNUSUAL, f"{waited}, it had appended a {append.marker[0]} marker to {append.key}")
@@ -279,7 +284,7 @@ class Exchanges:
             return
         producers = messages.producers_of(request)
         states = self._history_index.earlier(response.read_event, ev.TxnStateWritten)
-        stored = next((one.partition for one in states if one.producer_id in producers), None)
+        stored = next((state.partition for state in states if state.producer_id in producers), None)
         load = self._history_index.last(
             response.read_event, ev.TxnCoordinatorLoaded, node=response.destination, key=stored
         )
@@ -290,15 +295,17 @@ class Exchanges:
     @cached_property
     def _writes(self) -> list[tuple[Message, set[str]]]:
         """The writes that ZooKeeper did not refuse, with their paths."""
-        writes = (one for one in self._requests if is_for_zookeeper(one) and not is_steady(one))
-        return [(one, messages.written_paths(one)) for one in writes if not error_of(self.response(one))]
+        writes = (request for request in self._requests if is_for_zookeeper(request) and not is_steady(request))
+        return [
+            (request, messages.written_paths(request)) for request in writes if not error_of(self.response(request))
+        ]
 
     def _other_writer(self, request: Message) -> Iterator[Remark]:
         """Remark on the last write to a znode whose version a request did not expect."""
         paths = messages.written_paths(request)
         writes = [one for one, written in self._writes if one.read_step < request.read_step and paths & written]
         if writes:
-            write = max(writes, key=lambda one: one.read_step)
+            write = max(writes, key=lambda request: request.read_step)
             reply = self.response(write)
             is_lost = reply is None or reply.read_us is None
             if error_of(self.response(request)) == "NODEEXISTS" and not is_lost:
@@ -315,19 +322,29 @@ class Exchanges:
         history_index, content, before = self._history_index, request.content, request.read_event
         start = history_index.node(request.destination).at(before - 1).start
         registrations: list[ev.BrokerRegistration | ev.BrokerRegistered] = [
-            *(one for one in history_index.earlier(before, ev.BrokerRegistration) if one.broker == request.destination),
+            *(
+                registration
+                for registration in history_index.earlier(before, ev.BrokerRegistration)
+                if registration.broker == request.destination
+            ),
             *history_index.earlier(before, ev.BrokerRegistered, node=request.destination),
         ]
-        meant = [one.index for one in registrations if one.error is None and one.broker_epoch == content.broker_epoch]
+        meant = [
+            registration.index
+            for registration in registrations
+            if registration.error is None and registration.broker_epoch == content.broker_epoch
+        ]
         if start is not None and meant and max(meant) < start.index:
             yield Remark(UNUSUAL, f"the request was meant for the process before its restart {at(start)}")
         if messages.name_of(request) != "LeaderAndIsr":
             return
         yield from self._refused_states(request)
-        newest = max((getattr(one, "controller_epoch", 0) for one in content.partitions), default=0)
+        newest = max((getattr(state, "controller_epoch", 0) for state in content.partitions), default=0)
         if newest > content.controller_epoch and not content.is_kraft_controller:
             claims = (
-                one for one in history_index.earlier(before, ev.ControllerClaimed) if one.controller_epoch == newest
+                claim
+                for claim in history_index.earlier(before, ev.ControllerClaimed)
+                if claim.controller_epoch == newest
             )
             words = f"the partition's state had controller epoch {newest}, above the controller's own"
             yield Remark(CONTRARY, f"{words} ({content.controller_epoch})", next(claims, None))

@@ -24,12 +24,14 @@ def inferred_messages(events: Sequence[Event]) -> list[tuple[int, int]]:
     messages = []
     for position, event in enumerate(events):
         received, sent = _ends(event)
-        found = [senders[name] for name in received if name in senders]
+        sent_at = [senders[name] for name in received if name in senders]
         if isinstance(event, ev.RaftVoteGranted):
             votes.setdefault((event.candidate, event.leader_epoch), []).append(position)
         elif isinstance(event, ev.RaftState) and event.state == "leader":
-            found = votes.get((event.node, event.leader_epoch), [])
-        messages += [(sender, position) for sender in found if events[sender].node != event.node or event.node is None]
+            sent_at = votes.get((event.node, event.leader_epoch), [])
+        messages += [
+            (sender, position) for sender in sent_at if events[sender].node != event.node or event.node is None
+        ]
         senders.update(dict.fromkeys(sent, position))
     return messages
 

@@ -114,7 +114,7 @@ def words_of(message: Message, topics: Collection[str]) -> str:
 
 
 def details_of(message: Message, topics: Collection[str]) -> str:
-    """Return the fields that `words_of` puts after the name: " (offset 3)", or nothing."""
+    """Return a message's most informative fields in parentheses, such as " (offset 3)", or nothing."""
     if is_consensus(message):
         zxid = getattr(getattr(message.content, "transaction", message.content), "zxid", None)
         if zxid is not None:
@@ -202,7 +202,7 @@ def error_of(message: Message | None) -> str | None:
 
 
 def _error_fields(response: Any) -> Iterator[str | None]:
-    """Yield the values of the places where a response can have an error, from the whole to its parts."""
+    """Yield every error field of a response: the top-level one first, then those of its partitions."""
     yield getattr(response, "error", None)
     yield next((value for name, value in leaves(response) if name == "error"), None)
     yield next((error for *_, error in getattr(response, "partition_errors", ())), None)
@@ -239,7 +239,9 @@ def znode_operations(content: Any) -> list[ZnodeOperation]:
 
 def written_paths(request: Message) -> set[str]:
     """Return the znodes that a request to ZooKeeper creates or sets."""
-    return {one.path for one in znode_operations(request.content) if one.name in ("Create", "SetData")}
+    return {
+        operation.path for operation in znode_operations(request.content) if operation.name in ("Create", "SetData")
+    }
 
 
 def is_late(message: Message) -> bool:

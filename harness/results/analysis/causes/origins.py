@@ -25,7 +25,7 @@ _INDEXED = (ev.RaftAppend, ev.RaftTruncate, ev.RaftSnapshotLoaded, ev.ZkApply, e
 
 
 class Origins:
-    """Follows the evidence of one violation backwards. Without a replay, it cannot follow messages."""
+    """Traces the events that a checker has cited back to their causes. Only a replay lets it follow messages."""
 
     def __init__(self, candidates: Candidates) -> None:
         self._candidates, self._exchanges = candidates, candidates.exchanges
@@ -80,7 +80,7 @@ class Origins:
         return known or exchanges.trace.trigger(exchanges.trace.step_of(event.index), event.index)
 
     def _senders(self, message: Message | None, is_written: bool = True) -> Iterator[Candidate]:
-        """Go through steady messages and plain confirmations, which carry no decision of their sender.
+        """Trace a message back to the nodes that decided, skipping periodic messages and acknowledgements.
 
         is_written: a controller has reported the write, so its request to ZooKeeper adds nothing.
         """
@@ -121,28 +121,30 @@ class Origins:
     # --- derived state ------------------------------------------------------------------------------------------------
 
     def _of_report(self, report: ev.DerivedState) -> Iterator[Candidate]:
-        """A node reports derived state long after it has changed. So find where it last took in the row's source."""
+        """Yield the events in which a node last built a wrong entry of its cache or index. It reports that later."""
         if report.key is None and report.source is None:
             yield from self._of_metadata_row(report)
             return
         kinds = _INDEXED if report.key is None else (*_LOG_CHANGES, *_LOADS)
         changes = list(self._history_index.earlier(report.index, *kinds, node=report.node, key=report.key))
-        naming = next((one for one in changes if self._names_row(one.value)), None)
+        naming = next((change for change in changes if self._names_row(change.value)), None)
         rebuilding = next(
-            (one for one in changes if not isinstance(one, ev.LogAppend | ev.RaftAppend | ev.ZkApply)), None
+            (change for change in changes if not isinstance(change, ev.LogAppend | ev.RaftAppend | ev.ZkApply)), None
         )
-        found = [one for one in (naming or next(iter(changes), report), rebuilding) if one is not None]
-        yield from map(self._candidates.of_event, found)
-        yield from self._senders(self._handled(found[0]))
+        origins = [change for change in (naming or next(iter(changes), report), rebuilding) if change is not None]
+        yield from map(self._candidates.of_event, origins)
+        yield from self._senders(self._handled(origins[0]))
 
     def _of_metadata_row(self, report: ev.DerivedState) -> Iterator[Candidate]:
         history_index, node = self._history_index, report.node
         applied = history_index.earlier(report.index, ev.MetadataApplied)
-        source = next((one for one in applied if any(map(self._is_source, records_of(one)))), None)
+        source = next((batch for batch in applied if any(map(self._is_source, records_of(batch)))), None)
         if source is None:
             yield self._candidates.of_event(report)
             return
-        own = (one for one in history_index.all(ev.MetadataApplied, node=node) if one.end_offset >= source.end_offset)
+        own = (
+            batch for batch in history_index.all(ev.MetadataApplied, node=node) if batch.end_offset >= source.end_offset
+        )
         told = history_index.later(source.index, ev.RequestAccepted, ev.ZkAnswered, node=node)
         intake = next(own, None) or next(told, None)
         rebuilt = history_index.last(report.index, ev.ControllerReady, ev.RaftSnapshotLoaded, node=node)
@@ -159,6 +161,6 @@ class Origins:
         return self._names_row((fields, record_partition(fields)))
 
     def _names_row(self, value: object) -> bool:
-        """The first part of a row's name is its table, and the others are its key."""
+        """Return whether a value mentions the key of the wrong entry. An entry's name is its table and its key."""
         parts, text = self._scope.row[1:], str(value)
         return bool(parts) and all(re.search(rf"(?<!\w){re.escape(part)}(?!\w)", text) for part in parts)

@@ -42,7 +42,7 @@ _FIRST_CONTRARY = 3
 _IN_NO_PASSING_RUN = 1.5
 #: The factors for an event that is only background, such as the setup, and for one that repeats an earlier one.
 _BACKGROUND, _REPEATED = 0.3, 0.5
-#: The score of a fault on the subject. One that the violation is known to need has a minimum, and less on top of that.
+#: The score of a fault on the scope. One that the violation is known to need has a minimum, and less on top of that.
 _FAULT, _NEEDED_FAULT_MINIMUM, _NEEDED_FAULT = 5.5, 4, 2
 #: A fault's score is multiplied by this for each later fault.
 _FAULT_DECAY = 0.97
@@ -57,7 +57,7 @@ _SETTLED_US = 500_000
 
 
 def rank(candidates: Candidates, passing: Sequence[PassingRun], needed: Mapping[int, bool]) -> list[Candidate]:
-    """Find and score the candidates of one violation. Return them, the best first.
+    """Score the events and messages that may have caused a violation. Return them, the likeliest first.
 
     passing: variations of the run that pass.
     needed: for each fault that was left out in an experiment, whether the violation needs it.
@@ -81,7 +81,7 @@ def rank(candidates: Candidates, passing: Sequence[PassingRun], needed: Mapping[
 
 
 def _add_changes(candidates: Candidates, events: Sequence[Event]) -> None:
-    """Add the last changes of state that are at all related to the subject."""
+    """Score the last state changes that are related to the violation's partitions, groups or nodes."""
     scope = candidates.scope
     related = [event for event in events if weight_of(event) and scope.closeness(event) >= Closeness.REMOTE]
     changes = list(_without_repeated_leaders(related))[-_EXAMINED:]
@@ -137,7 +137,7 @@ def _writes_metadata_at(event: Event, offsets: Sequence[int]) -> bool:
 
 
 def _add_routine(candidates: Candidates, events: Sequence[Event]) -> None:
-    """Add the last routine events. They have no weight, so only a remark gives them a score."""
+    """Score the last routine events, such as appends. Such an event counts only if it is unusual."""
     routine = (event for event in reversed(events) if event.type == OBSERVE and not weight_of(event))
     remarkable = (event for event in routine if event.f not in _UNREMARKABLE)
     related = (event for event in remarkable if candidates.scope.closeness(event) >= Closeness.RELATED)
@@ -175,14 +175,16 @@ def _add_repeated_errors(candidates: Candidates, events: Sequence[Event]) -> Non
 
 
 def _trace(candidates: Candidates) -> None:
-    """Mark the steps to which the evidence leads. Those that lie further back on its way only gain a bonus."""
+    """Mark the events that produced the state which the checker cited. Their own causes only gain a bonus."""
     scope, origins = candidates.scope, Origins(candidates)
     # The first start explains nothing, and the last two only show at the end what went wrong earlier.
-    evidence = [one for one in scope.evidence if one.time_us and not one.f.startswith(("final-", "request-unanswered"))]
+    evidence = [
+        event for event in scope.evidence if event.time_us and not event.f.startswith(("final-", "request-unanswered"))
+    ]
     traced = [] if scope.input is None else list(origins.of_input(*scope.input))
     if traced and scope.input:
         # Those requests cover the input, so only the evidence about the output is left.
-        evidence = [one for one in evidence if one.key != scope.input[0] and not isinstance(one, ev.AppCommit)]
+        evidence = [event for event in evidence if event.key != scope.input[0] and not isinstance(event, ev.AppCommit)]
     paths = [path for event in reversed(evidence) if (path := list(dict.fromkeys(origins.of(event))))]
     if candidates.exchanges is not None:
         waits = Waits(candidates, candidates.exchanges)
@@ -196,35 +198,43 @@ def _trace(candidates: Candidates) -> None:
         traced += [*paths[0][:2], *others[:1], *origins.between(evidence[0], evidence[-1])]
     for candidate in traced:
         candidate.is_traced = True
-    for candidate in dict.fromkeys([*traced, *(one for path in paths for one in path)]):
+    for candidate in dict.fromkeys([*traced, *(cause for path in paths for cause in path)]):
         candidate.score += _LINKED
 
 
 def _prefer_origins(candidates: Candidates) -> None:
-    """Prefer the places where a failure usually begins."""
+    """Raise the score of the first event in which a node acted against the cluster's true state."""
     # What is wrong spreads, so the first node that contradicts the cluster's state is the likeliest origin.
-    contrary = [one for one in candidates if one.closeness == Closeness.SUBJECT and strength(one.remarks) >= CONTRARY]
+    contrary = [
+        candidate
+        for candidate in candidates
+        if candidate.closeness == Closeness.IN_SCOPE and strength(candidate.remarks) >= CONTRARY
+    ]
     if contrary:
-        min(contrary, key=lambda one: one.position).score += _FIRST_CONTRARY
+        min(contrary, key=lambda candidate: candidate.position).score += _FIRST_CONTRARY
 
 
 def _prefer_recent(candidates: Candidates) -> None:
-    """Prefer what happened just before and just after the onset, the time since which the subject has been wrong."""
+    """Raise the scores of the events near the time at which the state first went wrong."""
     onset_us = candidates.scope.onset_us
-    nearest = [one for one in candidates if one.score >= _RECENT_MIN_SCORE and not isinstance(one.event, ev.Injected)]
-    nearest.sort(key=lambda one: abs(one.time_us - onset_us))
-    before = [one for one in nearest if one.time_us <= onset_us + _ONSET_US]
-    after = [one for one in nearest if one.time_us > onset_us + _ONSET_US]
+    nearest = [
+        candidate
+        for candidate in candidates
+        if candidate.score >= _RECENT_MIN_SCORE and not isinstance(candidate.event, ev.Injected)
+    ]
+    nearest.sort(key=lambda candidate: abs(candidate.time_us - onset_us))
+    before = [candidate for candidate in nearest if candidate.time_us <= onset_us + _ONSET_US]
+    after = [candidate for candidate in nearest if candidate.time_us > onset_us + _ONSET_US]
     for side in (before, after):
         bonus = _RECENT
-        for place, candidate in enumerate(side):
-            if place > 0 and abs(side[place - 1].time_us - candidate.time_us) > _MOMENT_US:
+        for position, candidate in enumerate(side):
+            if position > 0 and abs(side[position - 1].time_us - candidate.time_us) > _MOMENT_US:
                 bonus *= _RECENT_DECAY
             candidate.score += bonus * min(1, candidate.score / _RECENT_FULL_SCORE)
 
 
 def _prefer_causes_of_best(candidates: Candidates) -> None:
-    """Prefer the messages that led to the best candidates so far, and the events that their remarks cite."""
+    """Raise the scores of the messages and events that led to the likeliest causes so far."""
     for best in candidates.ranked()[:_BEST_FOLLOWED]:
         if best.event is not None and best.event.type == OBSERVE and best.event not in candidates.scope.evidence:
             for cause in islice(Origins(candidates).of(best.event), 1, 2):
@@ -236,7 +246,7 @@ def _prefer_causes_of_best(candidates: Candidates) -> None:
 
 
 def _prefer_differences(candidates: Candidates, events: Sequence[Event], passing: Sequence[PassingRun]) -> None:
-    """Prefer a change by the share of the passing runs that lack it."""
+    """Raise the score of a state change by the share of the passing runs that lack it."""
     changes = notable(candidates.scope, events)
     for run in passing:
         for event in unmatched(changes, notable(candidates.scope, run.events)):

@@ -2,7 +2,7 @@
 
 A request's score is (its weight + the strength of its remarks) * its closeness, plus bonuses.
 
-A *control* request goes from a controller to a ZooKeeper-mode broker. If the subject is overdue, requests that got
+A *control* request goes from a controller to a ZooKeeper-mode broker. After a missed deadline, requests that got
 nowhere count most. The sizes of the bonuses were tuned on the known bugs.
 """
 
@@ -60,7 +60,7 @@ _GIVEN_UP_US = 1_000_000
 
 
 class RequestScores:
-    """Adds the requests of a replay to the candidates of one violation."""
+    """Scores the requests of a replayed run as possible causes of one violation."""
 
     def __init__(self, candidates: Candidates, exchanges: Exchanges) -> None:
         self._candidates = candidates
@@ -69,7 +69,7 @@ class RequestScores:
         self._all_topics = {topic_of(event.key) for event in candidates.history_index.all(ev.LogOpened)}
 
     def add_all(self) -> None:
-        """Score each request before the violation that is rare, late, or the first of its series."""
+        """Score each request before the violation that is rare, late, or differs from the one before it."""
         scope = self._scope
         last_control: dict[tuple[int, type], Message] = {}
         for request, series in self._exchanges.notable():
@@ -95,14 +95,14 @@ class RequestScores:
             self._candidates.of_message(request, is_sent=True).score += bonus + _SENDING
 
     def _error_and_closeness(self, request: Message) -> tuple[str | None, float]:
-        """Return both for a request. An error that also occurs in healthy clusters counts less, or not at all."""
+        """Return a request's error, and how much it concerns the violation. Everyday errors count less."""
         error = error_of(self._exchanges.response(request))
         closeness = self._closeness(request)
         if error == "STALE_CONTROLLER_EPOCH" and self._exchanges.is_resent_state(request):
             return None, closeness * _RESENT
         if error in _TRANSIENT_ERRORS:
             return error, closeness * _TRANSIENT
-        if error == "NODEEXISTS" and closeness < Closeness.SUBJECT:
+        if error == "NODEEXISTS" and closeness < Closeness.IN_SCOPE:
             return None, Closeness.OTHER_KEY
         return error, closeness
 
@@ -114,7 +114,7 @@ class RequestScores:
         if messages.creates_topic(request) and messages.mentions(request, (OFFSETS_TOPIC, TRANSACTIONS_TOPIC)):
             return Closeness.OTHER_KEY  # every broker asks for these when it first needs them
         if messages.mentions(request, scope.topics) or scope.producers & messages.producers_of(request):
-            return Closeness.SUBJECT
+            return Closeness.IN_SCOPE
         if request.source in self._candidates.history_index.header.clients or messages.mentions(
             request, self._all_topics
         ):
@@ -151,7 +151,7 @@ class RequestScores:
             return
         if is_late(response) and not is_steady(request) and (response.read_us or 0) <= scope.last_us:
             self._candidates.of_message(response).score += _LATE_RESPONSE * closeness
-        if closeness == Closeness.SUBJECT and any(self._exchanges.coordinator_remarks(response, scope.partitions)):
+        if closeness == Closeness.IN_SCOPE and any(self._exchanges.coordinator_remarks(response, scope.partitions)):
             self._candidates.of_answer(response)
 
     def _prefer_named_error(self, request: Message) -> None:
@@ -164,7 +164,7 @@ class RequestScores:
             self._candidates.of_answer(response).score += _DELAYED_NAMED_ERROR
 
     def _prefer_repeated(self, series: Sequence[Message], error: str | None, closeness: float) -> None:
-        """Prefer a request that keeps failing, and a heartbeat that keeps getting the same answer."""
+        """Raise the score of a request that keeps failing, or of a heartbeat that keeps getting one answer."""
         scope, first = self._scope, series[0]
         is_related = closeness >= Closeness.RELATED
         times_us = [request.sent_us for request in series]
@@ -187,14 +187,14 @@ class RequestScores:
             waiting.score += CONTRARY
 
     def _prefer_abandoned(self, request: Message, error: str, closeness: float) -> None:
-        """Prefer a request that failed, and that its sender never tried again."""
+        """Raise the score of a request that failed, and that its sender never tried again."""
         scope = self._scope
         if is_control(request) or messages.is_forwarded(request):
             return
         is_replay_complete = self._exchanges.trace.event_count >= scope.end
         is_old = scope.time_us - request.sent_us > _GIVEN_UP_US
-        is_about_subject = closeness >= (_TRANSIENT if error in _TRANSIENT_ERRORS else Closeness.SUBJECT)
-        if is_replay_complete and is_old and is_about_subject and self._exchanges.is_last(request):
+        is_about_scope = closeness >= (_TRANSIENT if error in _TRANSIENT_ERRORS else Closeness.IN_SCOPE)
+        if is_replay_complete and is_old and is_about_scope and self._exchanges.is_last(request):
             abandoned = self._candidates.of_message(request, is_sent=True)
             abandoned.remarks.append(Remark(UNUSUAL, "it never sent that request again"))
             abandoned.score += _ABANDONED + strength(abandoned.remarks)
@@ -206,5 +206,5 @@ def _changes_role(request: Message) -> bool:
 
 
 def _has_caught_up(heartbeat: Message) -> bool:
-    """A broker has caught up when it has applied its own registration, whose offset is its epoch."""
+    """Return whether a heartbeat's broker has applied its own registration, whose offset is its epoch."""
     return getattr(heartbeat.content, "current_metadata_offset", -1) >= getattr(heartbeat.content, "broker_epoch", 0)

@@ -1,6 +1,6 @@
 """Finds what a violation is about, and how closely an event concerns that, to choose the steps of its explanation.
 
-A subject's *keys* are its partitions, groups and transactional ids. They and its nodes come from the violation's
+A scope's *keys* are its partitions, groups and transactional ids. They and its nodes come from the violation's
 fields, from its `Details`, and from the events that show it. They only rank events; no verdict depends on them.
 
 Example: a record of orders-0 is lost. An election in orders-0 has the closeness 1, a fault on a broker with one of its
@@ -33,18 +33,18 @@ from fencepost.histories.vocabulary import SECTIONS
 _SECTION = {name: section for section, observations in SECTIONS.items() for name in observations}
 #: The names of rules that set a deadline. Their violations have the time at which the checker noticed.
 _DEADLINE = re.compile("Eventually|BoundedTime|Availability|Stray|Hanging")
-#: The partitions of this many of a transactional id's last states belong to the subject.
+#: The partitions of this many of a transactional id's last states belong to the scope.
 _LAST_STATES = 8
 _COORDINATED = (ev.InitTransactions, ev.Txn, ev.GroupGeneration, ev.ConsumerState)
 _CONTROL = ev.ControllerClaimed | ev.MigrationClaimed | ev.MigrationStep | ev.BrokerList
-#: Without keys, an observation is this much closer if it is of the subject's nodes, and if of the same protocol.
+#: Without keys, an observation is this much closer if it is of the scope's nodes, and if of the same protocol.
 _OWN_NODE, _SAME_SECTION = 0.3, 0.2
 
 
 class Closeness:
-    """The degrees to which an event or a message concerns a subject."""
+    """How much an event or a message concerns a violation's partitions, groups and nodes, from 0 to 1."""
 
-    SUBJECT = 1.0
+    IN_SCOPE = 1.0
     #: Its znodes, and the ZooKeeper sessions of its brokers.
     IN_ZOOKEEPER = 0.9
     #: A fault or a request that reaches its nodes.
@@ -74,7 +74,7 @@ def _has_replicas(history_index: HistoryIndex, key: str) -> bool:
 
 
 def _keys_of_transactions(states: Sequence[ev.TxnStateWritten]) -> list[str]:
-    """Return their transactional ids, and the partitions of the last ones."""
+    """Return the transactional ids of these transaction states, and the partitions of the last states."""
     partitions = [partition for state in states[-_LAST_STATES:] for partition in state.partitions]
     return [state.key for state in states] + partitions
 
@@ -102,21 +102,20 @@ def _coordinator_partitions(history_index: HistoryIndex, keys: Sequence[str]) ->
 
 
 def _only_allocates_producer_ids(event: Event) -> bool:
-    """Such a write names a broker, but changes nothing about its partitions and groups."""
+    """Return whether a metadata write only gives a broker producer ids, which affects no partition."""
     return {kind for kind, _ in records_of(event)} == {"ProducerIdsRecord"}
 
 
 class Scope:
     """The partitions, groups and nodes of one violation.
 
-    violation: as in `results.json`.
     is_overdue: something did not happen in time.
-    evidence: the events that show it.
+    evidence: the events that the checker has cited.
     has_coordinator: one of its keys is a group or a transactional id.
     last_us, end: the time of the last event that can be a cause, and the index after it.
-    onset_us: since when it has been wrong.
+    onset_us: since when the state has been wrong.
     keys: its partitions, groups and transactional ids.
-    producers: the ids' producers.
+    producers: the producer ids of those transactional ids.
     further: those of the keys that are only involved, and are not what went wrong.
     times_us, offsets, errors: the moments, metadata offsets and error codes that matter.
     input: the partition and offset of a pipeline's input record.
@@ -127,12 +126,14 @@ class Scope:
     def __init__(self, history_index: HistoryIndex, violation: ReportedViolation, evidence: Sequence[Event]) -> None:
         self.time_us: int = violation.time_us
         # The end of the recovery period is a deadline too. But the loss of a record is only noticed then.
-        is_loss = any(isinstance(one, ev.Produce | ev.ProduceAnswered) for one in evidence)
-        is_at_end = any(isinstance(one, ev.QuietEnd) for one in evidence)
+        is_loss = any(isinstance(event, ev.Produce | ev.ProduceAnswered) for event in evidence)
+        is_at_end = any(isinstance(event, ev.QuietEnd) for event in evidence)
         self.is_overdue = bool(_DEADLINE.search(violation.rule)) or (is_at_end and not is_loss)
         self.last_us = self.time_us - (1 if self.is_overdue else 0)
-        self.end = next((one.index + 1 for one in reversed(history_index.events) if one.time_us <= self.last_us), 0)
-        self.evidence = [one for one in evidence if one.type != FAULT and one.index < self.end]
+        self.end = next(
+            (event.index + 1 for event in reversed(history_index.events) if event.time_us <= self.last_us), 0
+        )
+        self.evidence = [event for event in evidence if event.type != FAULT and event.index < self.end]
         difference = violation.explanation.difference
         self.wrong_node = None if difference is None else difference.wrong_node
         # Of two nodes that disagree, the checker blames the later one. But the replay may show that it was right.
@@ -164,15 +165,15 @@ class Scope:
         named = [
             violation.node if self.wrong_node is None else self.wrong_node,
             *details.nodes,
-            *(one.node for one in self.evidence),
+            *(event.node for event in self.evidence),
         ]
         named += map(broker_of, self.evidence)
         if violation.lacks_details:  # An earlier version stored it, and named the sender only in the message.
-            named += [one.from_ for one in self.evidence if isinstance(one, ev.RequestAccepted) and one.value]
+            named += [event.from_ for event in self.evidence if isinstance(event, ev.RequestAccepted) and event.value]
         self.nodes = {node for node in named if node is not None}
-        self.replicas = {one.node for key in self.partitions for one in history_index.all(ev.LogOpened, key=key)}
+        self.replicas = {opened.node for key in self.partitions for opened in history_index.all(ev.LogOpened, key=key)}
         self._session_owners = history_index.session_owners
-        self._sections = {_SECTION.get(one.f) for one in self.evidence} | {
+        self._sections = {_SECTION.get(event.f) for event in self.evidence} | {
             section for section in SECTIONS if section in violation.rule
         }
 
@@ -198,7 +199,7 @@ class Scope:
         return [state for state in states if state.key in keys or state.producer_id in writers]
 
     def has_record(self, record: ev.RecordFields) -> bool:
-        """Return whether a metadata record is about one of the keys."""
+        """Return whether a metadata record changes one of the violation's topics or partitions."""
         partition = record_partition(record)
         if partition is not None:
             return partition in self.keys or (not self.partitions and record_topic(record) in self.topics)
@@ -209,7 +210,7 @@ class Scope:
         return isinstance(broker, int) and (broker in self.nodes or broker in self.replicas)
 
     def closeness(self, event: Event) -> float:
-        """Return 1 for an event about the subject itself, less for one of its nodes, and 0 for an unrelated one."""
+        """Return 1 for an event on the violation's own partition or group, less for its nodes, 0 if unrelated."""
         if isinstance(event, ev.ZkSessionExpired):
             is_own = self.has_broker(self._session_owners.get(event.session))
             return Closeness.IN_ZOOKEEPER if is_own else Closeness.REMOTE
@@ -218,19 +219,19 @@ class Scope:
         key = None if event.key is None else key_of(event.key)
         changed = [record_partition(record) for _, record in records_of(event) if self.has_record(record)]
         if changed or key in self.keys or key in self.topics:
-            return Closeness.INVOLVED if self.further.issuperset(changed or [key]) else Closeness.SUBJECT
+            return Closeness.INVOLVED if self.further.issuperset(changed or [key]) else Closeness.IN_SCOPE
         return self._closeness_to_keys(event) if self.keys else self._closeness_to_nodes(event)
 
     def _closeness_of_fault(self, fault: ev.Injected) -> float:
         nodes = fault_nodes(fault)
         if fault.partition in self.keys or fault.topic in self.topics or self.nodes & set(nodes):
-            return Closeness.SUBJECT
+            return Closeness.IN_SCOPE
         if not self.nodes or has_trait(fault.f, Trait.SPLITS_CLUSTER) or any(map(self.has_broker, nodes)):
             return Closeness.NODE
         return Closeness.FAULT_ELSEWHERE if nodes else Closeness.UNRELATED
 
     def _closeness_to_nodes(self, event: Event) -> float:
-        """Return the closeness to a subject without keys, such as the quorum."""
+        """Rate an event for a violation that is only about nodes, such as one of the quorum."""
         section = _SECTION.get(event.f)
         if event.type != OBSERVE:
             return Closeness.REMOTE
@@ -244,12 +245,16 @@ class Scope:
         return closeness
 
     def _closeness_to_keys(self, event: Event) -> float:
-        """Return the closeness of an event that names none of the subject's keys."""
-        if isinstance(event, ev.ZkAnswered | ev.ZkWatch) and any(f"/{one}/" in f"{event.path}/" for one in self.topics):
+        """Rate an event that names none of the violation's partitions, groups and transactional ids."""
+        if isinstance(event, ev.ZkAnswered | ev.ZkWatch) and any(
+            f"/{topic}/" in f"{event.path}/" for topic in self.topics
+        ):
             return Closeness.IN_ZOOKEEPER
         if event.key is not None or event.type != OBSERVE or _only_allocates_producer_ids(event):
             return Closeness.UNRELATED
-        if isinstance(event, _CONTROL) or any(self.has_broker(one.get("broker_id")) for _, one in records_of(event)):
+        if isinstance(event, _CONTROL) or any(
+            self.has_broker(record.get("broker_id")) for _, record in records_of(event)
+        ):
             return Closeness.INVOLVED
         if _SECTION.get(event.f) in ("Raft", "ZooKeeper", "Derived state and promises"):
             return Closeness.INTERNAL

@@ -1,4 +1,4 @@
-"""Describes a violation's subject just before the wrong decision: its state, and the operations in progress.
+"""Describes a violation's partition, group or node just before the wrong decision, and the operations in progress.
 
 The steps say what a node did. This says what made that wrong. The decision is the last step that is contrary to the
 cluster's state. Without one it is the step that broke a safety rule, or else the last step of a server.
@@ -23,7 +23,7 @@ _MOST_OPERATIONS = 3
 
 
 def situation(history_index: HistoryIndex, scope: Scope, steps: Sequence[Step]) -> Situation | None:
-    """Return the situation before the decision, or None if no step is a server's."""
+    """Return the cluster's state just before the wrong decision, or None if no server took any of the steps."""
     acts = [step for step in steps if step.kind != "fault" and step.node in history_index.header.servers]
     if not acts:
         return None
@@ -36,7 +36,7 @@ def situation(history_index: HistoryIndex, scope: Scope, steps: Sequence[Step]) 
 
 
 class _Moment:
-    """The history before the event with the index `before`, at which `node` decides."""
+    """Describes the cluster just before the event with the index `before`, in which `node` decides wrongly."""
 
     def __init__(self, history_index: HistoryIndex, scope: Scope, node: int, before: int) -> None:
         self._history_index = history_index

@@ -54,7 +54,7 @@ _CONSIDERED = 200
 _IMPORTANT_SHARE = 0.7
 #: The factors by which a chosen step lowers the score of a candidate that would repeat it.
 _SAME_MESSAGE, _SAME_ON_OTHER_NODE, _SAME_ON_SAME_NODE, _SAME_REMARK, _FURTHER_RETRY = 0.85, 0.75, 0.6, 0.6, 0.3
-#: A clause may be this much less close to the subject than the closest of its step.
+#: A clause may be this much less close to the scope than the closest of its step.
 _CLOSENESS_MARGIN = 0.15
 #: If something is overdue, a silence that is longer than this is worth a remark.
 _SILENCE_US = 1_000_000
@@ -74,7 +74,7 @@ def _shows_own_epochs(event: Event | None) -> bool:
 
 
 def _kind(candidate: Candidate) -> tuple[Any, ...]:
-    """Return what repetitions of a candidate have in common."""
+    """Return a key that is equal for an event or a message and its repetitions."""
     event = candidate.event
     if event is None:
         return type(candidate.message and candidate.message.content), candidate.error
@@ -83,7 +83,7 @@ def _kind(candidate: Candidate) -> tuple[Any, ...]:
 
 
 def _belongs(other: Candidate, best: Candidate, share: float) -> bool:
-    """Return whether a candidate is part of a better one's step.
+    """Return whether two possible causes happened on one node at one moment, and so form one step.
 
     share: the ratio of their scores.
     """
@@ -94,15 +94,20 @@ def _belongs(other: Candidate, best: Candidate, share: float) -> bool:
 
 
 def choose(ranked: Sequence[Candidate], max_faults: int) -> list[list[Candidate]]:
-    """Group the best candidates into steps, in time order. If a fault scores well enough, one step is a fault."""
-    considered = [*ranked[:_CONSIDERED], *(one for one in ranked[_CONSIDERED:] if one.is_traced or _is_fault(one))]
+    """Group the likeliest causes into the steps of an explanation, in time order. A likely fault is always one."""
+    considered = [
+        *ranked[:_CONSIDERED],
+        *(candidate for candidate in ranked[_CONSIDERED:] if candidate.is_traced or _is_fault(candidate)),
+    ]
     scores = {candidate: candidate.score for candidate in considered if candidate.score >= _MIN_SCORE}
     steps: list[list[Candidate]] = []
     while scores and len(steps) < MAX_STEPS:
         faults_left = list(filter(_is_fault, scores))
         fault_steps = [step for step in steps if _is_fault(step[0])]
         needs_fault = faults_left and not fault_steps and len(steps) == MAX_STEPS - 1
-        best = max(faults_left if needs_fault else scores, key=lambda one: (one.is_traced, scores[one]))
+        best = max(
+            faults_left if needs_fault else scores, key=lambda candidate: (candidate.is_traced, scores[candidate])
+        )
         best_score = scores.pop(best)
         if best_score < _MIN_SCORE:
             break
@@ -120,7 +125,7 @@ def choose(ranked: Sequence[Candidate], max_faults: int) -> list[list[Candidate]
 
 
 def _novelty(other: Candidate, chosen: Candidate) -> float:
-    """Return 1 if a candidate says something else than a chosen one, and less the more it repeats that."""
+    """Return the factor for a possible cause's score: 1 if it is new, and less if it repeats a chosen step."""
     is_retry = _has_retry(chosen.remarks)
     if chosen.message is not None and other.message is chosen.message:
         return _SAME_MESSAGE
@@ -135,28 +140,30 @@ def _novelty(other: Candidate, chosen: Candidate) -> float:
 
 
 def _is_implied(candidate: Candidate, others: Sequence[Candidate]) -> bool:
-    """Return whether another candidate of the step says the same better. There are three cases:
+    """Return whether another event or message of the same step says the same better. There are three cases:
 
     - A coordinator's bare request or response (EXCHANGES) gives way to an event that names the error.
     - An event that only records a request to ZooKeeper or a broker gives way to the sent message, with its fields.
     - A received message gives way to an event that it caused, if that has at least half of its score and nobody waits.
     """
     if candidate.event is not None and candidate.event.f in EXCHANGES:
-        return any(one.event is not None and one.event.f not in EXCHANGES and one.event.error for one in others)
+        return any(other.event is not None and other.event.f not in EXCHANGES and other.event.error for other in others)
     if candidate.event is not None:
-        return candidate.event.f in ("zk-answered", "control-request") and any(one.is_sent for one in others)
-    events = [one for one in others if one.event is not None and one.event.f != "zk-answered"]
-    scores = [one.score for one in events if one.message is candidate.message]
+        return candidate.event.f in ("zk-answered", "control-request") and any(other.is_sent for other in others)
+    events = [other for other in others if other.event is not None and other.event.f != "zk-answered"]
+    scores = [other.score for other in events if other.message is candidate.message]
     is_owed = any(remark.kind is RemarkKind.WAITS for remark in candidate.remarks)
     return not (candidate.is_sent or is_owed) and any(score >= candidate.score * 0.5 for score in scores)
 
 
 def _clauses(candidates: Sequence[Candidate]) -> list[Candidate]:
-    """Return the candidates of a step that get a clause, in order: the best, and others that are close to it."""
+    """Return the events and messages that a step's sentence names: the likeliest cause, and those close to it."""
     top = candidates[0].score
-    min_closeness = max(one.closeness for one in candidates if one.score >= top / 2) - _CLOSENESS_MARGIN
-    best_first = sorted(candidates, key=lambda one: (not one.is_traced, -one.score))
-    best, *others = [one for one in best_first if not _is_implied(one, candidates)]
+    min_closeness = (
+        max(candidate.closeness for candidate in candidates if candidate.score >= top / 2) - _CLOSENESS_MARGIN
+    )
+    best_first = sorted(candidates, key=lambda candidate: (not candidate.is_traced, -candidate.score))
+    best, *others = [candidate for candidate in best_first if not _is_implied(candidate, candidates)]
     shown = {_kind(best): best}
     for other in others:
         if other.closeness < min_closeness and other.message is not best.message:
@@ -171,14 +178,17 @@ def _clauses(candidates: Sequence[Candidate]) -> list[Candidate]:
             deserves_clause = is_change and is_near and other.score >= top / 2 and len(shown) < _MAX_CLAUSES
         if deserves_clause:
             shown.setdefault(_kind(other), other)
-    return sorted(shown.values(), key=lambda one: (one.position, one.event is not None))
+    return sorted(shown.values(), key=lambda candidate: (candidate.position, candidate.event is not None))
 
 
 def _strongest_remarks(clauses: Sequence[Candidate], candidates: Sequence[Candidate]) -> list[Remark]:
-    """Return the strongest remarks on the clauses and on their messages, in the order of the clauses."""
-    messages = [one.message for one in clauses]
-    sources = [*clauses, *(one for one in candidates if one.event is None and one.message in messages)]
-    remarks = list({remark.words: remark for one in sources for remark in one.remarks}.values())
+    """Return the most important remarks to print below a step, in the order of the step's events."""
+    messages = [clause.message for clause in clauses]
+    sources = [
+        *clauses,
+        *(candidate for candidate in candidates if candidate.event is None and candidate.message in messages),
+    ]
+    remarks = list({remark.words: remark for candidate in sources for remark in candidate.remarks}.values())
     strongest = sorted(remarks, key=lambda remark: -remark.weight)[:_MAX_REMARKS]
     return [remark for remark in remarks if remark in strongest]
 
@@ -196,13 +206,13 @@ class Wording:
         self._history_index, self._scope, self._exchanges = history_index, scope, exchanges
 
     def steps(self, chosen: Sequence[Sequence[Candidate]]) -> list[Step]:
-        """Return the steps. If something is overdue, the last one says for how long nothing followed."""
+        """Return the steps with their sentences. After a missed deadline, the last says how long nothing followed."""
         sent = [step[0].message for step in chosen if step[0].is_sent]
         written = [self._step(candidates, sent, [step[0].time_us for step in chosen]) for candidates in chosen]
         steps, scope = [step for step, _ in written], self._scope
         if scope.is_overdue and scope.keys and steps and not any(_has_retry(remarks) for _, remarks in written):
-            before = (one for one in notable(scope, self._history_index.events) if one.index < scope.end)
-            last_us = max([steps[-1].time_us, *(one.time_us for one in before if scope.closeness(one) == 1)])
+            before = (event for event in notable(scope, self._history_index.events) if event.index < scope.end)
+            last_us = max([steps[-1].time_us, *(event.time_us for event in before if scope.closeness(event) == 1)])
             if (quiet_us := scope.time_us - last_us) > _SILENCE_US:
                 quiet = f"nothing but routine traffic concerned {scope.keys[0]} for {rounded_duration(quiet_us)}"
                 steps[-1].remarks.append(f"from {seconds(last_us)} on, {quiet}")
@@ -211,10 +221,10 @@ class Wording:
     def _step(
         self, candidates: Sequence[Candidate], sent: Sequence[Message | None], times_us: Sequence[int]
     ) -> tuple[Step, list[Remark]]:
-        """Return a step and its remarks.
+        """Put the events and messages of one step into a sentence. Return the step and its remarks.
 
         sent: the messages that other steps describe.
-        times_us: those of all steps.
+        times_us: the times of all steps.
         """
         best = candidates[0]
         if best.event is not None and best.event.type == FAULT:
@@ -230,11 +240,18 @@ class Wording:
                 message=None,
             ), []
 
-        def jumps_over_a_step(one: Candidate) -> bool:
-            return any(min(one.time_us, best.time_us) < other < max(one.time_us, best.time_us) for other in times_us)
+        def jumps_over_a_step(candidate: Candidate) -> bool:
+            return any(
+                min(candidate.time_us, best.time_us) < other < max(candidate.time_us, best.time_us)
+                for other in times_us
+            )
 
         clauses = _clauses(
-            [one for one in candidates if one.score > _IMPORTANT_SHARE * best.score or not jumps_over_a_step(one)]
+            [
+                candidate
+                for candidate in candidates
+                if candidate.score > _IMPORTANT_SHARE * best.score or not jumps_over_a_step(candidate)
+            ]
         )
         first, *others = dict.fromkeys(map(self._clause, clauses))
         # Name the node, such as "broker 1 ", only in the first clause.
@@ -242,11 +259,11 @@ class Wording:
         words = ", then ".join([first, *(other.removeprefix(who) for other in others)])
         remarks = _strongest_remarks(clauses, candidates)
         is_contrary = any(remark.weight >= CONTRARY - 1 for remark in remarks)
-        shows_own_epochs = any(_shows_own_epochs(one.event) for one in clauses)
-        lines = [one.words for one in remarks if not (shows_own_epochs and one.kind is RemarkKind.OTHER_EPOCH)]
+        shows_own_epochs = any(_shows_own_epochs(clause.event) for clause in clauses)
+        lines = [remark.words for remark in remarks if not (shows_own_epochs and remark.kind is RemarkKind.OTHER_EPOCH)]
         has_trigger = False
         main_remark = without_topic_ids(lines[0]) if lines else None
-        message = next((one.message for one in clauses if one.event is None), None)
+        message = next((clause.message for clause in clauses if clause.event is None), None)
         if message is None and (handled := self._handled(clauses, is_contrary)) is not None:
             message = handled
             if handled not in sent:
@@ -264,16 +281,16 @@ class Wording:
             main_remark=main_remark,
             has_trigger=has_trigger,
             is_traced=best.is_traced,
-            events=[one.position for one in clauses if one.event is not None],
-            position=max(one.position - (1 if one.event is None else 0) for one in clauses),
+            events=[clause.position for clause in clauses if clause.event is not None],
+            position=max(clause.position - (1 if clause.event is None else 0) for clause in clauses),
             message=_journey(message),
             message_number=self._exchanges.trace.messages.index(message) if self._exchanges and message else None,
         )
         return step, remarks
 
     def _handled(self, clauses: Sequence[Candidate], is_contrary: bool) -> Message | None:
-        """Return the message that is shown with a step. For a decision in Raft or Zab, it always is."""
-        for clause in sorted(clauses, key=lambda one: -one.score):
+        """Return the message that the node was handling in a step, if it is worth showing. One of Raft or Zab is."""
+        for clause in sorted(clauses, key=lambda clause: -clause.score):
             if self._exchanges is not None and (message := self._exchanges.acted_on(clause.event)) is not None:
                 return message
         for clause in clauses:
@@ -318,9 +335,11 @@ class Wording:
         return f"{names(message.destination)} received {words} from {names(message.source)}{answer}"
 
     def sentence(self, event: Event) -> str:
-        """Describe an event. Of a metadata write, describe the records about the subject."""
+        """Describe an event. Of a metadata write, describe only the records that concern the violation."""
         scope, records = self._scope, records_of(event)
-        about = [one for one in records if scope.has_record(one[1]) or scope.has_broker(one[1].get("broker_id"))]
+        about = [
+            record for record in records if scope.has_record(record[1]) or scope.has_broker(record[1].get("broker_id"))
+        ]
         records = about if about and scope.keys else records
         if records and isinstance(event, ev.MetadataApplied):
             return f"{self._history_index.names(event.node)} committed {records_words(records)}"

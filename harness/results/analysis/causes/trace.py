@@ -51,7 +51,7 @@ class Message:
 
 
 class Trace:
-    """Records one run from its start. Implements `fencepost.model.kernel.probes.Tracer`.
+    """Records the scheduler's callbacks and the messages of one simulation. It is the kernel's `Tracer`.
 
     messages: in the order in which they were sent.
     """
@@ -202,7 +202,7 @@ class Trace:
         return self._reads.get(step, [])
 
     def work_of(self, first: int) -> Iterator[int]:
-        """Yield a step and those that follow from it without a longer wait, in order."""
+        """Yield a scheduler step and the steps that it triggers, directly or not, without waiting for a timeout."""
         work, last_us = {first}, self.time_us(first)
         yield first
         for step in range(first + 1, len(self._times_us)):
@@ -215,7 +215,7 @@ class Trace:
                 yield step
 
     def followed_us(self, first: int, until_us: int) -> int:
-        """Return the time up to which the steps of `work_of` have all their successors, if it ends at `until_us`."""
+        """Return the time up to which `work_of` is complete, if the steps after `until_us` are ignored."""
         return min(until_us, self.end_us, self.time_us(first) + _WORK_US) - _HANDLING_US
 
     def paused_node(self, step: int) -> int | None:

@@ -1,4 +1,4 @@
-"""Finds who waits for what, and the last step of work that has never ended.
+"""Explains a missed deadline: finds the request that was never answered, and where the work on it stopped.
 
 *Work* is a step with all that follows from it at once: messages, fsyncs and queued events, but no timeouts. Where it
 ends before it is done, its last step should have led to another.
@@ -27,7 +27,7 @@ _LAST_STEP = Remark(CONTEXT, "its work went no further", kind=RemarkKind.WAITS)
 
 
 class Waits:
-    """Follows the unfinished work of one violation forwards."""
+    """Follows unfinished work forwards through a replay, to find where a stuck cluster stopped making progress."""
 
     def __init__(self, candidates: Candidates, exchanges: Exchanges) -> None:
         self._candidates, self._exchanges, self._trace = candidates, exchanges, exchanges.trace
@@ -36,20 +36,31 @@ class Waits:
         self._cut_off: set[Candidate] = set()
 
     def unanswered(self) -> Iterator[Candidate]:
-        """Yield the request that a running process has owed for the longest, and its last step for that request."""
+        """Yield the oldest request that a running server never answered, and that server's last step for it."""
         scope, owed = self._scope, self._history_index.all(ev.RequestUnanswered)
-        related = [one for one in owed if one in scope.evidence] or [
-            one for one in owed if scope.is_overdue or one.node in scope.nodes
+        related = [unanswered for unanswered in owed if unanswered in scope.evidence] or [
+            unanswered for unanswered in owed if scope.is_overdue or unanswered.node in scope.nodes
         ]
-        request = self._request_of(min(related, key=lambda one: one.timed_out_us)) if related else None
+        request = self._request_of(min(related, key=lambda unanswered: unanswered.timed_out_us)) if related else None
         if request is not None:
             read = self._candidates.of_message(request)
             read.remarks.insert(0, self._waiting(request))
             yield read
-            own = [one for one in self._work(request.read_step, is_of_consensus=False) if one.node == read.node]
+            own = [
+                candidate
+                for candidate in self._work(request.read_step, is_of_consensus=False)
+                if candidate.node == read.node
+            ]
             # A node that gives up its role must answer all that waits.
             ends = self._history_index.later(request.read_event, *_RESIGNATIONS, node=read.node)
-            end = next((one for one in ends if one.time_us < min(each.timed_out_us for each in related)), None)
+            end = next(
+                (
+                    resignation
+                    for resignation in ends
+                    if resignation.time_us < min(each.timed_out_us for each in related)
+                ),
+                None,
+            )
             yield from map(self._as_last, own[-1:])
             yield from [self._candidates.of_event(end)] if end and end.index < scope.end else ()
 
@@ -70,7 +81,7 @@ class Waits:
         return None
 
     def refusal(self) -> Iterator[Candidate]:
-        """Yield the first answer to the likeliest request that keeps failing."""
+        """Yield the first error response to a request that keeps failing; of several, the likeliest cause."""
         for candidate in self._candidates.ranked():
             if candidate.message and any(remark.kind is RemarkKind.RETRIED for remark in candidate.remarks):
                 if (response := self._exchanges.response(candidate.message)) is not None:
@@ -78,10 +89,10 @@ class Waits:
                 return
 
     def _unanswered_by_zookeeper(self) -> Message | None:
-        """Return the first request after the faults at which a server fell silent. The history has no such debts."""
+        """Return the first request after the faults that ZooKeeper never answered. Only a replay shows it."""
         history_index, ensemble = self._history_index, self._history_index.header.zookeepers
         calm_us = max((history_index.fault_span_us(fault)[1] for fault in history_index.faults), default=0)
-        serving = [one for one in history_index.all(ev.ZkState) if one.state != "looking"]
+        serving = [state for state in history_index.all(ev.ZkState) if state.state != "looking"]
         if not serving:
             return None
         waiting: dict[tuple[int, int], Message] = {}
@@ -96,49 +107,63 @@ class Waits:
         return None
 
     def _first_step(self, event: Event) -> int:
-        """An operation begins with its invocation. A write to ZooKeeper fires watches beside its response."""
+        """Return the simulation step that began an event's work: its invocation, or its request to ZooKeeper."""
         if event.type != OBSERVE:
-            own = (one for one in self._history_index.earlier(event.index, type(event)) if one.process == event.process)
+            own = (
+                earlier
+                for earlier in self._history_index.earlier(event.index, type(event))
+                if earlier.process == event.process
+            )
             event = event if event.type == INVOKE else next(own, event)
         step = self._trace.step_of(event.index)
+        # A write to ZooKeeper also fires watches, so its work begins before its response.
         response = self._trace.trigger(step, event.index) if isinstance(event, ev.ZkAnswered) else None
         return step if response is None else (response.answers or response).sent_step
 
     def last_steps(self) -> Iterator[Candidate]:
-        """Yield the last step of the last work on the subject, and of the work that made it due or took it over."""
+        """Yield where work on the stuck partition, group or node stopped: the latest work, and that of a takeover."""
         if (request := self._unanswered_by_zookeeper()) is not None:
             read = self._candidates.of_message(request)
             read.remarks.append(self._waiting(request))
             work = list(self._work(request.read_step, is_of_consensus=True))
-            yield from (read, *map(self._as_last, [*[one for one in work if one.node == read.node][-1:], *work[-1:]]))
+            yield from (
+                read,
+                *map(
+                    self._as_last, [*[candidate for candidate in work if candidate.node == read.node][-1:], *work[-1:]]
+                ),
+            )
             return
         scope, clients = self._scope, self._history_index.header.clients
         end = min(scope.end, self._trace.event_count)
         changes = [
-            one for one in notable(scope, self._history_index.events[:end]) if one.node not in clients and not one.error
+            event
+            for event in notable(scope, self._history_index.events[:end])
+            if event.node not in clients and not event.error
         ]
         repeated = set(repetitions(changes))
-        changes = [one for one in changes if one.index not in repeated]
-        due = [one for one in scope.evidence if one.type == OBSERVE and one.index < end]
-        due += [one for one in scope.evidence if one.type != OBSERVE and one.index < end]
-        later = [one for one in changes if not due or one.index > due[0].index]
-        heirs = [one for one in later if isinstance(one, _TAKEOVERS) and one.time_us > scope.onset_us > 0]
+        changes = [event for event in changes if event.index not in repeated]
+        due = [event for event in scope.evidence if event.type == OBSERVE and event.index < end]
+        due += [event for event in scope.evidence if event.type != OBSERVE and event.index < end]
+        later = [event for event in changes if not due or event.index > due[0].index]
+        heirs = [event for event in later if isinstance(event, _TAKEOVERS) and event.time_us > scope.onset_us > 0]
         for begin in (*later[-1:], *(heirs or due)[:1]):
             is_of_consensus = isinstance(begin, _OF_CONSENSUS) or not begin.time_us  # a cluster first forms a quorum
             work = list(self._work(self._first_step(begin), is_of_consensus))
-            own = [one for one in work if one.node in scope.nodes and scope.keys]
+            own = [candidate for candidate in work if candidate.node in scope.nodes and scope.keys]
             yield from map(self._as_last, (own or work)[-1:])
 
     def _work(self, first: int, is_of_consensus: bool) -> Iterator[Candidate]:
-        """Yield what servers read and changed in the work that a step began. Consensus only carries other work."""
+        """Yield the messages and state changes that follow from a simulation step; those of Raft or Zab if asked."""
         header, trace = self._history_index.header, self._trace
         left_out = {*header.clients, *(() if is_of_consensus else header.zookeepers)}
         #: Neither a retry nor polling is progress, so only the first of equal steps counts.
-        found: dict[object, Candidate] = {}
-        for step in takewhile(lambda one: trace.time_us(one) <= self._scope.last_us, trace.work_of(first)):
+        progress: dict[object, Candidate] = {}
+        for step in takewhile(lambda step: trace.time_us(step) <= self._scope.last_us, trace.work_of(first)):
             for message in trace.reads_of(step):
                 if message.destination not in left_out and _is_progress(message, is_of_consensus):
-                    found.setdefault((message.destination, repr(message.content)), self._candidates.of_message(message))
+                    progress.setdefault(
+                        (message.destination, repr(message.content)), self._candidates.of_message(message)
+                    )
             indexes = trace.events_of(step)
             for event in self._history_index.events[indexes.start : indexes.stop]:
                 if (
@@ -149,13 +174,13 @@ class Waits:
                     what = (
                         (event.node, event.operation, event.path) if isinstance(event, ev.ZkAnswered) else event.index
                     )
-                    found.setdefault(what, self._candidates.of_event(event))
+                    progress.setdefault(what, self._candidates.of_event(event))
         followed_us = trace.followed_us(first, self._scope.last_us)
-        self._cut_off.update(one for one in found.values() if one.time_us > followed_us)
-        yield from found.values()
+        self._cut_off.update(candidate for candidate in progress.values() if candidate.time_us > followed_us)
+        yield from progress.values()
 
     def _as_last(self, candidate: Candidate) -> Candidate:
-        if candidate not in self._cut_off and not any(one.kind is RemarkKind.WAITS for one in candidate.remarks):
+        if candidate not in self._cut_off and not any(remark.kind is RemarkKind.WAITS for remark in candidate.remarks):
             candidate.remarks.append(_LAST_STEP)
         return candidate
 

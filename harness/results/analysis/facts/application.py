@@ -31,8 +31,10 @@ def handling(
         yield fetches[0], []
     if len(fetches) > 1:
         yield fetches[-1], [Remark(CONTEXT, f"this delivered offset {offset} again")]
-    commits = (one for one in history_index.all(ev.AppCommit) if one.index < before and one.type in (OK, INFO))
-    commit = next((one for one in commits if one.offsets.get(partition, -1) > offset), None)
+    commits = (
+        commit for commit in history_index.all(ev.AppCommit) if commit.index < before and commit.type in (OK, INFO)
+    )
+    commit = next((commit for commit in commits if commit.offsets.get(partition, -1) > offset), None)
     if commit is not None:
         yield commit, [_output_before(history_index, commit, fetches[0], offset)] if fetches else []
     first_delivery = fetches[0].index if fetches else -1
@@ -43,7 +45,7 @@ def handling(
 
 
 def _delivers(fetch: ev.AppFetch, offset: int) -> bool:
-    """A batch may begin below the fetch's offset. The consumer drops those records."""
+    """Return whether a fetch delivered this record. Consumers drop the records below the fetch's offset."""
     return offset >= fetch.offset and any(base <= offset < end for _, base, end in fetch.batches)
 
 
@@ -56,9 +58,13 @@ def _output_before(history_index: HistoryIndex, commit: ev.AppCommit, fetch: ev.
         if topic_of(fetch.key) in inputs.split(",")
     }
     sent = (
-        one for one in history_index.later(fetch.index, ev.AppProduce) if one.index < commit.index and one.type == OK
+        produce
+        for produce in history_index.later(fetch.index, ev.AppProduce)
+        if produce.index < commit.index and produce.type == OK
     )
-    records = sum(one.count_ for one in sent if one.instance == commit.instance and topic_of(one.key) in sinks)
+    records = sum(
+        produce.count_ for produce in sent if produce.instance == commit.instance and topic_of(produce.key) in sinks
+    )
     tried = "attempt to commit" if commit.type == INFO else "commit"
     output = count(records, "acknowledged output record") if records else "no acknowledged output"
     first = f"this was the first {tried} past offset {offset} of {fetch.key}"

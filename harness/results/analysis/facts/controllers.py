@@ -137,7 +137,7 @@ def controller_claimed(history_index: HistoryIndex, event: ev.ControllerClaimed)
 def idle_driver(history_index: HistoryIndex, event: ev.ControllerClaimed) -> Iterator[Remark]:
     """Remark if a new KRaft controller of a migrating cluster never claims /controller in ZooKeeper (KIP-866)."""
     is_finalised = any(
-        one.step == "finalise-controller" for one in history_index.earlier(event.index, ev.MigrationStep)
+        step.step == "finalise-controller" for step in history_index.earlier(event.index, ev.MigrationStep)
     )
     must_take_over = (
         history_index.header.mode == "migration" and not is_finalised and event.node in history_index.quorum
@@ -158,9 +158,11 @@ def controller_renounced(history_index: HistoryIndex, event: ev.ControllerRenoun
 def uncommitted_write(history_index: HistoryIndex, event: ev.MetadataWrite) -> Iterator[Remark]:
     if event.node not in history_index.quorum:
         return
-    later = (one for one in history_index.later(event.index, ev.MetadataApplied) if one.node in history_index.quorum)
-    of_epoch = (one for one in later if one.leader_epoch == event.controller_epoch)
-    commit = next((one for one in of_epoch if one.end_offset >= event.end_offset), None)
+    later = (
+        batch for batch in history_index.later(event.index, ev.MetadataApplied) if batch.node in history_index.quorum
+    )
+    of_epoch = (batch for batch in later if batch.leader_epoch == event.controller_epoch)
+    commit = next((batch for batch in of_epoch if batch.end_offset >= event.end_offset), None)
     if history_index.waited_us(event, commit) > _SOON_US:
         until = "never committed" if commit is None else f"not committed until {seconds(commit.time_us)}"
         yield Remark(UNUSUAL, f"this write was {until}")
@@ -177,7 +179,8 @@ def migration_progress(history_index: HistoryIndex, event: ev.MigrationState | e
         history_index.earlier(event.index, ev.MetadataApplied),
     )
     committed = (
-        max((one.end_offset for one in applied if one.node in history_index.quorum and one.records), default=0) - 1
+        max((batch.end_offset for batch in applied if batch.node in history_index.quorum and batch.records), default=0)
+        - 1
     )
     if written is not None and written.offset < committed:
         words = f"ZooKeeper had the metadata only up to offset {written.offset}"
@@ -206,7 +209,9 @@ def broker_registered(history_index: HistoryIndex, event: ev.BrokerRegistered) -
     if event.owner != event.session:
         yield Remark(CONTRARY, "its znode belonged to another ZooKeeper session than its own")
     claim = history_index.last(event.index, ev.ControllerClaimed, ev.MigrationClaimed)
-    is_read = any(-_SOON_US <= one.time_us - event.time_us < 9 * _SOON_US for one in history_index.all(ev.BrokerList))
+    is_read = any(
+        -_SOON_US <= listing.time_us - event.time_us < 9 * _SOON_US for listing in history_index.all(ev.BrokerList)
+    )
     if claim is not None and claim.node not in history_index.quorum and not is_read:
         words = f"the controller, {history_index.names(claim.node)}, did not read the list of brokers"
         yield Remark(CONTRARY - 1, f"{words} in the next {9 * _SOON_US // 1000} ms")

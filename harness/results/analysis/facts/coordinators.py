@@ -86,7 +86,11 @@ def _mismatches(event: ev.ConsumerGroupChanged) -> list[str]:
 
 def _last_append(history_index: HistoryIndex, partition: str, producer: int, before: int) -> ev.LogAppend | None:
     return next(
-        (one for one in history_index.earlier(before, ev.LogAppend, key=partition) if producer_of(one) == producer),
+        (
+            append
+            for append in history_index.earlier(before, ev.LogAppend, key=partition)
+            if producer_of(append) == producer
+        ),
         None,
     )
 
@@ -98,7 +102,8 @@ def append(history_index: HistoryIndex, event: ev.LogAppend) -> Iterator[Remark]
     last = _last_append(history_index, event.key, producer, event.index)
     last_epoch = last.producer[1] if last and last.producer else -1
     state = next(
-        (one for one in history_index.earlier(event.index, ev.TxnStateWritten) if one.producer_id == producer), None
+        (state for state in history_index.earlier(event.index, ev.TxnStateWritten) if state.producer_id == producer),
+        None,
     )
     if last is not None and last_epoch > epoch:
         words = f"its log already had epoch {last_epoch} of that producer, at offset {last.base_offset}"
@@ -141,8 +146,8 @@ def state_changed(history_index: HistoryIndex, event: ev.TxnStateWritten) -> Ite
 
 
 def state_stalled(history_index: HistoryIndex, event: ev.TxnStateWritten) -> Iterator[Remark]:
-    marks = (one for one in history_index.all(ev.HighWatermark, key=event.partition) if one.time_us >= event.time_us)
-    commit = next((one for one in marks if one.high_watermark > event.record_offset), None)
+    marks = (mark for mark in history_index.all(ev.HighWatermark, key=event.partition) if mark.time_us >= event.time_us)
+    commit = next((mark for mark in marks if mark.high_watermark > event.record_offset), None)
     later = next(history_index.later(event.index, ev.TxnStateWritten, key=event.key), None)
     if history_index.waited_us(event, commit) > _COMMIT_US:
         until = "never committed" if commit is None else f"not committed until {seconds(commit.time_us)}"
@@ -155,9 +160,11 @@ def state_stalled(history_index: HistoryIndex, event: ev.TxnStateWritten) -> Ite
 def transactions_loaded(history_index: HistoryIndex, event: ev.TxnCoordinatorLoaded) -> Iterator[Remark]:
     """Remark on the decided transactions that a new coordinator takes over and does not complete."""
     states = [
-        one for one in history_index.all(ev.TxnStateWritten) if one.partition == event.key and one.index < event.index
+        state
+        for state in history_index.all(ev.TxnStateWritten)
+        if state.partition == event.key and state.index < event.index
     ]
-    for key, last in {one.key: one for one in states}.items():
+    for key, last in {state.key: state for state in states}.items():
         later = next(history_index.later(event.index, ev.TxnStateWritten, key=key), None)
         is_loaded = last.state.startswith("Prepare") and last.record_offset < event.loaded_to
         if is_loaded and history_index.waited_us(event, later) > _COMPLETION_US:

@@ -44,9 +44,11 @@ def _missing_records(log: Log, committed: Log) -> str | None:
 
 
 def _unfit(history_index: HistoryIndex, event: Event, partition: str, members: Iterable[int]) -> Iterator[Remark]:
-    """Remark on the members that lack committed records, are down or are fenced."""
+    """Remark on the members of an ISR that lack committed records, are down or are fenced."""
     logs, metadata = history_index.logs(partition).at(event.index), history_index.metadata.at(event.index - 1)
-    leaders = [logs.of(node) for node, one in history_index.replicas(partition).at(event.index).items() if one.leads]
+    leaders = [
+        logs.of(node) for node, replica in history_index.replicas(partition).at(event.index).items() if replica.leads
+    ]
     # If the leader lacks them too, they were lost before, and this is only a consequence.
     is_origin = isinstance(event, ev.LeaderStart | ev.MetadataWrite) or not (
         leaders and _missing_records(leaders[0], logs.committed)
@@ -242,11 +244,18 @@ def _never_leads(history_index: HistoryIndex, write: Event, partition: str, lead
     """Remark if a running broker does not take the leadership that a write gives it."""
     until_us = write.time_us + _PATIENCE_US
     reactions = history_index.all(ev.LeaderStart, ev.NodeStopped, ev.NodePaused, node=leader)
-    reacts = any(abs(one.time_us - write.time_us) < _PATIENCE_US and one.key in (None, partition) for one in reactions)
+    reacts = any(
+        abs(reaction.time_us - write.time_us) < _PATIENCE_US and reaction.key in (None, partition)
+        for reaction in reactions
+    )
     if reacts or history_index.stopped(leader, write.index) or history_index.end_us < until_us:
         return
     requests = history_index.all(ev.ControlRequest, node=write.node)
-    sent = {one.request: None for one in requests if one.to == leader and write.time_us <= one.time_us < until_us}
+    sent = {
+        request.request: None
+        for request in requests
+        if request.to == leader and write.time_us <= request.time_us < until_us
+    }
     name = history_index.names(leader)
     words = f"{name} did not become the leader of {partition} in the next {rounded_duration(_PATIENCE_US)}"
     if history_index.all(ev.ControlRequest):

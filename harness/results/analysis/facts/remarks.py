@@ -82,14 +82,14 @@ def remarks_on(history_index: HistoryIndex, event: Event, about: Collection[str]
     """
     try:
         general = (_other_epochs, _superseded) if event.type == OBSERVE else ()
-        found = [
+        remarks = [
             remark
             for remarker in (*general, *_REMARKERS.get(type(event), ()))
             for remark in remarker(history_index, event)
         ]
         if isinstance(event, ev.MetadataWrite):
-            found += partitions.metadata_write(history_index, event, about)
-        return found
+            remarks += partitions.metadata_write(history_index, event, about)
+        return remarks
     except MALFORMED:
         return []
 

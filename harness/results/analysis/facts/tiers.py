@@ -1,4 +1,4 @@
-"""What the remote store and the replicas have of a tiered partition."""
+"""Describes which offsets of a tiered partition are in remote storage, and which on a replica's disk."""
 
 from collections.abc import Iterable, Iterator
 
@@ -11,7 +11,7 @@ from fencepost.histories.text.plurals import count
 
 
 def stored_words(events: Iterable[Event], partition: str) -> str:
-    """Say what the remote store has of a partition after these events, such as "offsets 0 to 7 in 2 segments"."""
+    """Say what remote storage has of a partition after these events, such as "offsets 0 to 7 in 2 segments"."""
     stored: dict[str, tuple[int, int]] = {}
     for event in events:
         if isinstance(event, ev.SegmentStored) and event.key == partition:
@@ -29,7 +29,7 @@ def stored_words(events: Iterable[Event], partition: str) -> str:
 
 
 def stored_at(history_index: HistoryIndex, partition: str, index: int) -> str:
-    """Like `stored_words`, after the event with this index."""
+    """Say what remote storage has of a partition after the event with this index."""
     return stored_words(
         sorted(history_index.earlier(index + 1, ev.SegmentStored, ev.SegmentDeleted, key=partition)), partition
     )
@@ -41,7 +41,7 @@ def local_words(log: Log) -> str:
 
 
 def both_tiers(history_index: HistoryIndex, event: ev.ReplicaEvent) -> Iterator[Remark]:
-    """Remark on where the records were just before the event."""
+    """Remark on which offsets were on the replica's disk and in remote storage just before an event."""
     if history_index.last(event.index, ev.SegmentStored, key=event.key) is not None:
         local = local_words(history_index.logs(event.key).at(event.index - 1).of(event.node))
         yield Remark(

@@ -69,7 +69,7 @@ def outages(header: Header, events: Sequence[Event]) -> list[Outage]:
 
 @dataclass(slots=True)
 class _Partition:
-    """A partition that is measured.
+    """The replicas and leaders of a partition whose downtime is measured.
 
     since: the index of its first event; earlier roles are of a deleted topic.
     latest: the leader with the highest epoch, even if it leads no more.
@@ -84,7 +84,11 @@ class _Partition:
     leaders: Sequence[int] = ()
 
     def take(self, replicas: Replicas) -> None:
-        own = {node: one for node, one in replicas.items() if one.start is None or one.start.index >= self.since}
+        own = {
+            node: replica
+            for node, replica in replicas.items()
+            if replica.start is None or replica.start.index >= self.since
+        }
         self.replicas = own
         self.leaders = sorted((node for node in own if own[node].leads), key=lambda node: own[node].epoch)
         if self.leaders and own[self.leaders[-1]].epoch >= self.latest.epoch:
@@ -136,9 +140,12 @@ class _Observer:
             if ".ms=" in (outage.setting or ""):
                 outage.setting = None  # No timeout has ended it.
         count = int(self._properties.get("offsets.topic.num.partitions", 50))
-        with_groups = {f"{OFFSETS_TOPIC}-{group_partition(one.key, count)}" for one in self._timeline.all(ev.Subscribe)}
-        found = (one for one in (*self._found, *self._open.values()) if one.length_us >= SHORTEST_US)
-        return [outage for outage in found if outage.what != COORDINATOR or outage.key in with_groups]
+        with_groups = {
+            f"{OFFSETS_TOPIC}-{group_partition(subscription.key, count)}"
+            for subscription in self._timeline.all(ev.Subscribe)
+        }
+        long_enough = (outage for outage in (*self._found, *self._open.values()) if outage.length_us >= SHORTEST_US)
+        return [outage for outage in long_enough if outage.what != COORDINATOR or outage.key in with_groups]
 
     # --- events ---------------------------------------------------------------------------------------------------
 
@@ -209,7 +216,7 @@ class _Observer:
             self._update_partition(name)
 
     def _committed(self, event: ev.HighWatermark) -> None:
-        """A leader committed records with enough replicas, which ends an outage of writes.
+        """End an outage of writes, because the leader has committed records with enough replicas.
 
         Another one may begin at once: a follower that is down can have fetched these records before.
         """
@@ -225,7 +232,7 @@ class _Observer:
         if not self._reach.holds:
             return
         appends = self._timeline.earlier(event.index, ev.LogAppend, node=event.node, key=name)
-        append = next((one for one in appends if one.base_offset < event.high_watermark), None)
+        append = next((append for append in appends if append.base_offset < event.high_watermark), None)
         if append is not None and append.role == "leader":
             for member in event.isr or ():
                 link = (event.node, member)
@@ -243,7 +250,7 @@ class _Observer:
     def _serves(self, node: int) -> bool:
         """Whether a broker runs and a client can reach it. A client that is down or paused is no outage."""
         clients = self._header.clients if self._reach.cuts else None
-        return self._reach.runs(node) and not (clients and all(self._reach.is_cut(node, one) for one in clients))
+        return self._reach.runs(node) and not (clients and all(self._reach.is_cut(node, client) for client in clients))
 
     def _update_all(self) -> None:
         self._update_controller()
@@ -255,8 +262,8 @@ class _Observer:
         if self._controller.on_zookeeper:
             quorum, timeout = self._header.zookeepers, "zookeeper.session.timeout.ms"
             # It needs a server that can lead a majority, or follow such a leader.
-            leaders = [one for one in quorum if reach.runs(one) and reach.reaches_majority(one, quorum)]
-            servers = [one for one in quorum if any(reach.connected(one, leader) for leader in leaders)]
+            leaders = [server for server in quorum if reach.runs(server) and reach.reaches_majority(server, quorum)]
+            servers = [server for server in quorum if any(reach.connected(server, leader) for leader in leaders)]
             works = node is not None and any(reach.connected(node, server) for server in servers)
         else:
             quorum, timeout = self._timeline.voters(node, self._index + 1), "controller.quorum.fetch.timeout.ms"
@@ -278,7 +285,7 @@ class _Observer:
         missing, setting = blocks_newest or ([], takes_over)
         self._record(WRITES, name, can_commit, (*missing, *nodes), setting)
         if name.startswith(OFFSETS_TOPIC):
-            works = any(one.is_coordinator and self._serves(node) for node, one in partition.replicas.items())
+            works = any(replica.is_coordinator and self._serves(node) for node, replica in partition.replicas.items())
             self._record(COORDINATOR, name, works, nodes, _LOADING if serving else takes_over)
 
     def _blocks_writes(self, partition: _Partition, leader: int) -> tuple[list[int], str | None] | None:
@@ -329,21 +336,23 @@ class _Observer:
         nodes: where to look for the fault that caused it, the most likely first.
         setting: the name of the property that determines how long it lasts.
         """
-        place = (what, key)
-        outage = self._open.get(place)
+        service = (what, key)
+        outage = self._open.get(service)
         if works:
-            self._served.add(place)
+            self._served.add(service)
             if outage is not None:
-                del self._open[place]
+                del self._open[service]
                 outage.until_us = self._now_us
                 self._found.append(outage)
         elif outage is not None:
             # The latest obstacle counts. Example: writes wait for a replica to leave the ISR, which is then too small.
             outage.setting = outage.setting if setting == _LOADING else self._with_value(setting, key)
-        elif place in self._served:
+        elif service in self._served:
             fault = self._reach.fault_at(nodes, self._now_us)
             decides = None if fault is None or setting == _LOADING else self._with_value(setting, key)
-            self._open[place] = Outage(what, key, self._now_us, self._now_us, ended=True, fault=fault, setting=decides)
+            self._open[service] = Outage(
+                what, key, self._now_us, self._now_us, ended=True, fault=fault, setting=decides
+            )
 
     def _with_value(self, setting: str | None, key: str | None) -> str | None:
         if setting is None:

@@ -25,7 +25,9 @@ class Reachability:
 
     def __init__(self, timeline: Timeline) -> None:
         self._timeline = timeline
-        self._blocking = [(one, self._end_us(one)) for one in timeline.faults if one.links and not _only_delays(one)]
+        self._blocking = [
+            (fault, self._end_us(fault)) for fault in timeline.faults if fault.links and not _only_delays(fault)
+        ]
         #: node -> the faults at it or its links, with their ends. What follows the heal at once is still their work.
         self._faults: dict[int | None, list[tuple[Injected, int]]] = {}
         for fault in timeline.faults:
@@ -49,26 +51,26 @@ class Reachability:
         for fault, end_us in self._blocking:
             if fault.index <= index and now_us < end_us:
                 self.next_end_us = min(self.next_end_us, end_us)
-                links = [(one, other) for one, other in fault.links or ()]
+                links = [(sender, other) for sender, other in fault.links or ()]
                 if has_trait(fault.f, Trait.HOLDS_MESSAGES):
                     self.holds.update({(*link, fault.message): fault.time_us for link in links})
                 else:
                     self.cuts.update(links)
         return before != (self.cuts, self.holds)
 
-    def is_stalled(self, one: int, other: int, passed_us: int, messages: Sequence[str]) -> bool:
+    def is_stalled(self, node: int, other: int, passed_us: int, messages: Sequence[str]) -> bool:
         """Whether a `hold` stalls a connection of two nodes, over which a message last passed at `passed_us`.
 
         messages: the types that it carries. A held message of another type is on another connection.
         """
         return any(
-            began_us >= passed_us and {sender, receiver} == {one, other} and message in (None, *messages)
+            began_us >= passed_us and {sender, receiver} == {node, other} and message in (None, *messages)
             for (sender, receiver, message), began_us in self.holds.items()
         )
 
-    def is_cut(self, one: int, other: int) -> bool:
+    def is_cut(self, node: int, other: int) -> bool:
         """Whether the link between two nodes is cut, in one direction or both."""
-        return (one, other) in self.cuts or (other, one) in self.cuts
+        return (node, other) in self.cuts or (other, node) in self.cuts
 
     def runs(self, node: int) -> bool:
         """Return whether the node is neither down nor paused."""
@@ -76,9 +78,9 @@ class Reachability:
             self._runs[node] = self._timeline.node(node).at(self._index).runs
         return self._runs[node]
 
-    def connected(self, one: int, other: int) -> bool:
+    def connected(self, node: int, other: int) -> bool:
         """Return whether both nodes run and can reach each other."""
-        return self.runs(one) and self.runs(other) and not self.is_cut(one, other)
+        return self.runs(node) and self.runs(other) and not self.is_cut(node, other)
 
     def reaches_majority(self, node: int, others: Sequence[int], passed_us: int = FOREVER_US) -> bool:
         """Return whether the node reaches a majority of `others`, which may include itself. True if there are none.

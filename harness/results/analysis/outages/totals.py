@@ -98,7 +98,7 @@ def outage_data(outage: Outage) -> dict[str, Any]:
 
 
 def outage_lines(data: dict[str, Any], verbose: bool = False, times: int = 1) -> list[str]:
-    """Format the result of `to_data`: one line of medians and maxima, then the longest outage with its cause.
+    """Format downtime statistics: one line of medians and maxima, then the longest outage with its cause.
 
     verbose: describe the longest outage of every service.
     times: the factor by which the run shortened the user's timeouts. All durations are multiplied by it.
@@ -106,20 +106,20 @@ def outage_lines(data: dict[str, Any], verbose: bool = False, times: int = 1) ->
     if not data:
         return []
     figures = ", ".join(
-        f"{_WORDS[what][0]} {rough_duration(one['median_us'] * times).removesuffix(' s')} / "
-        f"{rough_duration(one['worst_us'] * times)}"
-        for what, one in data.items()
+        f"{_WORDS[what][0]} {rough_duration(times_us['median_us'] * times).removesuffix(' s')} / "
+        f"{rough_duration(times_us['worst_us'] * times)}"
+        for what, times_us in data.items()
     )
     scale = ", scaled to your cluster's timeouts" if times > 1 else ""
     longest = max(reversed([*data]), key=lambda what: data[what]["worst_us"])
     return [
         f"median / worst{scale}: {figures}",
-        *(worst_words(what, one["worst"], times) for what, one in data.items() if verbose or what == longest),
+        *(worst_words(what, times_us["worst"], times) for what, times_us in data.items() if verbose or what == longest),
     ]
 
 
 def worst_words(what: str, outage: dict[str, Any], times: int = 1) -> str:
-    """Describe `outage_data`: "orders-0 had no leader for 0.9 s (kill, broker.session.timeout.ms=900)"."""
+    """Describe an outage: "orders-0 had no leader for 0.9 s (kill, broker.session.timeout.ms=900)"."""
     time = rough_duration((outage["until_us"] - outage["from_us"]) * times)
     why = ", ".join(text for text in (outage["fault"] or NO_FAULT, outage["setting"]) if text)
     to_the_end = "" if outage["ended"] else ", until the run ended"

@@ -5,9 +5,9 @@ loses power, 3. another broker leads. The panel shows the logs of all replicas a
 Other panels show a group's members, a transaction, or who believed in which controller.
 
 - `history_index` is the run's history with indexes. It gives the state after any event.
-- `subject` has the partitions, groups and transactional ids (all are `keys`) that the violation is about. Those in
+- `scope` has the partitions, groups and transactional ids (all are `keys`) that the violation is about. Those in
   `further` are only involved. The violation lies before the event number `end`.
-- A step is a dict with its `position` in the history and its `events`. Its kind is "contrary" if a node acted against
+- A `Step` has its `position` in the history and its `events`. Its kind is "contrary" if a node acted against
   the cluster's true state.
 - A `PanelMoment` is a step's label with the event after which its state is shown.
 """
@@ -30,22 +30,24 @@ _MAX_LOGS = 2
 _COMMIT_US = 20_000
 
 
-def panels(history_index: HistoryIndex, subject: Scope, steps: Sequence[Step]) -> list[dict[str, Any]]:
-    """Return the panels for a violation, the most important first.
-
-    steps: as in `results.json`.
-    """
-    moments = _moments(history_index, subject, steps)
-    groups_and_ids = [key for key in subject.keys if key not in subject.partitions]
+def panels(history_index: HistoryIndex, scope: Scope, steps: Sequence[Step]) -> list[dict[str, Any]]:
+    """Return the report's tables of logs, groups, transactions or controllers for a violation, the main one first."""
+    moments = _moments(history_index, scope, steps)
+    groups_and_ids = [key for key in scope.keys if key not in scope.partitions]
     # A key does not say which of the two it is. The panel that does not apply is None.
-    found = [panel(history_index, key, moments) for key in groups_and_ids for panel in (group_panel, transaction_panel)]
-    for partition in shown_partitions(history_index, subject)[:_MAX_LOGS]:
-        found += [tiers_panel(history_index, partition, moments), log_panel(history_index, partition, moments, steps)]
+    candidates = [
+        panel(history_index, key, moments) for key in groups_and_ids for panel in (group_panel, transaction_panel)
+    ]
+    for partition in shown_partitions(history_index, scope)[:_MAX_LOGS]:
+        candidates += [
+            tiers_panel(history_index, partition, moments),
+            log_panel(history_index, partition, moments, steps),
+        ]
     is_deposed = any(_shows_deposed_controller(history_index, step) for step in steps)
     # The controllers are shown if a deposed one has acted, or if the violation is about nothing else.
-    if is_deposed or not (any(found) or subject.has_coordinator or subject.partitions):
-        found.append(controller_panel(history_index, subject, moments))
-    return [panel for panel in found if panel is not None]
+    if is_deposed or not (any(candidates) or scope.has_coordinator or scope.partitions):
+        candidates.append(controller_panel(history_index, scope, moments))
+    return [panel for panel in candidates if panel is not None]
 
 
 def _shows_deposed_controller(history_index: HistoryIndex, step: Step) -> bool:
@@ -65,12 +67,13 @@ def _shows_deposed_controller(history_index: HistoryIndex, step: Step) -> bool:
     return history_index.successor(sender, before) is not None
 
 
-def shown_partitions(history_index: HistoryIndex, subject: Scope) -> list[str]:
+def shown_partitions(history_index: HistoryIndex, scope: Scope) -> list[str]:
     """Return the partitions to show. One that a group or a transaction merely uses is left out if nothing hit it."""
     return [
-        one
-        for one in subject.partitions
-        if not (subject.has_coordinator and one in subject.further) or _may_matter(history_index, one, subject.end)
+        partition
+        for partition in scope.partitions
+        if not (scope.has_coordinator and partition in scope.further)
+        or _may_matter(history_index, partition, scope.end)
     ]
 
 
@@ -90,8 +93,8 @@ def _may_matter(history_index: HistoryIndex, partition: str, end: int) -> bool:
     )
 
 
-def _moments(history_index: HistoryIndex, subject: Scope, steps: Sequence[Step]) -> list[PanelMoment]:
-    """Return the steps and the violation as moments. They never go back in the history.
+def _moments(history_index: HistoryIndex, scope: Scope, steps: Sequence[Step]) -> list[PanelMoment]:
+    """Return the points of the history whose state the tables show: after each step, and at the violation.
 
     That of a fault includes the fault's immediate effects, and that of a metadata write its prompt commit.
     """
@@ -100,15 +103,15 @@ def _moments(history_index: HistoryIndex, subject: Scope, steps: Sequence[Step])
         index = step.position
         if step.kind == "fault":
             index = history_index.events[
-                bisect_right(history_index.events, step.time_us, key=lambda one: one.time_us) - 1
+                bisect_right(history_index.events, step.time_us, key=lambda event: event.time_us) - 1
             ].index
-        next_position = steps[number].position if number < len(steps) else subject.end
-        for write in (one for one in history_index.all(ev.MetadataWrite) if one.index in step.events):
+        next_position = steps[number].position if number < len(steps) else scope.end
+        for write in (write for write in history_index.all(ev.MetadataWrite) if write.index in step.events):
             later = history_index.later(write.index, ev.MetadataApplied)
-            commit = next((one for one in later if one.end_offset == write.end_offset), None)
+            commit = next((applied for applied in later if applied.end_offset == write.end_offset), None)
             if commit is not None and commit.index < next_position and commit.time_us - write.time_us <= _COMMIT_US:
                 index = max(index, commit.index)
-        moments.append(PanelMoment(str(number), step.time_us, max([index, *(one.index for one in moments)])))
+        moments.append(PanelMoment(str(number), step.time_us, max([index, *(moment.index for moment in moments)])))
     # The violation itself has the label "!".
-    shown = [event.index for event in subject.evidence if event.time_us == subject.time_us] or [subject.end - 1]
-    return [*moments, PanelMoment("!", subject.time_us, max([*shown, *(moment.index for moment in moments)]))]
+    shown = [event.index for event in scope.evidence if event.time_us == scope.time_us] or [scope.end - 1]
+    return [*moments, PanelMoment("!", scope.time_us, max([*shown, *(moment.index for moment in moments)]))]

@@ -49,7 +49,9 @@ _MAX_MOMENTS, _MAX_COLUMNS = 3, 6
 def log_panel(
     history_index: HistoryIndex, partition: str, moments: Sequence[PanelMoment], steps: Sequence[Step]
 ) -> dict[str, Any] | None:
-    """Return {title, columns: [text], cards: [{`heading`, note, rows: [{name, role, cells, high_watermark}]}]}.
+    """Return the replicas' logs of a partition at the steps to a violation, as the report draws them.
+
+    That is {title, columns: [text], cards: [{`heading`, note, rows: [{name, role, cells, high_watermark}]}]}.
 
     A cell is None or {epoch, text, state: committed/uncommitted/diverging/missing, aborted}. A row's high_watermark is
     the number of columns below it. Empty logs give a table of roles, and a history without logs gives None.
@@ -76,7 +78,7 @@ def log_panel(
 
 
 def tiers_panel(history_index: HistoryIndex, partition: str, moments: Sequence[PanelMoment]) -> dict[str, Any] | None:
-    """Return a table of what the remote store and each replica have, or None if nothing of the partition was copied."""
+    """Return a table of the offsets in remote storage and on each replica, or None if nothing was uploaded."""
 
     def state(index: int) -> Cells:
         cells = {"the remote store": (stored_at(history_index, partition, index), "")}
@@ -112,16 +114,16 @@ def _kinds(history_index: HistoryIndex, partition: str) -> _Kinds:
 def _decisive(
     history_index: HistoryIndex, partition: str, moments: Sequence[PanelMoment], steps: Sequence[Step]
 ) -> list[list[PanelMoment]]:
-    """Choose the violation, the last step against the cluster's state with the moment before it, then the latest."""
+    """Choose when to show the logs: at the violation, before and after the last wrong step, then at later steps."""
     logs = history_index.logs(partition)
-    contrary = [place for place, step in enumerate(steps) if step.kind == "contrary"]
+    contrary = [position for position, step in enumerate(steps) if step.kind == "contrary"]
     wanted = [moments[-1]]
     before = None
     if contrary:
         step, moment = steps[contrary[-1]], moments[contrary[-1]]
         before = PanelMoment(f"before {moment.mark}", moment.time_us, min([*step.events, step.position + 1]) - 1)
         wanted += [moment, before]
-        moments = sorted([*moments, before], key=lambda one: (one.index, one is not before))
+        moments = sorted([*moments, before], key=lambda moment: (moment.index, moment is not before))
 
     def state(index: int) -> Any:
         replicas = logs.at(index).replicas.items()
@@ -132,13 +134,13 @@ def _decisive(
 
     # Consecutive moments with the same state share a card. The label "before" stays only on a card of its own.
     groups = [group for group, (rows, _) in distinct(moments, state) if rows]
-    groups = [[one for one in group if one is not before] or group for group in groups]
-    ranked = sorted(groups, key=lambda group: (not any(one in wanted for one in group), -group[0].index))
+    groups = [[moment for moment in group if moment is not before] or group for group in groups]
+    ranked = sorted(groups, key=lambda group: (not any(moment in wanted for moment in group), -group[0].index))
     return sorted(ranked[:_MAX_MOMENTS], key=lambda group: group[0].index)
 
 
 def _columns(states: Sequence[Logs], kinds: _Kinds) -> list[tuple[int, int]]:
-    """Return the ranges of offsets: the last ones, or those from the first lost or diverging record on."""
+    """Return a range of offsets for each column: the logs' ends, or from the first lost or diverging record on."""
     differences = (log.differs_from(logs.committed) for logs in states for log in logs.replicas.values())
     wrong = [offset for offset in differences if offset is not None]
     edges = {0, *wrong}
@@ -149,7 +151,7 @@ def _columns(states: Sequence[Logs], kinds: _Kinds) -> list[tuple[int, int]]:
         # The logs are so short that each offset gets a column.
         edges.update(range(max(edges)))
     ranges = list(pairwise(sorted(edges)))
-    first = next((place for place, (low, _) in enumerate(ranges) if low in wrong), len(ranges))
+    first = next((column for column, (low, _) in enumerate(ranges) if low in wrong), len(ranges))
     start = max(0, min(first, len(ranges) - _MAX_COLUMNS))
     return ranges[start : start + _MAX_COLUMNS]
 
@@ -179,7 +181,7 @@ def _row(
     columns: Sequence[tuple[int, int]],
     kinds: _Kinds,
 ) -> dict[str, Any]:
-    """Return one broker's row of a card. Each cell shows the first entry of its column's range."""
+    """Return one replica's log as a row of the table. Each cell shows the first entry of its range of offsets."""
     logs = history_index.logs(partition).at(index)
     state = history_index.metadata.at(index).partitions.get(partition)
     log, committed = logs.of(broker), logs.committed

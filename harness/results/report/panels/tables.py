@@ -31,7 +31,7 @@ T = TypeVar("T")
 
 
 class PanelMoment(NamedTuple):
-    """A step or the violation.
+    """A point of the history whose state the report shows: a step of the explanation, or the violation.
 
     mark: its number, or "!".
     index: that of the last event up to it.
@@ -43,8 +43,8 @@ class PanelMoment(NamedTuple):
 
 
 def heading(group: Sequence[PanelMoment]) -> dict[str, Any]:
-    """Return {marks, time_us, until_us} of moments that share a state."""
-    return {"marks": [one.mark for one in group], "time_us": group[0].time_us, "until_us": group[-1].time_us}
+    """Return the heading of a column, {marks, time_us, until_us}, for consecutive steps with the same state."""
+    return {"marks": [moment.mark for moment in group], "time_us": group[0].time_us, "until_us": group[-1].time_us}
 
 
 def distinct(moments: Sequence[PanelMoment], state: Callable[[int], T]) -> list[tuple[list[PanelMoment], T]]:
@@ -53,7 +53,7 @@ def distinct(moments: Sequence[PanelMoment], state: Callable[[int], T]) -> list[
 
 
 def table(title: str, moments: Sequence[PanelMoment], state: Callable[[int], Cells]) -> dict[str, Any] | None:
-    """Return {title, columns: [`heading`], rows: [[name, [[text, style], ...]]]}, or None if it is empty."""
+    """Return a table of states by step, {title, columns, rows: [[name, [[text, style], ...]]]}; None if empty."""
     filled = [(group, cells) for group, cells in distinct(moments, state) if cells]
     columns = filled[-_MAX_COLUMNS:]
     latest_first = dict.fromkeys(name for _, cells in reversed(columns) for name in cells)
@@ -116,16 +116,27 @@ def _coordinator(
 
 def _believed(history_index: HistoryIndex, group: str, before: int) -> Cells:
     """Return, by member, what the consumers that own something believe they own."""
-    consumers = [one for one in history_index.consumers.at(before - 1).values() if one.group == group and one.owned]
-    held = {(one.member, history_index.names(one.node)): list(one.owned) for one in consumers}
+    consumers = [
+        consumer
+        for consumer in history_index.consumers.at(before - 1).values()
+        if consumer.group == group and consumer.owned
+    ]
+    held = {(consumer.member, history_index.names(consumer.node)): list(consumer.owned) for consumer in consumers}
     # Consumers before Kafka 0.9 claim their partitions in ZooKeeper.
-    claims = {one.partition: one.owner for one in history_index.all(ev.PartitionOwned, key=group) if one.index < before}
+    claims = {
+        owned.partition: owned.owner
+        for owned in history_index.all(ev.PartitionOwned, key=group)
+        if owned.index < before
+    }
     for partition, owner in claims.items():
         if owner is not None:
             held.setdefault((owner, "the consumer"), []).append(partition)
     owners = Counter(partition for partitions in held.values() for partition in partitions)
     return {
-        member: (f"{client} owns {_listed(partitions)}", "wrong" if any(owners[one] > 1 for one in partitions) else "")
+        member: (
+            f"{client} owns {_listed(partitions)}",
+            "wrong" if any(owners[partition] > 1 for partition in partitions) else "",
+        )
         for (member, client), partitions in held.items()
     }
 
@@ -152,7 +163,7 @@ def transaction_panel(
         if last is None:
             return {}
         loads = history_index.earlier(index + 1, ev.TxnCoordinatorLoaded, key=last.partition)
-        newest = max([last, *loads], key=lambda one: (one.coordinator_epoch, one.index))
+        newest = max([last, *loads], key=lambda event: (event.coordinator_epoch, event.index))
         unload = history_index.following(newest, ev.TxnCoordinatorUnloaded, key=last.partition)
         has_resigned = unload is not None and unload.index <= index
         return {
@@ -167,13 +178,13 @@ def transaction_panel(
 
 
 def controller_panel(
-    history_index: HistoryIndex, subject: Scope, moments: Sequence[PanelMoment]
+    history_index: HistoryIndex, scope: Scope, moments: Sequence[PanelMoment]
 ) -> dict[str, Any] | None:
     """Return each node's role and epoch in its own view."""
     ensemble, brokers = history_index.header.zookeepers, history_index.header.brokers
-    is_about_ensemble = bool(subject.nodes) and subject.nodes <= set(ensemble) and not history_index.quorum
+    is_about_ensemble = bool(scope.nodes) and scope.nodes <= set(ensemble) and not history_index.quorum
     # With ZooKeeper any broker may be the controller. With KRaft only the brokers of the violation are shown.
-    others = [*history_index.quorum, *(broker for broker in brokers if ensemble or broker in subject.nodes)]
+    others = [*history_index.quorum, *(broker for broker in brokers if ensemble or broker in scope.nodes)]
 
     def state(index: int) -> Cells:
         cells = {
