@@ -26,18 +26,18 @@ def state_at(header: Header, events: Sequence[Event]) -> dict[str, Any]:
 
 def _server(timeline: Timeline, node: int) -> dict[str, Any]:
     state = timeline.node(node).now
-    found: dict[str, Any] = {"running": state.start is not None and not state.is_down, "paused": state.is_paused}
+    server: dict[str, Any] = {"running": state.start is not None and not state.is_down, "paused": state.is_paused}
     # `quorum` is the node's last change of role in ZooKeeper's ensemble or in Raft.
     if isinstance(state.quorum, ev.ZkState):
-        found["zookeeper"] = {**state.quorum.value, **(state.quorum.epochs or {})}
+        server["zookeeper"] = {**state.quorum.value, **(state.quorum.epochs or {})}
     elif state.quorum is not None:
-        found["raft"] = {"state": state.quorum.state, "leader": state.quorum.leader, "epoch": state.quorum_epoch}
+        server["raft"] = {"state": state.quorum.state, "leader": state.quorum.leader, "epoch": state.quorum_epoch}
         if mark := timeline.last_of_process(NOW, ev.RaftHighWatermark, node=node):
-            found["raft"]["high_watermark"] = mark.high_watermark
+            server["raft"]["high_watermark"] = mark.high_watermark
     if claim := timeline.last_of_process(NOW, ev.ControllerClaimed, ev.ControllerRenounced, node=node):
-        found["controller"] = {"active": state.claim is not None, "controller_epoch": claim.controller_epoch}
+        server["controller"] = {"active": state.claim is not None, "controller_epoch": claim.controller_epoch}
     if broker := timeline.last_of_process(NOW, ev.BrokerState, node=node):
-        found["broker"] = {"state": broker.state, "broker_epoch": broker.broker_epoch}
+        server["broker"] = {"state": broker.state, "broker_epoch": broker.broker_epoch}
     for key in dict.fromkeys(start.key for start in timeline.all(ev.LeaderStart, ev.FollowerStart, node=node)):
         replica, log = timeline.replicas(key).now[node], timeline.logs(key).now.of(node)
         change = timeline.last(NOW, ev.LeaderStart, ev.FollowerStart, ev.IsrChanged, node=node, key=key)
@@ -46,5 +46,5 @@ def _server(timeline: Timeline, node: int) -> dict[str, Any]:
             described = {"role": replica.role, **(change.epochs or {}), **position}
             if replica.isr:
                 described["isr"] = list(replica.isr)
-            found.setdefault("broker", {}).setdefault("partitions", {})[key] = described
-    return found
+            server.setdefault("broker", {}).setdefault("partitions", {})[key] = described
+    return server

@@ -159,8 +159,8 @@ class _Rows:
 
     def __init__(self, calls: Sequence[Call], nemesis: Sequence[tuple[int, HistoryOp]], scale: _Scale) -> None:
         rows: list[tuple[_Row, int | None]] = []
-        for place, call in enumerate(calls):
-            rows += [(row, place) for row in _rows_of(call, scale)]
+        for call_number, call in enumerate(calls):
+            rows += [(row, call_number) for row in _rows_of(call, scale)]
         for time, line in nemesis:
             row = _Row(
                 line.index,

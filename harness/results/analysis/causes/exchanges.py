@@ -303,7 +303,7 @@ class Exchanges:
     def _other_writer(self, request: Message) -> Iterator[Remark]:
         """Remark on the last write to a znode whose version a request did not expect."""
         paths = messages.written_paths(request)
-        writes = [one for one, written in self._writes if one.read_step < request.read_step and paths & written]
+        writes = [other for other, written in self._writes if other.read_step < request.read_step and paths & written]
         if writes:
             write = max(writes, key=lambda request: request.read_step)
             reply = self.response(write)

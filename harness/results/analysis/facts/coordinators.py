@@ -75,8 +75,8 @@ def _mismatches(event: ev.ConsumerGroupChanged) -> list[str]:
     """Say where the members' partitions disagree with the coordinator's table of who holds them."""
     return [
         f"the member {member} had {partition}, but its table gave that to {event.held.get(partition, 'no member')}"
-        for member, one in event.members.items()
-        for partition in (*one["assigned"], *one["revoking"])
+        for member, assignment in event.members.items()
+        for partition in (*assignment["assigned"], *assignment["revoking"])
         if event.held.get(partition) != member
     ]
 

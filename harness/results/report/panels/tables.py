@@ -89,9 +89,9 @@ def _assigned(history_index: HistoryIndex, group: str, before: int) -> Cells:
     elif isinstance(last, ev.ConsumerGroupChanged):
         epoch = f"group epoch {last.group_epoch}"
         members = {
-            member: f"epoch {one['epoch']}, assigned {_listed(one['assigned'])}"
-            + (f", revoking {_listed(one['revoking'])}" if one["revoking"] else "")
-            for member, one in last.members.items()
+            member: f"epoch {assignment['epoch']}, assigned {_listed(assignment['assigned'])}"
+            + (f", revoking {_listed(assignment['revoking'])}" if assignment["revoking"] else "")
+            for member, assignment in last.members.items()
         }
     else:
         return {}
