@@ -125,10 +125,9 @@ class ReplayOptions(VerdictOptions):
 @declared(_RUN_APPLICATION, shared.VERBOSE, shared.JSON)
 @reads(ReplayOptions)
 def replay(options: ReplayOptions) -> int:
-    """Run a stored run again and compare it event by event. The default is the latest run.
+    """Run a stored run (default: the latest) again, and give its verdict.
 
-    If you have stored it with --virtual-time, this runs the application again. Otherwise it uses the recorded requests.
-    It prints the run's verdict, but the exit code says only whether the two runs are identical.
+    Exit code 0 means identical. Your program runs only after --virtual-time.
     """
     if options.pdb and (options.interactive or options.as_json):
         raise InputError(f"--pdb: cannot be used with {'--json' if options.as_json else '--interactive'}")

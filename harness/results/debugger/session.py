@@ -299,9 +299,8 @@ class Session:
 
     def _show_node(self, node: int) -> None:
         print_node(self._printer, self._now(), self._names, self._positions, node)
-        if node == self._now().controller or (
-            node in self.run.header.controllers and self._now().cluster.is_running(node)
-        ):
+        is_controller = node == self._now().controller or node in self.run.header.controllers
+        if is_controller and self._now().cluster.is_running(node):
             self._views().print_metadata(node)
             self._views().print_log(node)
 

@@ -84,7 +84,7 @@ def _print_tiers(printer: Printer, state: ClusterState, names: NodeNames, partit
         if "local_start_offset" in replica
     ]
     if rows:
-        printer.line(f"  the store has {stored_words(state.cluster.recorder.events, partition.name)}", hang=4)
+        printer.line(f"  the remote store has {stored_words(state.cluster.recorder.events, partition.name)}", hang=4)
         printer.table(("", "log start", "local log", "copied below"), rows, 2)
 
 
