@@ -293,7 +293,7 @@ def _plugins(context: click.Context, _: click.Parameter, paths: tuple[Path, ...]
 PLUGIN = Option(
     "--plugin --user-rules plugins",
     PATH,
-    "Execute this Python file, and use its rules, changes of the model, faults, targets and workloads; repeatable.",
+    "Execute this Python file with your rules, changes of the model, faults or workloads; repeatable.",
     metavar="FILE",
     multiple=True,
     callback=_plugins,

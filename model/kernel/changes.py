@@ -16,7 +16,7 @@ def is_users(cls: type) -> bool:
 
 
 def component_of(cls: type) -> type | None:
-    """Return the class of the model from which a bug's patch or a change derives, or None."""
+    """Return the class of the model from which a user's class derives, or None."""
     of_model = (base for base in cls.__mro__[1:] if base.__module__.startswith("fencepost.model."))
     return next((base for base in of_model if not base.__module__.startswith("fencepost.model.bugs.")), None)
 

@@ -72,7 +72,7 @@ class Composer:
 
     def _compose(self, base: type) -> type:
         variant = self._variants.get(base, base)
-        patches = [patch for patch in self._patches if component_of(patch) in (base, variant)]
+        patches = [patch for patch in self._patches if _patched_component(patch) in (base, variant)]
         changes = [change for change in self._changes if component_of(change) in variant.__mro__]
         if not patches and not changes:
             return variant
@@ -87,3 +87,8 @@ class Composer:
             patches.append(variant)
         namespace: dict[str, Any] = {"__doc__": f"{base.__name__} with {', '.join(p.__name__ for p in patches)}."}
         return type(base.__name__, tuple(patches), namespace)
+
+
+def _patched_component(patch: type) -> type:
+    """Return the component that a bug's patch breaks: its first base class that is not a patch."""
+    return next(base for base in patch.__mro__[1:] if not base.__module__.startswith("fencepost.model.bugs."))

@@ -121,7 +121,7 @@ class ReplayOptions(VerdictOptions):
 )
 @Option("--interactive", FLAG, "Step through the run, as `fencepost debug` does.")
 @Option("--pdb", FLAG, "For a run in virtual time: stop in the application's own code at the time of --at.")
-@shared.PLUGIN.here("If it was edited, the replay shows whether the failure remains.")
+@shared.PLUGIN
 @declared(_RUN_APPLICATION, shared.VERBOSE, shared.JSON)
 @reads(ReplayOptions)
 def replay(options: ReplayOptions) -> int:

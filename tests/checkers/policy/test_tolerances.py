@@ -309,6 +309,15 @@ def resumed_epoch(bug):
     return history.with_bug(None, 1, 0)
 
 
+@scenario(causes.WAIVED_BY_PLUGIN, "LeaderCompleteness", "NoEarlyTimeout")
+def waived_timeout(bug):
+    """A leader drops a follower at once. Beside: a waived rule of safety breaks. After: another rule is waived."""
+    waived = ["LeaderCompleteness", "IsrBoundedTime" if bug == AFTER else "NoEarlyTimeout"]
+    history = Cluster(timing={"replica_lag_time_max_us": SECOND}, waived_rules=waived)
+    history.proposes(1, 0, 0, (1, 2), (0, 1))
+    return history.with_bug(bug, 1, 0) if bug == BESIDE else checked(history.header, history.events, "timeouts")
+
+
 @scenario(causes.MOVED_CLOCK, "NoEarlyTimeout")
 def moved_clock(bug):
     """A leader drops a follower at once. Beside: another broker does. After: it does so again in its next epoch."""

@@ -29,7 +29,7 @@ INPUTS = {
     "--command-config",
     "--kafka-home",
     "--zookeeper-home",
-    "--user-rules",
+    "--plugin",
 }
 #: Directories that are written only by `RunWriter` and `store_summary`.
 STORES = {"--store"}
