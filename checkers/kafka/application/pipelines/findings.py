@@ -145,7 +145,7 @@ def damage_to(
 
 def _subject(account: Account, service: str = "") -> str:
     sides = account.sides
-    return f"The pipeline{service} to {sides.sink}" if sides.sink != IDS else f"By {IDS}, the pipeline"
+    return f"The pipeline{service} to {sides.sink}" if sides.sink != IDS else f"According to {IDS}, the pipeline"
 
 
 def _about_input(record: Stored) -> Details:
