@@ -9,7 +9,8 @@ from collections.abc import Mapping, Sequence
 from io import StringIO
 from typing import Any
 
-from fencepost.checkers.core.claims import Claim, Claims
+from fencepost.checkers.core.claims import Claim, ClaimKind, Claims
+from fencepost.checkers.core.plugin_claims import plugin_lines
 from fencepost.checkers.core.verdict import VALID, Verdict
 from fencepost.harness.results.terminal import guarantees
 from fencepost.harness.results.terminal.screen import Screen
@@ -36,6 +37,7 @@ class SessionSummary:
             self._faults += guarantees.faults_in(claims)
             # Keep the guarantees of the user's program, or those of the cluster if the run had no program.
             self._claims.add(guarantees.leading(claims))
+            self._claims.add(claim for claim in claims if claim.kind in (ClaimKind.CHANGE, ClaimKind.PLUGIN_FAULT))
         elif is_set_aside:
             self.set_aside += 1
         else:
@@ -67,8 +69,11 @@ class SessionSummary:
         """
         text, claims = StringIO(), self._claims.in_order()
         screen = Screen(Printer(text, width))
-        screen.heading(f"VALID: {guarantees.runs_words(self.valid, self._faults)}")
-        guarantees.add_guarantees(screen, claims, self._faults > 0, in_pytest=True)
+        changed = " (model changed by a plugin)" if any(claim.kind == ClaimKind.CHANGE for claim in claims) else ""
+        screen.heading(f"VALID: {guarantees.runs_words(self.valid, self._faults)}{changed}")
+        shown = [claim for claim in claims if claim.kind.is_guarantee]
+        guarantees.add_guarantees(screen, shown, self._faults > 0, in_pytest=True)
+        screen.listed("plugin", plugin_lines(claims))
         screen.listed("not checked", guarantees.notable_skips(claims))
         if self.set_aside:
             screen.listed("set aside", [f"{count(self.set_aside, 'more example')} that tested nothing by chance"])

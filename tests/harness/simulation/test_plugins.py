@@ -13,6 +13,7 @@ from command_line import Command, in_process
 from locations import ROOT
 
 from fencepost import RunResult, RunSpec, Shape, open_run, plugin, run
+from fencepost.harness.property.session import SessionSummary
 from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.simulation.plugins.decisions import ARGUMENTS, DECISIONS
 from fencepost.histories.errors import InputError
@@ -106,10 +107,32 @@ def test_one_change_chooses_the_leader_in_both_modes(mode: str) -> None:
     assert successor("min") < successor("max")
 
 
+@pytest.mark.parametrize("mode", ["kraft", "zk"])
+def test_the_choice_of_a_replica_outside_the_isr_is_refuted(mode: str) -> None:
+    cut = {"kind": "link", "at": "1s", "duration": "3s", "target": "broker 2", "other": "leader orders-0"}
+    choice = "return min(election.live, key=lambda replica: replica in election.isr, default=None)"
+    result = run_with(
+        ELECTS + choice,
+        mode=mode,
+        faults=[cut, {**KILL[0], "at": "3.9s", "duration": "3s"}],
+        duration_us=7_000_000,
+        properties={"replica.lag.time.max.ms": "1000"},
+    )
+    assert result.verdict == "invalid"
+    assert result.rules_without_change == []
+
+
 def test_a_change_that_only_calls_super_leaves_the_history_as_it_is() -> None:
     result = run_with(WAITS + "return super().has_enough_replicas()")
     assert result.verdict == "valid"
     assert result.digest == run_with(IDLE).digest
+
+
+def test_the_summary_of_pytest_says_that_the_model_was_changed() -> None:
+    summary, result = SessionSummary(), run_with(WAITS + "return super().has_enough_replicas()")
+    summary.add(result.verdict, result.claims)
+    assert "model changed" in summary.words(None).splitlines()[0]
+    assert "Mine.has_enough_replicas ran" in summary.words(None)
 
 
 def test_a_waiver_covers_only_rules_of_timing() -> None:
