@@ -191,7 +191,7 @@ class ApplicationResult:
         summary.add_stored(screen, self.report)
         # pytest sets this variable to "ID (call)" while a test runs.
         if self._run.verdict == "invalid" and (test := os.environ.get("PYTEST_CURRENT_TEST", "").rpartition(" ")[0]):
-            screen.command("retest", shlex.join(["pytest", test]))
+            screen.retest(shlex.join(["pytest", test]))
         screen.show()
         return text.getvalue()
 

@@ -92,7 +92,7 @@ def run_and_print(plan: Plan, schedules: Sequence[Schedule], options: Applicatio
             _add_checked(screen, done, watched.result)
         campaign_output.add_last_details(screen, done)
         for position, retest in enumerate(retest_of_each_rule()):
-            screen.command("retest", retest.command, Rank.CAVEAT if position else Rank.ALWAYS)
+            screen.retest(retest.command, Rank.CAVEAT if position else Rank.ALWAYS)
 
     def retest_of_each_rule() -> list[Retest]:
         return [_retest(done, failed[0], reduced.get(rule)) for rule, failed in done.failures_by_rule().items()]

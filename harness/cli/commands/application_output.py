@@ -85,7 +85,7 @@ def conclude(
         if done is not None and done.can_resume:
             screen.heading("To continue, repeat the command with --resume.")
         if failed:
-            screen.command("retest", _retest_command(failed))
+            screen.retest(_retest_command(failed))
 
     name, cases = "cluster" if plan is None else plan.name, partial(junit_cases, outcomes, conclusion)
     unstored = [] if done else [_data(outcome)["unstored"] for outcome in outcomes]

@@ -93,7 +93,9 @@ def why_untried(claim: Claim, has_faults: bool) -> str | None:
         return _waiver_reasons(claim) or "nothing to compare"
     is_about_writes = claim.kind in (ClaimKind.ACKNOWLEDGED_RECORDS, ClaimKind.COMMITTED_OFFSETS)
     if is_about_writes and not claim.counts[Count.ACKNOWLEDGED]:
-        return "none was acknowledged to a client"
+        return f"none was acknowledged to {'your program' if is_of_program(claim) else 'a client of Fencepost itself'}"
+    if claim.kind == ClaimKind.TRANSACTIONS and not (claim.counts[Count.COMMITTED] or claim.counts[Count.ABORTED]):
+        return "no transaction was counted as committed or aborted"
     if _was_challenged(claim, has_faults):
         return None
     return "no fault" if is_of_program(claim) else why_unchallenged(claim, in_pytest=False)

@@ -88,7 +88,7 @@ def _add_recorded(screen: Screen, result: "Replay") -> None:
         "program", ["did not run; a replay uses its recorded requests, and cannot test a fix"], style="yellow"
     )
     if isinstance(command := result.results.get("retest"), str):
-        screen.command("retest", command)
+        screen.retest(command)
     elif result.run_verdict != "valid":
         screen.listed("retest", ["repeat the command or the test that made this run"])
 

@@ -71,6 +71,7 @@ class Screen:
         self.page, self.verbose = page or Printer(), verbose
         self._rows: list[Row] = []
         self._table: list[Row] = []
+        self._retests: list[Row] = []
 
     @contextlib.contextmanager
     def verbose_if(self, condition: bool) -> Iterator[None]:
@@ -120,6 +121,10 @@ class Screen:
         """Add a command for the user to copy. It is never wrapped."""
         return self._add(Row(_Form.COMMAND, label, [runnable(command)], rank, below=below))
 
+    def retest(self, command: str, rank: Rank = Rank.ALWAYS) -> None:
+        """Add the command that tests a fix of the user's program. It comes after all other rows."""
+        self._retests.append(self.command("retest", command, rank))
+
     def path(self, label: str, path: object) -> Row:
         """Add the path of a file. It is never wrapped."""
         return self._add(Row(_Form.COMMAND, label, [str(path)], Rank.ALWAYS))
@@ -144,6 +149,7 @@ class Screen:
             table_lines = len(list(_rendered(self._table, max(COLUMNS, self.page.width or COLUMNS))))
             most = min(VALID_LINES + table_lines, SCREEN_LINES) if verdict == "valid" else SCREEN_LINES
             rows = self._fitting(rows, most)
+        rows.sort(key=lambda row: row in self._retests)
         for text in _rendered(rows, self.page.width):
             self.page.console.print(text)
 

@@ -119,7 +119,7 @@ def _claim(claim: Claim, has_faults: bool) -> dict[str, str]:
     else:
         status, evidence = "held", guarantees.claim_words(claim, has_faults)
     rules = sum(checks.compared > 0 for checks in claim.rules.values())
-    checked = f"{count(claim.comparisons, 'check')} of {count(rules, 'rule')}" if rules else ""
+    checked = f"Checked by {count(rules, 'rule')}" if rules else ""
     return {"title": claim.title, "status": status, "evidence": evidence, "checked": checked}
 
 

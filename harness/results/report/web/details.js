@@ -59,7 +59,8 @@ function valueOf(name, value, isChange) {
   const field = (item, index) => {
     if (isRecord(item)) return [item.at(-2), item.at(-1), item.at(-2)];
     // A list such as [partition, old value, new value] is one row under its name, not a table of numbered parts.
-    if (Array.isArray(item) && typeof item[0] === "string") return [item[0], item.slice(1).map(plain).join("; "), item[0]];
+    if (Array.isArray(item) && typeof item[0] === "string")
+      return [item[0], item.slice(1).map(plain).join(name === "changed" ? " → " : "; "), item[0]];
     return [`${index + 1}`, item];
   };
   return fieldTable(value.map(field));

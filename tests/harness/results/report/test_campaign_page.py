@@ -59,6 +59,13 @@ def test_only_an_invariant_that_could_have_broken_has_held(
     assert all(rule["statement"] for rule in data["rules"])
 
 
+def test_transactions_have_not_held_if_there_was_none(tmp_path: Path) -> None:
+    for committed, status in ((0, "not tried"), (1, "held")):
+        counts = Counter({Count.CHALLENGES: 1, Count.COMMITTED: committed})
+        claim = Claim(ClaimKind.TRANSACTIONS, confirmed=5, counts=counts)
+        assert data_of(page_of(tmp_path, claims=[claim.to_json()]))["others"][0]["status"] == status
+
+
 def test_every_fencing_check_of_the_model_has_a_sentence() -> None:
     names = [
         ".".join([*path.relative_to(ROOT / "model").with_suffix("").parts, method])
