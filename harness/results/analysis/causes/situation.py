@@ -29,7 +29,10 @@ def situation(history_index: HistoryIndex, scope: Scope, steps: Sequence[Step]) 
         return None
     decisive = [] if scope.is_overdue else scope.evidence[-1:]
     breaking = [step for step in acts if any(event.index in step.events for event in decisive)]
-    decision = ([step for step in acts if step.kind == "contrary"] or breaking or acts)[-1]
+    mistakes = [step for step in acts if step.kind == "contrary"]
+    if not mistakes and scope.has_coordinator:  # members take part in a group's protocol, and can decide wrongly too
+        mistakes = [step for step in steps if step.kind == "contrary" and step.node is not None]
+    decision = (mistakes or breaking or acts)[-1]
     assert decision.node is not None
     moment = _Moment(history_index, scope, decision.node, min(decision.events, default=decision.position + 1))
     return Situation(steps.index(decision) + 1, moment.state(), moment.in_progress())

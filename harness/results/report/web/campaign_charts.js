@@ -28,17 +28,6 @@ function seedGrid({squares, per_square, totals}) {
   ];
 }
 
-/** Hide all but the first rows. Return the button that shows the others, or null if there are none. */
-function showAllButton(rows) {
-  const others = rows.slice(FIRST_ROWS);
-  for (const row of others) row.hidden = true;
-  const showAll = click => {
-    for (const row of others) row.hidden = false;
-    click.currentTarget.remove();
-  };
-  return others.length ? button(`Show all ${rows.length} kinds`, showAll) : null;
-}
-
 function faultTable({roles, rows}) {
   if (!rows.length) return [element("p", {}, "No fault was injected.")];
   const most = Math.max(...rows.flatMap(row => row.counts));
@@ -51,7 +40,7 @@ function faultTable({roles, rows}) {
   const body = rows.map(row =>
     element("tr", {title: counted(row.total, "fault")}, element("th", {scope: "row"}, row.kind), ...row.counts.map(cell)),
   );
-  return [element("table", {class: "heat"}, element("tr", {}, element("td"), ...heads), ...body), showAllButton(body)];
+  return [element("table", {class: "heat"}, element("tr", {}, element("td"), ...heads), ...body), showAllButton(body, FIRST_ROWS)];
 }
 
 function failoverChart({rows, is_scaled}) {
@@ -76,6 +65,6 @@ function failoverChart({rows, is_scaled}) {
   return [
     note(`From the loss of the active controller until one was active again or the run ended, ${scale}.`),
     element("table", {class: "times"}, element("tr", {}, ...heads), ...body),
-    showAllButton(body),
+    showAllButton(body, FIRST_ROWS),
   ];
 }

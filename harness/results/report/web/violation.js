@@ -1,6 +1,9 @@
 "use strict";
 /* The parts of an explanation that the report of a run and the page of a campaign share. */
 
+/** So many differing entries show at first, so that the steps stay on the first screen. */
+const FIRST_ENTRIES = 3;
+
 function capital(text) {
   return unbroken(text.charAt(0).toUpperCase() + text.slice(1));
 }
@@ -62,6 +65,7 @@ function differenceTable(difference, heading = "h2") {
   return [
     element(heading, {}, total > rows.length ? `What differs: ${rows.length} of ${total} entries` : "What differs"),
     rows.length ? element("table", {class: "difference stacks"}, head, element("tbody", {}, ...rows)) : null,
+    showAllButton(rows, FIRST_ENTRIES),
     note ? element("p", {}, `${capital(note)}.`) : null,
   ];
 }

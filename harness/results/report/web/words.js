@@ -88,3 +88,14 @@ function counted(count, noun) {
 function folded(title, ...content) {
   return element("details", {}, element("summary", {}, title), ...content);
 }
+
+/** Hide all rows but the first ones. Return the button that shows the others, or null if there are none. */
+function showAllButton(rows, visible) {
+  const others = rows.slice(visible);
+  for (const row of others) row.hidden = true;
+  const showAll = click => {
+    for (const row of others) row.hidden = false;
+    click.currentTarget.remove();
+  };
+  return others.length ? button(`Show ${others.length} more`, showAll, {class: "more"}) : null;
+}
