@@ -52,7 +52,7 @@ class _Moment:
         self._keys = sorted(own, key=lambda key: key.startswith("__"))[:_MOST_KEYS]
 
     def state(self) -> list[str]:
-        lines: list[str] = []
+        lines = [line for key in self._keys for line in self._owners_in_zookeeper(key)]
         for key in self._keys:
             lines += self._partition(key) if key in self._scope.partitions else self._coordinated(key)
         nodes = dict.fromkeys([self._node, *sorted(self._scope.nodes.intersection(self._history_index.header.servers))])
@@ -101,6 +101,13 @@ class _Moment:
         if log.topic_id is not None:
             parts.append(f"log end {log.end}, high watermark {log.high_watermark}")
         return f"{key} on {self._history_index.names(node)}: {', '.join(parts)}"
+
+    def _owners_in_zookeeper(self, group: str) -> Iterator[str]:
+        """Describe a group of consumers from before Kafka 0.9, which claim partitions without a coordinator."""
+        claims = self._history_index.all(ev.PartitionOwned, key=group)
+        owners = {claim.partition: claim.owner or "nobody" for claim in claims if claim.index < self._before}
+        if owned := [f"{name} belongs to {owner}" for name, owner in owners.items() if name in self._scope.keys]:
+            yield f"group {group}: {joined(owned)}"
 
     def _coordinated(self, key: str) -> Iterator[str]:
         history_index = self._history_index

@@ -206,3 +206,10 @@ def test_the_debugger_shows_both_tiers(
     printed = command("debug", *tmp_path.glob("kraft-*"))[1]
     assert re.findall("the remote store has (.*)", printed) == ["offsets 0 to 1, offset 3 in 3 segments"]
     assert re.search(r"broker 2 +2 +offset 3 +3", printed)
+
+
+@pytest.mark.soak
+def test_the_state_of_a_group_is_that_before_the_decision_of_its_member() -> None:
+    rejoin = _explained("KAFKA-12983")[1]
+    assert "sent JoinGroup" in rejoin["steps"][rejoin["before"]["step"] - 1]["words"]
+    assert "orders-0 belongs to billing_client1" in _explained("ZK-OFFSETS")[1]["before"]["state"][0]
