@@ -8,6 +8,7 @@ import sys
 import tarfile
 import tomllib
 import zipfile
+from typing import Literal, get_origin
 
 import pytest
 import yaml
@@ -26,7 +27,8 @@ FOLDERS = ("checkers", "harness", "histories", "model", "nemesis")
 
 @pytest.mark.parametrize("name", fencepost.__all__)
 def test_public_names_are_there(name):
-    assert getattr(fencepost, name).__module__.startswith("fencepost.")
+    public = getattr(fencepost, name)
+    assert public.__module__.startswith("fencepost.") or get_origin(public) is Literal
 
 
 def test_other_names_are_not():

@@ -109,12 +109,13 @@ class TopicRecords(BaseChecker):
     def _check_bootstrap(self, event: Event, claimed: int, offset: int, record: tuple[str, ev.RecordFields]) -> None:
         self.compared(BOOTSTRAP)
         if not _is_version(record):
+            successor = self.state.timeline.all(ev.ControllerClaimed)[-1]
             self.report(
                 BOOTSTRAP,
                 f"The first committed record of the new cluster, at offset {offset}, is a {record[0]}. The first "
                 "controller must write metadata.version before all else, and its successor if that was not committed.",
                 event,
-                (claimed,),
+                sorted({claimed, successor.index}),
             )
 
     # --- partitions -------------------------------------------------------------------------------------------------

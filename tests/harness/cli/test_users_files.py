@@ -15,6 +15,7 @@ RUN = Path(__file__).parents[2] / "compatibility" / "format_1" / "kraft-1"
 INPUTS = {
     "run_dir",
     "history",
+    "paths",
     "store",
     "--schedule",
     "--config",
