@@ -159,7 +159,8 @@ class _Attempts:
         """Let feeds take the place of services that only write input. A feed can time its records to the faults."""
         producers = [service for service in self._deployment.services if service.name in discovery.producers]
         for producer in producers:
-            if self._hints.producer is None and (self._hints.given.feed is None or self._hints.given.url):
+            has_given_records = self._hints.producer or (self._hints.given.feed and not self._hints.given.url)
+            if not has_given_records:
                 recorded = self._record(self._plan, producer, lambda feed: feed.is_made_up)
                 if recorded.failures:
                     discovery.failures += recorded.failures

@@ -62,6 +62,8 @@ class Watcher(Observer):
         self._candidates = () if self._setup.feeds else candidates
         self._unsent = [feed for feed in self._setup.feeds if feed.endpoint is not None]
         self._has_sent = False
+        #: The services that had written nothing when the first input came, such as the relay of an outbox in SQLite.
+        self._driven_by_input = set[str]()
         #: The services that had to be started again, in this start or an earlier one.
         self._restarted = set[str]()
         #: The topics that clients had asked for in vain at the last look.
@@ -194,8 +196,11 @@ class Watcher(Observer):
         if self._candidates and self._try_candidates():
             return True
         has_given = self._send_requests() if self._unsent else self._feed_next_topic()
-        if has_given:
-            self._input_from_us = self._input_from_us or now_us
+        if has_given and not self._input_from_us:
+            self._input_from_us = now_us
+            self._driven_by_input = {
+                service.name for service in self._deployment.services if not self._traffic.writes[service.name]
+            }
         return has_given
 
     def _try_candidates(self) -> bool:
@@ -295,7 +300,7 @@ class Watcher(Observer):
     def _producers(self) -> list[str]:
         """Return the services that write the others' input, and read no topic, take no request and call nothing."""
         traffic = self._traffic
-        busy = traffic.callers | {endpoint.service for endpoint in self._deployment.endpoints}
+        busy = traffic.callers | self._driven_by_input | {endpoint.service for endpoint in self._deployment.endpoints}
         if self._discovery.requests is not None:
             busy.add(self._discovery.requests.service)
         writers = [name for name, topics in traffic.writes.items() if topics & traffic.read]
