@@ -51,6 +51,8 @@ class Discovery:
 
     #: Where the input ends; None if the services did not get that far.
     effects: ExpectedEffects | None = None
+    #: The places that a refused HTTP request reaches too, without any fault. They may only record attempts.
+    places_of_attempts: set[str] = field(default_factory=set)
     #: Each topic that the setup writes, with an output that has got the same keys.
     same_keys: list[Pipeline] = field(default_factory=list)
 

@@ -52,6 +52,9 @@ def find_effects(plan: Plan, discovery: Discovery, seed: int, progress: Progress
         trial = with_arriving_tokens(trial, run, int(NO_COMMIT.patience_us), progress)
     effects = expected_effects(trial.plan, run, trial.result, progress)
     discovery = _with_effects(discovery, trial.plan.deployment, effects, has_own_check)
+    if effects.effects and (observed := trial.result.record.observed) is not None:
+        refused_requests = observed.compared(effects).partial_requests(str)
+        discovery.places_of_attempts = {place for request in refused_requests for place in request.reached}
     if may_change_input and not discovery.failures:
         discovery.feeds = _with_repeating_keys(trial, run._replace(effects=effects), plan.deployment.fed, progress)
     return discovery

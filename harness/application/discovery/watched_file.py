@@ -136,6 +136,7 @@ class WatchedFile:
                 for place in new:
                     # Beside other effects, a call, a statistic or an alert may be meant to be inexact.
                     is_doubtful = bool(places[1:]) and (place in inexact or kind_of(place) is Kind.CALLS)
+                    is_doubtful |= place in self.discovery.places_of_attempts
                     line = effects_line(place, Demand.REQUIRED)
                     yield comment(f'{line}  # or "optional"') if is_doubtful else line
 

@@ -333,6 +333,20 @@ def test_the_stages_of_one_service_are_told_apart(fencepost: Command, works: boo
         assert fencepost("exec", "--duration", "1s")[0] == 0
 
 
+@pytest.mark.soak
+def test_a_place_that_refused_requests_reach_is_not_marked_as_required(fencepost: Command) -> None:
+    pytest.importorskip("aiokafka")
+    refuses_some = """await producer.send_and_wait("attempts", body)
+            if body.endswith(b'3"}}'):
+                return writer.write(b"HTTP/1.0 429 No\\r\\n\\r\\n")
+            for topic in ["in"]:"""
+    Path("service.py").write_text(STAGES.replace('for topic in "in", "log":', refuses_some))
+    fencepost("exec", "--init", "--skip-waits", "--url=/", *WATCHED, "{port}")
+    text = Path("fencepost.toml").read_text()
+    assert tomllib.loads(text)["effects"] == {"topic:in": "required", **OUT}
+    assert '# effects."topic:attempts"' in text
+
+
 @pytest.mark.parametrize(("url", "service", "port"), [("http://localhost:82/x", "b", "3002"), ("/x", "?", "{port}")])
 def test_only_its_port_tells_which_service_takes_the_requests(
     fencepost: Command, url: str, service: str, port: str
