@@ -24,7 +24,7 @@ def with_chosen_model(spec: RunSpec, options: ModelOptions) -> RunSpec:
 
 
 def is_written(schedule: GivenSchedule | None) -> bool:
-    """Return whether it is an example or hand-written, and not taken from a run."""
+    """Return whether the schedule is an example or hand-written, and not taken from a run."""
     if schedule is None or is_spec(schedule.data):
         return False
     return not any(fault.is_generated for fault in schedule.faults)

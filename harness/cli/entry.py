@@ -78,7 +78,7 @@ _COMMANDS = OnDemand([name for goal in GOALS for name in goal.names], _load)
 
 
 class _ByGoal(WithBriefHelp, click.Group):
-    """Lists the commands by what the user wants."""
+    """A command group whose help lists the commands by the user's goal."""
 
     def list_commands(self, ctx: click.Context) -> list[str]:
         return list(self.commands)

@@ -20,7 +20,10 @@ if TYPE_CHECKING:
 
 @dataclass_transform(frozen_default=True, kw_only_default=True)
 class Options:
-    """Each subclass is a frozen dataclass. It has no `repr`, because an option may hold a secret."""
+    """The base class for the option values of a command.
+
+    Each subclass is a frozen dataclass. It has no `repr`, because an option may hold a secret.
+    """
 
     def __init_subclass__(cls) -> None:
         dataclass(frozen=True, kw_only=True, repr=False, eq=False)(cls)
@@ -44,7 +47,7 @@ def reads(kind: type[_Own]) -> Callable[[Callable[[_Own], int]], Callable[..., i
 
 
 class VerdictOptions(Options):
-    """How the verdict is decided, printed and stored."""
+    """The options for how the verdict is decided, printed and stored."""
 
     no_excuses: bool = False
     plugins: "tuple[Plugin, ...]" = ()
@@ -55,7 +58,7 @@ class VerdictOptions(Options):
 
 
 class ClusterOptions(Options):
-    """The servers and the clients, with their settings."""
+    """The options that describe the servers and the clients, with their settings."""
 
     mode: Mode | None = None
     kafka_version: str | None = None
@@ -88,7 +91,7 @@ class ClusterOptions(Options):
 
 
 class WorkloadOptions(VerdictOptions):
-    """A run of Fencepost's own clients under faults, simulated or real."""
+    """The options of a run of Fencepost's own clients under faults, simulated or real."""
 
     seed: int | None = None
     duration: int | None = None
@@ -99,14 +102,14 @@ class WorkloadOptions(VerdictOptions):
 
 
 class ModelOptions(Options):
-    """Whether the simulated cluster has the flaws of its release."""
+    """The options that decide whether the simulated cluster has the flaws of its release."""
 
     as_released: bool = False
     repaired: bool = False
 
 
 class SimulationOptions(WorkloadOptions, ClusterOptions, ModelOptions):
-    """What `build_spec` reads."""
+    """The options of a simulated run, which `build_spec` reads."""
 
     profile: str | None = None
     transaction_version: str | None = None
@@ -115,7 +118,7 @@ class SimulationOptions(WorkloadOptions, ClusterOptions, ModelOptions):
 
 
 class SearchOptions(VerdictOptions):
-    """A campaign of many runs."""
+    """The options of a campaign of many runs."""
 
     runs: int | None = None
     first: int | None = None

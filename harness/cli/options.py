@@ -42,7 +42,7 @@ class Option:
 
     @property
     def name(self) -> str:
-        """The name of its parameter."""
+        """The name of the Python parameter that receives the option's value."""
         return self._names.split()[-1].removeprefix("--").replace("-", "_")
 
     def here(self, note: str = "", unset: str = "", **settings: Any) -> "Option":
@@ -247,7 +247,7 @@ def branches_asked(branches: int | None, guide: str | None) -> int:
 
 @contextlib.contextmanager
 def pools(dask: str | None, jobs: int) -> Iterator["MakePool"]:
-    """Yield the maker of pools for the value of `--dask`. Raises InputError if the cluster cannot be used.
+    """Yield the factory of worker pools for the value of `--dask`. Raises InputError if the cluster cannot be used.
 
     In the block, SIGTERM and SIGHUP act as Ctrl-C, so a CI job that is cancelled still gets its results.
     """
@@ -346,7 +346,7 @@ def remark(*lines: str) -> None:
 
 
 def typed_parameters(names: Collection[str]) -> list[click.Parameter]:
-    """Return those of the current command's options, among the named, that the user has given."""
+    """Return which of the named options the user has typed for the current command."""
     context = click.get_current_context(silent=True)
     if context is None:
         return []

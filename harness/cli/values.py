@@ -25,7 +25,7 @@ class _Value(click.ParamType):  # type: ignore[type-arg]  # not generic in older
 
 
 class Text(click.types.StringParamType):
-    """Any text.
+    """An option value that may be any text.
 
     form: how the help shows it, such as NAME=VALUE.
     """

@@ -44,7 +44,10 @@ class YamlText(str):
 
     @property
     def in_place(self) -> str:
-        """The text after as many empty lines as come before it in its file. A block begins after its key's line."""
+        """The text with empty lines before it, so that its line numbers are those of its file.
+
+        A block scalar begins after its key's line.
+        """
         return "\n" * (self.line if "\n" in self else self.line - 1) + self
 
 
@@ -121,7 +124,10 @@ class _Builder:
             yield previous
 
     def _mapping(self, children: list[Any], line: int) -> dict[YamlText, Any]:
-        """Own keys win over merged ones, and an earlier merged mapping over a later one."""
+        """Build a mapping, and resolve its merge keys (`<<`).
+
+        Own keys win over merged ones, and an earlier merged mapping over a later one.
+        """
         own: dict[YamlText, Any] = {}
         merged: dict[YamlText, Any] = {}
         for key, value in zip(children[::2], children[1::2], strict=True):

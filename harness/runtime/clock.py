@@ -20,16 +20,16 @@ class Clock:
 
     @property
     def real_share(self) -> float:
-        """The share of the real time so far in which it ran at the real rate."""
+        """The share of the real time so far in which the clock ran at the real rate."""
         return 1.0
 
     @property
     def unskipped_ns(self) -> int | None:
-        """For how long it has run at the real rate; None if it never does otherwise."""
+        """For how long the clock has run at the real rate; None if it never does otherwise."""
         return None
 
     def monotonic_ns(self) -> int:
-        """Return the time by which programs wait."""
+        """Return the monotonic time on which the programs' timeouts count."""
         return time.monotonic_ns()
 
     def time_ns(self) -> int:
@@ -73,7 +73,7 @@ class Clock:
         """Note that a server on this clock has that port."""
 
     def on_connection(self, connection: socket.socket) -> None:
-        """Note that a client has connected to such a server."""
+        """Note that a client has connected to a server on this clock."""
 
     def close(self) -> None:
-        """Release what it holds. From now on it runs at the real rate."""
+        """Release the clock's resources. From now on it runs at the real rate."""

@@ -59,7 +59,7 @@ class ConcurrencyLimit:
         self._idle_s = _idle_s()
 
     def admits(self, running: int) -> bool:
-        """Return whether another run may start beside so many."""
+        """Return whether another run may start beside those that are running."""
         if running < self._least:
             return True
         if (passed_s := time.monotonic() - self._since_s) < INTERVAL_S:

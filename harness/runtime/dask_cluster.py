@@ -45,7 +45,10 @@ _THREADS_PER_ITEM, _LONGEST_TASK_S = 100, 5.0
 
 
 class _Call(NamedTuple):
-    """Unpickling this calls the function. So a task is `pickle.loads` of bytes, which any scheduler can handle."""
+    """A function call that is made when this object is unpickled.
+
+    So a task is `pickle.loads` of bytes, which any scheduler can handle.
+    """
 
     function: Callable[..., Any]
     arguments: tuple[Any, ...]
@@ -333,7 +336,7 @@ def _client(address: str, jobs: int, stack: contextlib.ExitStack) -> Any:
 
     class Client(distributed.Client):  # type: ignore[misc]
         def __del__(self) -> None:
-            """Dask's would wait 30 s for a connection that has failed, and then print a traceback."""
+            """Do nothing. Dask's finalizer would wait 30 s for a failed connection, and then print a traceback."""
 
     # Our own errors say what Dask would log with a traceback.
     for name in ("distributed", "tornado", "asyncio"):

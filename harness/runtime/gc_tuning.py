@@ -17,8 +17,9 @@ _PROCESS_THRESHOLD_OBJECTS = 50_000
 
 
 class _InfrequentGc:
-    """This is not a generator, whose end allocates an exception and so starts a collection at once.
+    """A context manager that raises the garbage collector's threshold.
 
+    This is not a generator, whose end allocates an exception and so starts a collection at once.
     A caller that drops the run's history first spares the collector half of its work.
     """
 
@@ -46,7 +47,7 @@ def freeze_once() -> None:
 
 
 def gc_for_a_command() -> AbstractContextManager[None]:
-    """Raise it less far, for a block that imports most of Fencepost and may be long.
+    """Raise the collector's threshold moderately, for a block that imports most of Fencepost and may be long.
 
     The collections at the interpreter's exit are left out. They take a fifth as long as the imports.
     """

@@ -49,7 +49,7 @@ class _Deadline(NamedTuple):
 
 
 class Overdue(NamedTuple):
-    """The time that a task has exceeded, and the stacks and the log that its worker has told."""
+    """The time limit that a task has exceeded, with its worker's stack traces and log."""
 
     limit_s: float
     text: str
@@ -120,7 +120,7 @@ class _Worker:
     is_overdue: bool = False
 
     def enforce_deadline(self) -> None:
-        """Ask it for its stacks, upon which it ends. The second time, kill it."""
+        """Signal an overdue worker to dump its stacks and exit. On the second call, kill it."""
         assert self.process.pid is not None
         if self.is_overdue:
             self.process.kill()
@@ -262,7 +262,7 @@ class ThisProcess:
         return (TaskResult(item, self._task(item)) for item in items)
 
     def end(self) -> None:
-        """There is nothing to give up."""
+        """Do nothing: this pool has no workers to stop."""
 
 
 def _work(connection: Connection, stacks: Connection, pickled_task: bytes) -> None:
@@ -304,7 +304,10 @@ def _end_overdue(stacks: Connection) -> None:
 
 
 def _end_with_parent() -> None:
-    """A parent that is killed cannot end its workers, and a task may take minutes."""
+    """Wait for the parent process to exit, and then terminate this worker.
+
+    A parent that is killed cannot end its workers, and a task may take minutes.
+    """
     if (parent := multiprocessing.parent_process()) is not None:
         parent.join()
         os.kill(os.getpid(), signal.SIGTERM)

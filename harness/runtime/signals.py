@@ -20,14 +20,14 @@ def ending_signals() -> list[signal.Signals]:
 
 @contextmanager
 def interruptible() -> Iterator[None]:
-    """Inside the block each of these signals raises KeyboardInterrupt."""
+    """Make Ctrl-C, SIGTERM and SIGHUP raise KeyboardInterrupt inside the block."""
     with _handled(signal.default_int_handler):
         yield
 
 
 @contextmanager
 def deferred() -> Iterator[threading.Event]:
-    """Inside the block these signals only set the event, so that they cannot interrupt a cleanup.
+    """Make Ctrl-C, SIGTERM and SIGHUP only set an event inside the block, so that they cannot interrupt a cleanup.
 
     Every wait in the block must have a time limit.
     """

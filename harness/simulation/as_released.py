@@ -48,7 +48,7 @@ class ReleaseModel:
     missing_fixes: int
 
     def words(self, option: str = "--as-released") -> str:
-        """Return it as one line. option: how the user gets the other model."""
+        """Describe the tested model in one line. option: how the user gets the other model."""
         if not self.is_as_released:
             return f"repaired: {self.missing_fixes} fixes that Kafka {self.release} lacks (see {option})"
         others = f" (and {self.missing_fixes} not simulated)" if self.missing_fixes else ""

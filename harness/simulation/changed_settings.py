@@ -68,7 +68,10 @@ class SettingChanges:
 
 
 def _group_values(name: str, config: KafkaConfig) -> Values:
-    """A time stays within the brokers' own, because the length of the recovery period follows from that."""
+    """Return the values from which a group's setting is chosen.
+
+    A time never exceeds the brokers' own value, because the length of the recovery period follows from that.
+    """
     values = GROUP_VALUES[name]
     if not name.endswith(".ms"):
         return values

@@ -30,7 +30,7 @@ _TOPICS = (EXTRA_TOPICS[1], EMPTY_TOPIC)
 
 
 class Contention:
-    """Generates the bursts of one run or branch."""
+    """Generates the bursts of concurrent operations of one run or branch."""
 
     def __init__(self, rng: Stream, shape: Shape, config: EffectiveConfig, timing: FaultTiming) -> None:
         self._rng, self._timing, self._clients = rng, timing, shape.clients
@@ -40,7 +40,7 @@ class Contention:
         self._has_coordinator = not config.consumer.is_used
 
     def for_schedule(self, faults: Sequence[Fault]) -> Operations:
-        """Return bursts on a few objects, of which some are attacked by these faults."""
+        """Return bursts of concurrent operations on a few objects, some of which these faults hit."""
         rng, timing = self._rng, self._timing
         attacked = [fault.target["partition"] for fault in faults if "partition" in fault.target]
         operations = [self._objects.creation(one, 1) | Op(at_us=self._from_us, client=0) for one in _TOPICS]
@@ -57,7 +57,7 @@ class Contention:
         return sorted(operations, key=attrgetter("at_us"))
 
     def in_metadata(self) -> Contested:
-        """Choose an object that the controller keeps."""
+        """Choose a topic, an ACL resource or a quota entity, and return the generator of its operations."""
         rng, objects = self._rng, self._objects
         resource = rng.choice((f"topic:{EMPTY_TOPIC}", f"group:{NAME}"))
         entity = rng.choice((f"user:{NAME}", f"user:{NAME}", f"client:{NAME}", "user:"))
@@ -65,7 +65,7 @@ class Contention:
         return rng.weighted([(partial(generate, name), weight) for generate, name, weight in choices])
 
     def in_partition(self, partition: str) -> Contested:
-        """Choose the partition itself, or more often an object of the kind that its coordinator keeps."""
+        """Return a generator of operations on a partition, or on a group or transactional id if it is internal."""
         rng, objects, topic = self._rng, self._objects, topic_of(partition)
         if topic == OFFSETS_TOPIC and self._has_coordinator and rng.chance(4, 5):
             return partial(objects.group, rng.weighted(((GROUP_WITH_MEMBERS, 4), (NAME, 2), (rng.choice(GROUPS), 1))))
@@ -86,7 +86,7 @@ class Contention:
         return moments_us
 
     def bursts(self, contested: Contested, moments_us: Sequence[int]) -> Operations:
-        """Return a burst around each of these times, as far as it lies in the fault phase.
+        """Return a burst of concurrent operations around each of these times, as far as it lies in the fault phase.
 
         Often only a few clients take part, so that a producer or a member meets the changes since its last operation.
         """

@@ -7,7 +7,7 @@ from fencepost.histories.workload import Op
 
 
 def healed_at(spec: RunSpec, heal_us: int) -> RunSpec:
-    """Return the complete spec of a run that is the same until this time, and then has its heal and its recovery.
+    """Return the complete spec of a run that is the same until `heal_us`, when all faults end and recovery begins.
 
     Of the operations in between, only those that must succeed stay, such as the removal of a DENY ACL. A migration is
     not changed, because its operator takes the pace of the steps from the length of the fault phase.

@@ -19,7 +19,7 @@ from fencepost.nemesis.kinds.store import STORE_KINDS
 
 
 class Feature(Enum):
-    """What a seed adds to the generated cluster."""
+    """An opt-in feature, such as transactions, that a seed can add to its generated cluster."""
 
     VOTER_CHANGES = auto()
     #: Stalled threads, an exception in the controller, and the failure of one log directory of several.

@@ -170,7 +170,7 @@ def _has_own_consumers(spec: RunSpec) -> bool:
 
 
 def expires_offsets(spec: RunSpec) -> bool:
-    """Return whether a generated cluster outlasts its offsets. A pipeline would then repeat its input."""
+    """Return whether committed offsets can expire in a generated cluster. A pipeline would then repeat its input."""
     return Feature.OFFSET_EXPIRY in features_of(spec.mode, spec.seed) and not uses_transactions(spec)
 
 

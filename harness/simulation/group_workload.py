@@ -49,7 +49,7 @@ _OF_MEMBERS = ("subscribe", "unsubscribe", "poll", "commit-offsets")
 def with_member_lives(
     plain: Operations, rng: Stream, clients: int, config: EffectiveConfig, times: Phases, may_mix: bool
 ) -> Operations:
-    """Return the workload with the episodes of this seed, sorted by time.
+    """Return the workload with this seed's episodes that cause rebalances, sorted by time.
 
     may_mix: members may have another protocol or assignor than the run. Half of these seeds have that.
     """
@@ -94,7 +94,10 @@ def with_lasting_members(
 
 
 class _MemberLives:
-    """Generates episodes. The method for each kind takes a time and a client, and returns the operations."""
+    """Generates episodes: short series of operations that make a group rebalance.
+
+    The method for each kind takes a time and a client, and returns the operations.
+    """
 
     def __init__(self, rng: Stream, clients: int, config: EffectiveConfig, times: Phases, mixes: bool) -> None:
         self._rng = rng

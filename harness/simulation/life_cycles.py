@@ -37,8 +37,9 @@ Entry = tuple[Callable[[], Op], Op]
 
 
 class LifeCycles:
-    """Generates lives. An operation names its client only if it needs a particular one.
+    """Generates life cycles: the operations that create, change and delete one object.
 
+    An operation names its client only if it needs a particular one.
     uses_coordinator: False if the consumers keep their offsets in ZooKeeper.
     partitions: the (topic, index) pairs that producers may write to.
     """
@@ -65,7 +66,7 @@ class LifeCycles:
         self._members = rng.sample(range(clients), 2)
 
     def by_kind(self) -> dict[str, Callable[[], Operations]]:
-        """Return the life cycle of each kind of object. Each call of one returns a new life."""
+        """Return a generator function for each kind of object. Each call returns the operations of a new life cycle."""
         return {
             "topic": self.topic,
             "settings": self.settings,
@@ -89,13 +90,13 @@ class LifeCycles:
         return self._life_of(self._named("alter-client", self._entity, _OWN_QUOTAS))
 
     def credentials(self) -> Operations:
-        """Return the life of a user's credentials. ZooKeeper stores them in one znode with the user's quotas."""
+        """Return the life cycle of a user's credentials. ZooKeeper stores them in one znode with the user's quotas."""
         return self._life_of(
             self._named("alter-client", f"user:{NAME}", (*SCRAM_MECHANISMS, _QUOTA_BESIDE_CREDENTIALS))
         )
 
     def offsets(self) -> Operations:
-        """Return the life of a group that has offsets and no members."""
+        """Return the life cycle of a group that has offsets and no members."""
         life = self._life_of(self._offset_entries(self._topic))
         if not life or self._rng.chance(1, 2):
             return life
@@ -122,7 +123,10 @@ class LifeCycles:
         return self._named("alter-config", topic, _SETTINGS)
 
     def _acl_entries(self, resource: str) -> list[Entry]:
-        """The first ACL allows everything, because a resource with any ACL is closed by default."""
+        """Return the creation and the deletion of three ACLs on a resource.
+
+        The first ACL allows everything, because a resource with any ACL is closed by default.
+        """
         client, operation = f"User:client{self._members[0]}", self._rng.choice(("READ", "WRITE"))
         acls = [
             Op(key=resource, principal=principal, operation=allowed, permission=permission)
@@ -151,7 +155,7 @@ class LifeCycles:
     # --- producers, topics and groups -----------------------------------------------------------------------------
 
     def producer(self) -> Operations:
-        """Return the life of an idempotent producer: it replaces the one before, and writes in two epochs."""
+        """Return the life cycle of an idempotent producer: it replaces the one before, and writes in two epochs."""
         return [
             # The first write of each epoch restarts the producer: "close" gets a new id, "bump" a new epoch.
             self._produce(*self._partition) | (Op() if place else Op(restart=restart))
@@ -171,7 +175,7 @@ class LifeCycles:
         )
 
     def topic(self) -> Operations:
-        """Return the life of a topic that has records, producer state and some entries of each kind at its deletion."""
+        """Return the life cycle of a topic that is deleted with records, producer state and entries of each kind."""
         rng = self._rng
         partitions = rng.between(1, PARTITIONS)
         configs = {name: str(next(self._values)) for name in rng.sample(_SETTINGS, rng.below(3))}
@@ -191,7 +195,7 @@ class LifeCycles:
         ]
 
     def group(self) -> Operations:
-        """Return the life of a group: members join, commit, restart and leave, and its offsets are set or deleted."""
+        """Return a group's life cycle: members join, commit, restart and leave, and offsets are set or deleted."""
         if not self._uses_coordinator:
             return []
         rng, group = self._rng, Op(group=GROUP_WITH_MEMBERS)

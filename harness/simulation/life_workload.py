@@ -65,7 +65,7 @@ def with_life_cycles(
     times: Phases,
     is_migration: bool = False,
 ) -> Operations:
-    """Return the workload with the lives of this seed, sorted by time.
+    """Return the workload with this seed's life cycles of topics, ACLs and other objects, sorted by time.
 
     uses_coordinator: False if the consumers keep their offsets in ZooKeeper; groups and offsets then have no lives.
     is_migration: most kinds of metadata have lives, and short ones, so that each of its states meets each step.
@@ -98,7 +98,10 @@ def with_life_cycles(
 
 
 def _lives(life: Callable[[], Operations], life_us: int, rng: Stream, clients: int, times: Phases) -> Operations:
-    """Return the writes of at least two lives, spread over the fault phase. A quarter follow the one before at once."""
+    """Return the writes of at least two life cycles, spread over the fault phase.
+
+    A quarter follow the one before at once.
+    """
     span_us = times.heal_us - times.faults_us
     steps = [step for _ in range(max(2, span_us // life_us)) for step in life()]
     last = life()

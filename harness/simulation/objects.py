@@ -40,7 +40,7 @@ _DAY_MS = 86_400_000
 
 
 class Objects:
-    """Generates operations for one cluster."""
+    """Generates random operations on the topics, groups, ACLs and other objects of one cluster."""
 
     def __init__(self, rng: Stream, shape: Shape, config: EffectiveConfig) -> None:
         self._rng, self._shape, self._config = rng, shape, config
@@ -152,7 +152,10 @@ class Objects:
         ]
 
     def acls(self, resource: str, unique: int) -> Operations:
-        """Changes and reads of a resource's ACLs, and a request that they decide. Few are likely, so changes meet."""
+        """Return changes and reads of a resource's ACLs, and a request that they allow or deny.
+
+        Only a few different ACLs are likely, so that changes collide.
+        """
         rng = self._rng
         acl = Op(
             key=resource,
@@ -175,7 +178,7 @@ class Objects:
         return [change | Op(value=str(unique)), change | Op(value=None), Op("describe-client", key=key)]
 
     def transactional_id(self, key: str, unique: int) -> Operations:
-        """Producers that take an id from each other, and an ACL that takes it, or their group, from all."""
+        """Return operations of producers that fence each other, and an ACL that denies their id or group to all."""
         rng = self._rng
         timeout_us = self._config.producer.transaction_timeout_us // rng.choice((6, 6, 60))
         producer = Op(key=key, timeout_us=max(1000, timeout_us))

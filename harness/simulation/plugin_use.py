@@ -66,7 +66,7 @@ def check_plugins(plugins: Sequence[Plugin], faults: Iterable[Fault]) -> None:
 
 @dataclass(frozen=True, slots=True)
 class PluginTargets:
-    """Asks the plugins' targets for the nemesis."""
+    """Calls the plugins' target functions when the nemesis needs the nodes for a fault."""
 
     plugins: Sequence[Plugin]
     cluster: SimulatedCluster

@@ -72,7 +72,10 @@ def _is_serving(broker: Mapping[str, Any] | None) -> bool:
 
 
 def _knows_sessions(zookeepers: Collection[Mapping[str, Any]], brokers: Collection[Mapping[str, Any]]) -> bool:
-    """An ensemble that has lost its disks refuses the brokers, which still believe in their sessions."""
+    """Return whether ZooKeeper has at least as many sessions as the brokers believe they hold.
+
+    An ensemble that has lost its disks refuses the brokers, which still believe in their sessions.
+    """
     believed = [broker for broker in brokers if broker.get("session")]
     return not zookeepers or max(server["tree"]["sessions"] for server in zookeepers) >= len(believed)
 

@@ -21,7 +21,7 @@ _ADVICE = 'the cluster is only for looking; change it by a fault, such as inject
 
 
 class ReadOnly:
-    """Stands for a cluster or a node, and raises InputError for what would change it.
+    """A read-only proxy of a cluster or a node. It raises InputError for anything that would change the original.
 
     replaced: methods that take the place of the object's own.
     """

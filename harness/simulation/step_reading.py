@@ -103,7 +103,7 @@ def stored_procedure(data: Any, where: str) -> Procedure:
 
 
 class StepReader:
-    """Reads steps.
+    """Reads and checks the steps of a procedure.
 
     not_modelled: the settings that were dropped, because they have no effect here and may hold a secret.
     """

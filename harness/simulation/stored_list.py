@@ -7,8 +7,9 @@ T = TypeVar("T")
 
 
 class StoredList(list[dict[str, Any]], Generic[T]):
-    """For users it is a plain list. A copy of the spec keeps it, and so need not read it again.
+    """A list of faults or operations as JSON data, which also caches their parsed objects.
 
+    For users it is a plain list. A copy of the spec keeps it, and so need not parse it again.
     Fencepost never changes it. A user may, so each run begins by reading its spec (`in_stored_form`).
     """
 

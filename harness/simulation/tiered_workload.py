@@ -105,5 +105,8 @@ class TieredOperations:
 
 
 def _is_free(name: str, given: set[str]) -> bool:
-    """A local limit and that of the whole log must fit together, so the user's choice of either decides both."""
+    """Return whether a topic's setting may be generated, because the user has not chosen it.
+
+    A local limit and that of the whole log must fit together, so the user's choice of either decides both.
+    """
     return name.removeprefix("local.") not in given

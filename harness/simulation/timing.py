@@ -121,7 +121,7 @@ class Phases:
 
     @property
     def latest_us(self) -> int:
-        """The latest end: such a client gets the time for the final reads again, a few times."""
+        """The latest end of the run. A late client gets the time for the final reads again, a few times."""
         return self.final_us + FINAL_ROUNDS * (self.end_us - self.final_us)
 
 

@@ -137,7 +137,7 @@ def _is_sent(step: TransactionStep) -> bool:
 
 
 def service_transaction(key: str, client: int, at_us: int, topic: str, partition: int) -> Operations:
-    """Return the test that a new producer of the id can commit."""
+    """Return a transaction that tests whether a new producer with this transactional id can commit."""
     test = Op(at_us=at_us, client=client, key=key, quiet="service")
     return [
         test | Op("init-transactions"),
@@ -228,7 +228,10 @@ class _Generator:
         return self._episodes[self._rng.weighted(self._mix)](at_us)
 
     def service_tests(self, at_us: int) -> Operations:
-        """Return the tests of all ids and the final reads. A test can block its client, so the groups' come first."""
+        """Return the recovery tests of all transactional ids, and the final reads.
+
+        A test can block its client, so the groups' come first.
+        """
         times = self._times
         # The coordinator must abort an abandoned transaction unaided, so its id gets no test, unless its timeout is too
         # long for the recovery period.

@@ -195,7 +195,7 @@ def late_writes(topics: Sequence[str], clients: int, times: Phases) -> Operation
 
 
 def services_us(times: Phases) -> int:
-    """Return the time of the service tests if the cluster has not been seen to recover earlier."""
+    """Return the time of the operations that test recovery, if the cluster has not been seen to recover earlier."""
     return times.heal_us + (times.final_us - times.heal_us) * 5 // 8
 
 
@@ -329,7 +329,7 @@ class _WorkloadGenerator:
         return [creation | Op(repeat_until_us=services_us(self._times)) for creation in creations]
 
     def denial_deletions(self, at_us: int) -> Operations:
-        """Return the deletion of every denial, even of one deleted before, because that deletion may have failed."""
+        """Return the deletion of every DENY ACL, even of one deleted before, because that deletion may have failed."""
         denials, self._denied = self._denied, []
         return [denial | Op("delete-acl", at_us=at_us, client=0, retry=True) for denial in denials]
 

@@ -46,7 +46,7 @@ class LeadersLog:
 
 
 class ClusterView:
-    """Looks into the simulated brokers. For real ones, a subclass asks them."""
+    """Reads topics, leaders and logs from the simulated brokers. A subclass queries real brokers instead."""
 
     def __init__(self, cluster: SimulatedCluster) -> None:
         self.cluster = cluster
@@ -100,7 +100,7 @@ class ClusterView:
         return LeadersLog(node, start_offset, end_offset, batches, leader.log.start_offset)
 
     def has_recovered(self, outside: list[int]) -> bool:
-        """Return whether all is well, apart from the servers that are to stay down."""
+        """Return whether the cluster has recovered, apart from the servers that are to stay down."""
         return has_recovered(self.cluster.describe(), outside)
 
     def _replica(self, node: int, partition: str) -> Partition:

@@ -1,5 +1,6 @@
-"""Decides what the faults do to each call to a dependency, and records it. A replay needs no dependency.
+"""Decides what the faults do to each call to an application's dependency, such as a database, and records it.
 
+A replay needs no dependency.
 A dependency is a server outside Kafka, such as a database, which the application reaches through a proxy. The proxy
 asks here at each step: a connection, a call, or its answer. A point is a named moment for which a fault can wait.
 """
@@ -24,7 +25,7 @@ POINTS = {DependencyCall.F: CALLING, DependencyAnswer.F: CALLED}
 
 
 class Fate(NamedTuple):
-    """What the proxy must do with a step.
+    """What the proxy does with one step of a call to a dependency: cut, delay, reject or pass it.
 
     is_cut: reset the connection, and pass nothing on.
     delay_us: otherwise, wait this long first.
@@ -64,8 +65,9 @@ class DependencyCalls:
         is_untried: bool,
         protocol: str | None = None,
     ) -> None:
-        """Decide and record a step, given by the name of its event. A fault that it triggers can hit it.
+        """Decide what the faults do to one step of a call, and record that.
 
+        `step` is the name of its event. A fault that the step triggers can already hit it.
         host: the simulated node of the calling instance.
         is_untried: this answers a recurring kind of call, of which no answer was lost yet. A fault with `untried` hits
             only those, so that a series of such faults tries each kind once.

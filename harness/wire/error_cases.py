@@ -17,7 +17,7 @@ from fencepost.nemesis.kinds.protocol import Fail
 
 
 class ErrorClass(StrEnum):
-    """What an error asks of a client."""
+    """The classes of errors, by how a client must react to them."""
 
     #: The same request may succeed later.
     RETRIABLE = "retriable"
@@ -47,7 +47,7 @@ class ErrorCase(NamedTuple):
 
 
 def error_cases(api: Api) -> list[ErrorCase]:
-    """Return all cases of a request. In each class the likeliest comes first."""
+    """Return all error cases of a request. In each class the likeliest comes first."""
     return [
         *(ErrorCase(api.title, error, ErrorClass.RETRIABLE) for error in api.errors.before),
         *(ErrorCase(api.title, error, ErrorClass.RETRIABLE, is_applied=True) for error in api.errors.after),
@@ -57,12 +57,12 @@ def error_cases(api: Api) -> list[ErrorCase]:
 
 
 def cases_by_title(request: str) -> list[ErrorCase]:
-    """Return all cases of the request with this title, such as `Produce`."""
+    """Return all error cases of the request with this title, such as `Produce`."""
     return [case for api in APIS.values() if api.title == request for case in error_cases(api)]
 
 
 def possible_cases(frame: RequestFrame, mode: Mode, has_member_epoch: bool = False) -> list[ErrorCase]:
-    """Return the cases that this request can meet, with its version, its fields and its group's protocol."""
+    """Return the error cases that this request can meet, with its version, its fields and its group's protocol."""
     errors, request = frame.api.errors, frame.message
     # An error of both classes is abortable in a transaction, and final outside one.
     unfit = ErrorClass.FINAL if request.get("transactional_id") else ErrorClass.ABORTABLE

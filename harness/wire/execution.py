@@ -175,7 +175,7 @@ class WireExecution(Execution):
         self.take(Kind.FAULTS, data=[fault.to_data() if isinstance(fault, Fault) else fault for fault in faults])
 
     def missing_features(self) -> dict[str, str]:
-        """Return the gap for each feature that clients have asked for, and that this run cannot check."""
+        """Return a message for each feature that clients have asked for, and that this run cannot check."""
         has_share_groups = self.context.release.has_share_groups and self.header.target is None
         return missing_features(self.gateway.application_requests(), has_share_groups)
 

@@ -99,12 +99,12 @@ def _failure(
 
 
 def _few_times(rng: RandomSource, fault: Fault) -> Fault:
-    """Half of the faults end when they have hit a few requests."""
+    """Return the fault. With probability 1/2, it ends after it has hit one to three requests."""
     return replace(fault, times=rng.between(1, 3), duration_us=_PATIENCE_US) if rng.chance(1, 2) else fault
 
 
 def _stale_metadata(rng: RandomSource, fault: Fault, partitions: Sequence[str]) -> list[Fault]:
-    """A leader shuts down, and one broker or all still name it."""
+    """Return faults in which a leader shuts down, while one broker or all still name it as the leader."""
     partition = rng.choice(partitions)
     stale = replace(fault, target=f"follower {partition}") if rng.chance(1, 2) else fault
     return [stale, replace(fault, kind="shutdown", target=f"leader {partition}")]

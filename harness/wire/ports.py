@@ -19,7 +19,10 @@ _BACKLOG = 256
 
 @dataclass(slots=True, eq=False)
 class Port:
-    """A port that is held for the whole run, whether it listens or not. An entry has no `broker_id`."""
+    """A port that is held for the whole run, whether it listens or not.
+
+    An entry port, which leads to any live broker, has no `broker_id`.
+    """
 
     instance: int
     broker_id: int | None
@@ -67,7 +70,7 @@ class Ports:
                 self.switch(entry)
 
     def entry(self, instance: int) -> Port:
-        """Return the entry of an instance. The first call opens it."""
+        """Return the port through which an application instance reaches any live broker. The first call opens it."""
         if instance not in self._entries:
             entry = self._entries[instance] = self._new(instance, None, 0)
             self.switch(entry)

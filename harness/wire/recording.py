@@ -75,7 +75,10 @@ _JSON_TYPES: dict[Kind, Any] = {
 
 
 class Input(NamedTuple):
-    """One input. It takes effect after all events up to `time_us`, which is virtual."""
+    """One input from outside the simulation, such as a client's bytes.
+
+    It takes effect after all events up to `time_us`, which is virtual.
+    """
 
     time_us: int
     kind: Kind
@@ -85,7 +88,7 @@ class Input(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Recording:
-    """All that a replay needs."""
+    """The spec and the inputs of a run with real clients, which are all that a replay needs."""
 
     spec: WireSpec
     inputs: tuple[Input, ...]

@@ -224,7 +224,7 @@ class WireServer:
         return head + response
 
     def monotonic_s(self) -> float:
-        """Return the time by which clients wait."""
+        """Return the monotonic time on which the clients' timeouts count."""
         return self.clock.monotonic_ns() / 1e9
 
     def time_ms(self) -> int:

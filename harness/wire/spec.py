@@ -75,7 +75,7 @@ WIRE_PROPERTIES = (
 
 @dataclass(frozen=True, slots=True)
 class Limits:
-    """What clients can make the cluster use. socket.request.max.bytes limits a frame.
+    """Limits on the resources that clients can make the cluster use. socket.request.max.bytes limits a frame.
 
     decompressed_bytes: the records of one batch. A larger batch gets MESSAGE_TOO_LARGE.
     stored_bytes: all that clients have sent, and the history. Beyond it the cluster closes all connections.

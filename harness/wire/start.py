@@ -47,7 +47,7 @@ def start_services(cluster: SimulatedCluster, spec: WireSpec, host: Node) -> Non
 
 
 def _ignore(response: Any) -> None:
-    """Only the side effect of the request matters."""
+    """Drop a response, because only the side effect of its request matters."""
 
 
 def _run_until(cluster: SimulatedCluster, is_done: Callable[[], bool], problem: str) -> None:
@@ -82,7 +82,10 @@ def _have_leaders(cluster: SimulatedCluster, topics: list[str]) -> bool:
 
 
 def _have_coordinators(cluster: SimulatedCluster) -> bool:
-    """A coordinator may begin to load a second after its election, and answers NOT_COORDINATOR until then."""
+    """Return whether all group and transaction coordinators have loaded their partitions.
+
+    A coordinator may begin to load a second after its election, and answers NOT_COORDINATOR until then.
+    """
     events = cluster.recorder.events
     led = {
         event.key

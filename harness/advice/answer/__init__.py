@@ -1,1 +1,1 @@
-"""The whole answer: what to do, the first screen, and the JSON data."""
+"""Builds the answer of `advise`: the recommended changes, the first screen, and the JSON data."""

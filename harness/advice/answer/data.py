@@ -31,7 +31,7 @@ _SINGLE = ("controller", "power", "disk")
 
 
 def advice_data(advice: Advice, times: int) -> dict[str, Any]:
-    """Return the tables, the gates and the summary fields.
+    """Return the result tables, the results of the CI gates and the summary as JSON data.
 
     times: the factor by which times were shortened.
     """
@@ -95,7 +95,7 @@ def _gates(advice: Advice) -> dict[str, Any]:
 
 
 def rows_data(table: Table, times: int) -> list[dict[str, Any]]:
-    """The rows of a table. Downtimes are in the seconds of the user's cluster."""
+    """Return the rows of a table as JSON data. Downtimes are in the seconds of the user's cluster."""
     return [
         {
             "name": name,
@@ -131,7 +131,7 @@ def fact_data(fact: Fact) -> dict[str, Any]:
 
 
 def _loss(row: RowResult, loss: DataLoss | None) -> str | None:
-    """Name a row's loss. A loss that was seen is certain; its absence is not if the row has gaps."""
+    """Return the JSON name of a row's data loss. It is "unknown" if none was seen, but the evidence has gaps."""
     if not loss and row.evidence.reasons:
         return "unknown"
     return None if loss is None else _LOSSES[loss]

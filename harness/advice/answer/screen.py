@@ -78,7 +78,7 @@ class Surroundings:
 
 
 class _Page:
-    """Takes paragraphs in the order of their importance, as long as they fit."""
+    """A screen of limited height that takes paragraphs in the order of their importance, as long as they fit."""
 
     def __init__(self, width: int) -> None:
         self.width = width
@@ -123,7 +123,7 @@ class _Page:
 
 
 def screen(advice: Advice, summary: Summary, around: Surroundings, width: int = WIDTH) -> list[AnswerLine]:
-    """Return the lines. What does not fit is counted in the last ones, and left to --verbose."""
+    """Return the lines of the default answer. The last lines count what did not fit, which --verbose shows."""
     page, changes, warnings = _page_with_changes(advice, summary, around, width)
     unshown = [count(number, f"more {what}") for number, what in ((changes, "change"), (warnings, "warning")) if number]
     page.add(_TABLE, page.wrapped(_unknown(advice), most=2), _LAST_LINES)
@@ -194,7 +194,7 @@ def _stopped_metadata(advice: Advice) -> str:
 
 
 def _add_changes(page: _Page, needed: Sequence[str]) -> int:
-    """Add them in order, and return how many do not fit."""
+    """Add the needed changes to the page in order, and return how many do not fit."""
     for position, text in enumerate(needed):
         if not page.add(_ACTIONS, page.wrapped(f"{text}.", f"  {position + 1}. ", _MOST_IN_CHANGE), _LAST_LINES):
             return len(needed) - position
@@ -202,7 +202,7 @@ def _add_changes(page: _Page, needed: Sequence[str]) -> int:
 
 
 def _add_warnings(page: _Page, summary: Summary) -> int:
-    """Add them and the line on retention, and return how many do not fit."""
+    """Add the warnings and the line on retention, and return how many do not fit."""
     added = [page.add(_GATES, page.wrapped(f"Warning: {text}."), _LAST_LINES) for text in summary.warnings]
     if summary.retention:
         added.append(page.add(_TABLE, page.wrapped(summary.retention, "retention: ", 3), _LAST_LINES))
@@ -268,7 +268,7 @@ def _stop(row: RowResult, time_us: int | None) -> str | None:
 
 
 def _condensed(advice: Advice, times: int, page: _Page, columns: int, most: int | None) -> list[AnswerLine]:
-    """Rows with the same outcome share a line.
+    """Return the table of failures in a short form, in which rows with the same outcome share a line.
 
     columns, most: as in `_TABLE_FORMS`.
     """

@@ -140,7 +140,7 @@ def summary_of(
 
 
 def _short_session(advice: Advice, times: int) -> str | None:
-    """Warn of a session that an ordinary GC pause can outlast."""
+    """Warn of a session timeout that an ordinary GC pause can exceed."""
     limit = pause_limits(advice.groups[0].subject.spec)[0]
     if limit.timeout_us * times > _SHORT_SESSION_US:
         return None
@@ -148,7 +148,10 @@ def _short_session(advice: Advice, times: int) -> str | None:
 
 
 def _causes(advice: Advice, risk: str, remedies: Remedies) -> list[str]:
-    """Return the needed changes that answer the headline, the best first. It follows `_problem` and `_headline`."""
+    """Return the needed changes that fix the problem in the headline, the best first.
+
+    The cases follow those of `_problem` and `_headline`.
+    """
     deployment = advice.deployment
     of_facts = {line.whole: fact.name for line, fact in zip(fault_lines(deployment), faults(deployment), strict=True)}
     problems = [problem for group in advice.groups for problem in group.problems]

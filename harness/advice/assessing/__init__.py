@@ -1,1 +1,1 @@
-"""`assessment` fills the table, adds the `problems` that no simulation shows, and tries `changes`."""
+"""Assesses a cluster: simulates failures, adds the problems that no simulation shows, and tries safer settings."""

@@ -71,18 +71,18 @@ class AssessmentOptions:
 
     @property
     def rows(self) -> tuple[str, ...]:
-        """The rows to assess, if the cluster has them."""
+        """The names of the rows (kinds of failure) to assess, as far as they apply to the cluster."""
         return (*self.only_rows, *self.gated) if self.only_rows else tuple(ROWS)
 
     @property
     def gated(self) -> tuple[str, ...]:
-        """The rows of both gates."""
+        """The rows that --must-survive or --must-stay-writable names."""
         return (*self.must_survive, *self.must_stay_writable)
 
 
 @dataclass(slots=True)
 class Assessment:
-    """The result for one group of topics.
+    """The result of `advise` for one group of topics.
 
     settings_for: row -> the result of `Search.settings_for`.
     improvements: for the subject with all its replicas in sync, and with those that its problems ask for.
@@ -109,7 +109,7 @@ class Assessment:
 
 @dataclass(slots=True)
 class Advice:
-    """The result for all topics.
+    """The result of `advise` for all topics.
 
     groups: weakest first.
     shrunk: the minimal failure for the mildest loss.
@@ -137,7 +137,7 @@ class Advice:
 
     @property
     def table(self) -> dict[str, RowResult]:
-        """Each row with the runs of all groups."""
+        """The result of each kind of failure, merged over all groups of topics."""
         table = merged([*(group.table for group in self.groups), self.own_rows], ROWS)
         if self.example and self.example.gap:
             table |= {name: table[name].with_caveat(self.example.gap) for name in self.plan.gated}
@@ -145,13 +145,13 @@ class Advice:
 
     @property
     def verdict(self) -> Verdict:
-        """Whether the data survives every row."""
+        """Whether the data survives every kind of failure in the table."""
         table = self.table
         return verdict_of(table, table)
 
     @property
     def gate_verdict(self) -> Verdict | None:
-        """Whether the rows of the gates pass in every group; None without gates."""
+        """The verdict of --must-survive and --must-stay-writable over all groups; None without these options."""
         plan = self.plan
         return verdict_of(self.table, plan.must_survive, plan.must_stay_writable) if plan.gated else None
 
@@ -248,7 +248,7 @@ def advise(
 
 
 def _strict(subject: AdviceSubject) -> AdviceSubject:
-    """Return the subject for runs in which no loss is tolerated, not even one that Kafka documents."""
+    """Return a copy of the `AdviceSubject` whose runs tolerate no loss, not even one that Kafka documents."""
     return replace(
         subject,
         spec=replace(subject.spec, excuses=False, faults=None),
@@ -257,7 +257,7 @@ def _strict(subject: AdviceSubject) -> AdviceSubject:
 
 
 def _without_problems(group: Assessment) -> AdviceSubject:
-    """The subject on which improvements are tried: in sync, and with the replicas that its problems ask for."""
+    """Return the cluster on which improvements are tried: fully in sync, with missing brokers or replicas added."""
     changes = [change for problem in group.problems for change in problem.changes if change.name in (BROKERS, *FACTORS)]
     return changed(group.subject.repaired or group.subject, changes)
 
@@ -280,7 +280,7 @@ def _cases(subject: AdviceSubject, plan: AssessmentOptions, is_weakest: bool) ->
 
 
 def _machine_cases(group: Assessment, deployment: DeploymentFacts) -> dict[str, list[FailureScenario]]:
-    """Each machine with several nodes loses its power, and its disk if they share it."""
+    """Return the scenarios in which a machine with several nodes loses its power, or a disk that they share."""
     layout, machines = layout_of(group.subject), deployment.machines
     cases = {"power": [machine_scenario(layout, machine, POWER) for machine in machines]}
     if deployment.is_false(FactName.DISKS):

@@ -65,12 +65,12 @@ class SettingChange:
 
     @property
     def is_setting(self) -> bool:
-        """Whether it is a line of a properties file."""
+        """Whether the change is a line of a properties file."""
         return self.name not in (BROKERS, CONTROLLERS, ZOOKEEPERS, PLACEMENT)
 
     @property
     def brokers_needed(self) -> int:
-        """How many brokers it takes for the change to do no harm. One must be able to stop above a minimum."""
+        """The number of brokers that the change needs. A higher minimum ISR needs a spare one, so that one can stop."""
         if self.name in (MIN_ISR, TRANSACTIONS_MIN_ISR) and int(self.value) > int(self.before):
             return int(self.value) + 1
         return int(self.value) if self.name in FACTORS else 0
@@ -115,20 +115,26 @@ def possible_changes(subject: AdviceSubject, release: Release) -> list[tuple[Set
 
 
 def _is_allowed(change: SettingChange, subject: AdviceSubject) -> bool:
-    """A topic's own value can be changed even where that of the brokers cannot."""
+    """Return whether the platform lets the user make this change.
+
+    A topic's own value can be changed even where that of the brokers cannot.
+    """
     if change.name == REPLICATION and not subject.has_new_topics:
         return True
     return change.name not in subject.limits.fixed or subject.spec.topic_config.get(change.name) == change.before
 
 
 def more_brokers(subject: AdviceSubject, wanted: int) -> SettingChange:
-    """The change to the fewest brokers that the platform allows, and at least so many."""
+    """Return the change to the smallest number of brokers that the platform allows and that is at least `wanted`."""
     step = subject.limits.zones or 1
     return SettingChange(BROKERS, str(ceil(wanted / step) * step), str(subject.spec.shape.brokers))
 
 
 def _of_transaction_log(subject: AdviceSubject) -> list[tuple[SettingChange, ...]]:
-    """Only its own settings. The other topics have the changes that concern the whole cluster."""
+    """Return safer values for the replication factor and the minimum ISR of __transaction_state.
+
+    Changes that concern the whole cluster are proposed with the other topics.
+    """
     replicas = min(_SAFE_COUNT, subject.spec.shape.brokers)
     wanted = (
         (TRANSACTIONS_REPLICATION, replicas, subject.replicas),
@@ -168,7 +174,10 @@ def changed(subject: AdviceSubject, changes: Iterable[SettingChange]) -> AdviceS
 
 
 def _with_replicas(subject: AdviceSubject, replicas: str) -> AdviceSubject:
-    """The model caps a topic's own minimum at its replicas, so more of them bring back the user's value."""
+    """Return the subject with a new replication factor.
+
+    The model caps a topic's own min.insync.replicas at its replicas, so more replicas bring back the user's value.
+    """
     spec, own = subject.spec, dict(subject.spec.topic_config)
     if MIN_ISR in own:
         own[MIN_ISR] = str(max(int(own[MIN_ISR]), min(subject.given_minimum, int(replicas))))

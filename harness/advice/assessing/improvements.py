@@ -60,7 +60,7 @@ class Improvement:
 
 
 class Search:
-    """Looks for improvements of one subject.
+    """Searches for the changes of configuration that make one group of topics safer.
 
     cases, table: what was simulated without changes, and its outcomes.
     rows: those that may be simulated.
@@ -170,7 +170,10 @@ def _losses(row: RowResult) -> tuple[DataLoss, DataLoss]:
 
 
 def _is_better(after: RowResult, before: RowResult, counts_metadata: bool = False) -> bool:
-    """Whether less is lost, or as much without duplicates or a stop of the metadata. UNKNOWN is never better."""
+    """Return whether a row has improved: it loses less, or the same but no longer has duplicates or a metadata outage.
+
+    UNKNOWN is never better.
+    """
     if after.verdict == UNKNOWN or any(new > old for new, old in zip(_losses(after), _losses(before), strict=True)):
         return False
     if counts_metadata and _stops(after.controller_us, before.controller_us):

@@ -181,7 +181,7 @@ def _victims(migration: Migration) -> dict[str, int]:
 
 
 def _crash(migration: Migration, benchmark: BenchmarkCluster, who: str) -> CrashEffect:
-    """Crash that node now, and measure the downtime until it ends or three session timeouts have passed."""
+    """Crash the node with the role `who`, and measure the downtime for up to three session timeouts."""
     migration.kill(_victims(migration)[who], who == CONTROLLER)
     session_us = max(benchmark.kafka.zookeeper_session_timeout_us, benchmark.kafka.broker_session_timeout_us)
     ends_us = migration.cluster.now_us + 3 * session_us

@@ -82,14 +82,14 @@ class Problem:
 
     @property
     def sentence(self) -> str:
-        """The text, after its changes if it has any."""
+        """The problem's text, preceded by the changes that fix it, if there are any."""
         values = [f"{change.name}={change.value}" for change in self.changes]
         return f"Set {joined(values)}: {self.text}" if values else self.text
 
 
 @dataclass(frozen=True, slots=True)
 class Circumstances:
-    """What is known of the cluster besides its subjects.
+    """What is known of the cluster besides its simulated settings, such as its release and its deployment.
 
     unmodelled: the names of the nodes' settings that the model does not have.
     has_consumers: their settings are given.
@@ -108,12 +108,12 @@ class Circumstances:
 
 
 def setting_names(subject: AdviceSubject) -> tuple[str, str]:
-    """The settings of the subject's replication factor and of its minimum."""
+    """Return the names of the settings for the replication factor and the minimum ISR of these topics."""
     return (TRANSACTIONS_REPLICATION, TRANSACTIONS_MIN_ISR) if subject.is_transaction_log else (REPLICATION, MIN_ISR)
 
 
 def problems(subject: AdviceSubject, known: Circumstances, table: Table) -> list[Problem]:
-    """The problems of a subject, worst first.
+    """Return the problems of a group of topics that no simulated failure shows, worst first.
 
     table: its simulated rows.
     """
@@ -235,7 +235,7 @@ def _stops(table: Table, name: str) -> bool:
 def _for_availability(
     subject: AdviceSubject, factor: str, minimum: str, state: ReplicaState
 ) -> tuple[SettingChange, ...]:
-    """The changes after which one replica can stop."""
+    """Return the changes of replication factor and minimum ISR after which writes go on while one replica is down."""
     replicas = max(state.assigned, 3)
     lower = (SettingChange(minimum, str(replicas - 1), str(state.minimum)),) if state.minimum >= replicas else ()
     return (*_more_replicas(subject, factor, state, replicas), *lower)
@@ -283,7 +283,7 @@ def _of_offsets(subject: AdviceSubject, state: ReplicaState, known: Circumstance
 
 
 def with_problems(table: Table, found: Sequence[Problem]) -> dict[str, RowResult]:
-    """The table as the problems leave it."""
+    """Return the table with the downtimes and caveats that these problems add to its rows."""
     rows = dict(table)
     for name in table:
         blocking = [one for one in found if one.gap is not None and name in one.rows]

@@ -61,7 +61,7 @@ _IF_NOT_SHOWN = {
 
 @dataclass(frozen=True, slots=True)
 class DeploymentFacts:
-    """What is known of the cluster besides its settings."""
+    """The facts about a cluster's deployment that its settings do not show, such as which nodes share a machine."""
 
     #: The gravest first. A name can occur several times, for different nodes.
     facts: tuple[Fact, ...] = ()
@@ -74,7 +74,7 @@ class DeploymentFacts:
 
     @property
     def split(self) -> FactName | None:
-        """The false fact by which the nodes are not one cluster, or the servers not one ensemble."""
+        """The name of the false fact if the nodes form several clusters or ZooKeeper ensembles; otherwise None."""
         return next(filter(self.is_false, (FactName.CLUSTER, FactName.ENSEMBLE)), None)
 
     def is_false(self, name: FactName) -> bool:
@@ -89,7 +89,7 @@ def deployment_of(
     typed: Sequence[Property] = (),
     more: Sequence[Fact] = (),
 ) -> DeploymentFacts:
-    """Check the facts of a cluster. One that only options describe has none.
+    """Collect the facts about a cluster's deployment. A cluster that only options describe has none.
 
     vouched: the names of --assume.
     typed: the settings of --broker-property.
@@ -174,7 +174,7 @@ def _of_quorum(description: Description, spec: RunSpec) -> list[Fact]:
 
 
 def _of_quorum_racks(description: Description, spec: RunSpec) -> list[Fact]:
-    """Return an open fact if the brokers have racks, and nothing shows those of the quorum."""
+    """Return an unverified fact if the brokers have racks, and nothing shows those of the quorum."""
     if not any(spec.shape.racks) or has_quorum_racks(spec.shape, spec.mode) or description.platform is Platform.MSK:
         return []
     whose, remedy = "ZooKeeper servers", "check that they are at three sites"
@@ -184,7 +184,7 @@ def _of_quorum_racks(description: Description, spec: RunSpec) -> list[Fact]:
 
 
 def _usual_machines(description: Description, site: Site) -> Fact | None:
-    """Return the assumption that a site's nodes have their own machines, or None if nothing supports it.
+    """Return the assumption that the nodes of a `Site` have their own machines, or None if nothing supports it.
 
     Rack awareness supports it, except for nodes that are no brokers or that must stay in one zone.
     """
@@ -197,7 +197,7 @@ def _usual_machines(description: Description, site: Site) -> Fact | None:
 
 
 def _of_guesses(description: Description, typed: Sequence[Property], has_all_topics: bool) -> list[Fact]:
-    """Return the open facts of the guessed values that no file, report or option has replaced."""
+    """Return an unverified fact for each guessed value that no file, report or option has replaced."""
     has_all_topics |= all(fact.holds for fact in _of_topics(description, typed))
     has_own_replicas = has_all_topics and description.topics and all(topic.replicas for topic in description.topics)
     return [

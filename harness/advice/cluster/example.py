@@ -27,12 +27,12 @@ class ExampleCluster:
 
     @property
     def gap(self) -> str | None:
-        """Why no gate can pass, if that is so."""
+        """The reason why the example cluster cannot pass a CI gate, or None if the options state enough."""
         return f"an example passes no gate unless options state {joined(self.unstated)}" if self.unstated else None
 
 
 def example_in(folder: Path, has_broker_count: bool, settings: Collection[str]) -> ExampleCluster:
-    """Return the example for a call in this folder. settings: the names of those that options give."""
+    """Return the example cluster for a call in this folder. settings: the names of those that options give."""
     unstated = [name for name in (REPLICATION, MIN_ISR) if name not in settings]
     return ExampleCluster(
         (*([] if has_broker_count else ["--brokers"]), *unstated), tuple(map(str, files_of_nodes(folder)))

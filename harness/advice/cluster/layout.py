@@ -1,4 +1,4 @@
-"""The smallest cluster that fails as the user's does.
+"""Reduces the user's cluster to the smallest one that fails in the same ways.
 
 Partitions with equal settings differ only in the names of their brokers, and a broker without a replica cannot affect
 a partition. So one partition of the topic and one of __consumer_offsets are simulated, on the brokers that hold them,
@@ -20,7 +20,7 @@ from fencepost.model.configuration.shape import Shape
 
 @dataclass(frozen=True, slots=True)
 class Layout:
-    """Nodes by position.
+    """The roles and racks of the nodes in a reduced cluster. Nodes are named by their position, not by their id.
 
     replicas, offsets: the replicas of the two partitions, the leader first. offsets is empty if the cluster has too few
         brokers to create __consumer_offsets.
@@ -40,7 +40,10 @@ class Layout:
 
     @property
     def followers(self) -> tuple[int, ...]:
-        """The brokers that follow either partition. With one replica, a broker without any stands in for them."""
+        """The brokers that follow the test partition or that of the group's offsets.
+
+        With one replica, a broker without any stands in for them.
+        """
         return tuple(dict.fromkeys((*self.replicas, *self.offsets)))[1:] or tuple(range(1, min(2, self.brokers)))
 
     @property

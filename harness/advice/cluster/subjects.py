@@ -81,12 +81,12 @@ class AdviceSubject:
 
     @property
     def minimum(self) -> int:
-        """Their min.insync.replicas, which is at most the replication factor (Partition.effectiveMinIsr)."""
+        """The topics' min.insync.replicas, which is at most the replication factor (Partition.effectiveMinIsr)."""
         return min(self.replicas, int(self.setting(MIN_ISR)))
 
     @property
     def given_minimum(self) -> int:
-        """Their min.insync.replicas as the user has it, even if it is above the replication factor."""
+        """The topics' min.insync.replicas as the user has it, even if it is above the replication factor."""
         return self.state.minimum if self.state else int(self.setting(MIN_ISR))
 
     @property
@@ -96,17 +96,17 @@ class AdviceSubject:
 
     @property
     def is_tiered(self) -> bool:
-        """Whether its topics are simulated with tiered storage."""
+        """Whether these topics are simulated with tiered storage."""
         is_asked = TIERED_TOPIC in self.unmodelled or is_on(self.spec.topic_config.get(TIERED_TOPIC))
         return is_asked and self.spec.mode == "kraft"
 
     @property
     def is_transaction_log(self) -> bool:
-        """Whether it stands for __transaction_state, without which no transaction begins or ends."""
+        """Whether this group of topics is __transaction_state, without which no transaction begins or ends."""
         return self.topics == (TRANSACTIONS_TOPIC,)
 
     def setting(self, name: str, topic_name: str | None = None) -> str:
-        """The value that holds for these topics.
+        """Return the value of a setting that is in effect for these topics.
 
         topic_name: the setting's name for topics, if it differs.
         """
@@ -158,7 +158,10 @@ def transaction_log(
     weak: Sequence[WeakPartitions] = (),
     offsets: DescribedTopic | None = None,
 ) -> list[AdviceSubject]:
-    """The groups of __transaction_state. Its coordinators write to it like producers with acks=all."""
+    """Return the groups of partitions of __transaction_state.
+
+    Its coordinators write to it like producers with acks=all.
+    """
     kafka = config_of(spec).kafka
     topic = described or DescribedTopic(TRANSACTIONS_TOPIC)
     settings = {MIN_ISR: str(kafka.transaction_state_log_min_isr), UNCLEAN: "false", **dict(topic.settings)}
@@ -171,7 +174,7 @@ def transaction_log(
 
 
 class _Cluster:
-    """What all subjects share.
+    """The state of the cluster that all groups of topics share. It builds the `AdviceSubject` of each group.
 
     kinds: how partitions of __consumer_offsets are crowded.
     """
@@ -205,7 +208,7 @@ class _Cluster:
             yield 0, ReplicaState(factor, factor, minimum)
 
     def subject(self, topic: DescribedTopic, state: ReplicaState, crowding: str | None) -> AdviceSubject:
-        """The subject for the topic's partitions in this state."""
+        """Return the `AdviceSubject` for the topic's partitions in this state."""
         subject = self._build_subject(topic, state, self._offsets_state, crowding)
         if not (state.is_degraded or self._offsets_state.is_degraded):
             return subject
@@ -260,7 +263,10 @@ def _named(subject: AdviceSubject, topics: dict[str, DescribedTopic], of_all: di
 
 
 def _in_one_rack(shape: Shape, kind: str | None, state: ReplicaState) -> tuple[str, ...]:
-    """Return the largest rack once for each crowded replica: all, or so many that fewer than the minimum remain."""
+    """Return the name of the largest rack once for each replica that is placed in it.
+
+    These are all in-sync replicas, or so many that fewer than min.insync.replicas remain outside the rack.
+    """
     replicas = state.in_sync
     if kind is None:
         together = 0

@@ -66,7 +66,7 @@ class WorkItem(NamedTuple):
 
 
 class Measured(NamedTuple):
-    """One measurement.
+    """The results of one measurement, for one mode and number of partitions.
 
     repetitions: the figures of each one, in virtual microseconds (see `measurements`).
     """

@@ -35,7 +35,7 @@ class _NewLeaders:
 
     @property
     def complete(self) -> bool:
-        """Every partition has a new leader."""
+        """Whether every partition has a new leader."""
         return not self._orphans
 
 
@@ -126,7 +126,7 @@ def controlled_shutdown(benchmark: Benchmark) -> Figures:
 
 
 def _detection(benchmark: Benchmark, victim: int) -> _First:
-    """The controller has read a list of brokers without the victim, or decided to fence it."""
+    """Watch for the controller to notice the dead broker: it reads a broker list without it, or decides to fence it."""
     if benchmark.mode == "zk":
         return _First(benchmark, ev.BrokerList, lambda event: victim in event.dead)
     changes = ("PartitionChangeRecord", "BrokerRegistrationChangeRecord")

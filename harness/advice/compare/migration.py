@@ -152,13 +152,13 @@ class Migration:
         return {**took, "total": moments[-1] - moments[0], "frozen": self.frozen_us, "leaderless": self.leaderless()}
 
     def leaderless(self) -> int:
-        """Return `leaderless_us`, including partitions that still have no leader."""
+        """Return the time without a partition leader (`leaderless_us`), including outages that have not ended."""
         return max(
             [self.leaderless_us, *(self.cluster.now_us - since_us for since_us in self._leaderless_since_us.values())]
         )
 
     def frozen(self) -> int:
-        """Return `frozen_us`, including a freeze that has not ended."""
+        """Return the time in which metadata could not change (`frozen_us`), including a freeze that has not ended."""
         return max(self.frozen_us, 0 if self._frozen_since_us is None else self.cluster.now_us - self._frozen_since_us)
 
     @property
@@ -182,7 +182,10 @@ class Migration:
             self._thaw(event.time_us)
 
     def _on_controller(self, event: ev.ControllerEvent) -> None:
-        """A new controller ends a freeze: a ZooKeeper-mode one before the take-over, a KRaft one after it."""
+        """End the metadata freeze when a controller becomes active.
+
+        Before the take-over that is a ZooKeeper-mode controller, and after it a KRaft one.
+        """
         is_kraft = event.node in self.cluster.controllers
         is_in_charge = "restart" in self.begun_us if is_kraft else "take-over" not in self.begun_us
         if is_in_charge:

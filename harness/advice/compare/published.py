@@ -99,7 +99,10 @@ def _two_million(what: str, figure: str, since: str | None) -> Callable[[Compari
 
 
 def _ten_thousand_replicas(comparison: Comparison) -> str | None:
-    """25,000 partitions with two replicas are 10,000 on each of five brokers."""
+    """Return the extrapolated time of a controlled shutdown with 10,000 replicas in ZooKeeper mode, as text.
+
+    25,000 partitions with two replicas are 10,000 on each of five brokers.
+    """
     total_us = extrapolated_us(comparison, "controlled-shutdown", "zk", "ended", None, 25_000)
     return None if total_us is None else f"extrapolated: {measured_duration(total_us)} at 25,000 partitions"
 

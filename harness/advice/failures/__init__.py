@@ -1,1 +1,1 @@
-"""Simulates failures. `scenarios` enumerates them, and `scenario_run` finds the worst of one's `scripted_run`s."""
+"""Simulates failures. `scenarios` enumerates them, and `scenario_run` finds the worst outcome of each."""

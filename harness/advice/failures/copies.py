@@ -13,8 +13,9 @@ from fencepost.model.protocol.records import RecordBatch
 
 
 class Copies:
-    """Follows a run. A copy counts from when a broker appends it until a fault destroys it.
+    """Tracks which brokers hold a copy of each record during a run.
 
+    A copy counts from when a broker appends it until a fault destroys it.
     Truncation does not end a copy: it shows that Kafka discarded a record that the failure had left.
     fewest: the fewest brokers that held a record when it was acknowledged.
     damaged: the brokers on which a fault has destroyed a record.
@@ -110,5 +111,5 @@ class Copies:
 
 
 def _name(record: str) -> str:
-    """A commit is named by its group, partition and offset, without the member and the time."""
+    """Return a record's name. That of an offset commit has its group, partition and offset, but no member or time."""
     return record.partition("(")[0]

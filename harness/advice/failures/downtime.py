@@ -72,7 +72,10 @@ def controller_outage_us(found: Iterable[Outage]) -> int:
 
 
 def _longest_us(found: Iterable[Outage]) -> int:
-    """Outages that overlap count as one."""
+    """Return the length of the longest outage.
+
+    Outages that overlap count as one.
+    """
     longest_us, from_us, until_us = 0, 0, -1
     for outage in sorted(found, key=lambda outage: outage.from_us):
         if outage.from_us > until_us:

@@ -20,7 +20,7 @@ _OPEN_END_US = 1 << 50
 
 
 class Driver:
-    """One run.
+    """Controls one simulated run step by step: sends operations, injects and repairs faults, and waits.
 
     step_us: how often `wait` checks its condition between answers to clients.
     answers: the completions of each client.

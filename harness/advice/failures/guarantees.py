@@ -28,7 +28,7 @@ class Findings(NamedTuple):
 
 
 class _Guarantees(ClientGuarantees):
-    """Demands every record that was acknowledged and written, whatever its acks, and keeps all that are lost.
+    """A checker that requires every acknowledged and written record, whatever its acks, and collects the lost ones.
 
     The cluster has recovered before the final read, so that read shows the whole log.
     """
@@ -52,7 +52,10 @@ class _Guarantees(ClientGuarantees):
 
 
 def check_guarantees(header: dict[str, Any], events: Sequence[Event]) -> Findings:
-    """Check a history that ends with a final read. `CommittedRecords` prepares the state that the other reads."""
+    """Find the lost and duplicate records in a history that ends with a final read.
+
+    `CommittedRecords` prepares the state that `_Guarantees` reads.
+    """
     suite = CheckerSet(header, (CommittedRecords, _Guarantees))
     suite.feed_all(events)
     results = suite.finish()

@@ -1,4 +1,4 @@
-"""From which length a pause of a process, as by its garbage collector, causes a failover."""
+"""Computes how long a process can pause, as for garbage collection, before that causes a failover."""
 
 from typing import NamedTuple
 
@@ -19,7 +19,7 @@ class PauseLimit(NamedTuple):
 
 
 def pause_limits(spec: RunSpec) -> list[PauseLimit]:
-    """Return the limit of a broker, and then that of the leader of the quorum if another member can take over."""
+    """Return the pause limit of a broker, and then that of the leader of the quorum if another member can take over."""
     config = config_of(spec)
     kafka = config.kafka
     if spec.mode == "kraft":

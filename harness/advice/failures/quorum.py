@@ -28,7 +28,7 @@ def leader_has_topic(cluster: SimulatedCluster, topic: str) -> bool | None:
 
 
 def return_together(driver: Driver, waits: Waits, faults: Sequence[int], running: Sequence[int], topic: str) -> bool:
-    """Repair the faults of an empty majority at once. Returns whether it elects a leader without the topic.
+    """Bring back at once a majority of the quorum with empty disks. Return whether its new leader lacks the topic.
 
     driver: advances the simulation, and injects and repairs faults.
     faults: the driver's numbers for the faults that keep the empty members down.

@@ -53,7 +53,10 @@ def random_spec(subject: AdviceSubject, seed: int) -> RunSpec:
 
 
 def check_run(spec: RunSpec) -> FailureOutcome:
-    """Run a spec. A run without a fault is set aside. Every other gap, such as a crashed checker, stays one."""
+    """Run a spec, and return its outcome.
+
+    A run without a fault is set aside. Any other gap in the evidence, such as a crashed checker, is reported.
+    """
     result = run(spec)
     violations = [violation for checker in result.results if not checker.crashed for violation in checker.violations]
     if not config_of(spec).producer.enable_idempotence:

@@ -38,7 +38,7 @@ class ScenarioClients:
         self.hop_us = driver.cluster.simulation.latencies.link_latency_us
 
     def write(self, confirmed: bool = False) -> Op:
-        """A write as the user's producers send it.
+        """Return a produce operation with the acks and the idempotence of the user's producers.
 
         confirmed: with acks=1 in place of 0, to learn if it succeeds.
         """

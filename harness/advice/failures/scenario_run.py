@@ -116,7 +116,7 @@ def _started(spec: RunSpec, layout: Layout, active: int) -> "ScriptedRun":
 
 @dataclass(frozen=True, slots=True)
 class _Start:
-    """The key of a shared beginning. A spec cannot be hashed, so its JSON stands for it."""
+    """The cache key of a started cluster that scenarios share. A spec cannot be hashed, so its JSON stands for it."""
 
     spec_json: str
     layout: Layout

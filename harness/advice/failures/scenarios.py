@@ -48,7 +48,7 @@ class Hit(NamedTuple):
     directory: int | str | None = None
 
     def fault(self, node_id: int) -> Fault:
-        """Return its fault of this node, without a time and a duration."""
+        """Return the fault for this node id, without a time and a duration."""
         fault = Fault(self.kind, duration_us=0, target=f"node {node_id}")
         if isinstance(self.directory, str):
             return replace(fault, partition=self.directory, wiped=True)
@@ -76,7 +76,7 @@ class FailureScenario:
 
 
 class Entry(NamedTuple):
-    """A scenario of a row.
+    """A failure scenario, with the row of the result table that it belongs to.
 
     is_key: one of the few that together have the worst outcome of the row.
     """
@@ -145,7 +145,7 @@ def _controller_alone(layout: Layout, kind: str, active: int) -> Iterator[Entry]
 
 
 def _over_time(layout: Layout) -> Iterator[Entry]:
-    """A process pauses, a disk fills up, or offsets expire."""
+    """Yield the scenarios in which a process pauses, a disk fills up, or offsets expire."""
     active = layout.controllers[0]
     yield Entry(GC_PAUSE, FailureScenario((Hit(PAUSE, LEADER),), active), is_key=True)
     for position in (LEADER, *layout.replicas[1:2]):
@@ -157,7 +157,10 @@ def _over_time(layout: Layout) -> Iterator[Entry]:
 
 
 def _log_directories(layout: Layout) -> Iterator[Entry]:
-    """The directory of either partition, and the first one, which holds the metadata log in KRaft mode."""
+    """Yield the scenarios in which one of several log directories fails.
+
+    It is that of the test partition, that of the offsets, or the first, which holds the metadata log in KRaft mode.
+    """
     holders: dict[int | str, tuple[int, ...]] = {
         PARTITION: layout.replicas,
         OFFSETS_PARTITION: layout.offsets,
@@ -175,7 +178,7 @@ def _log_directories(layout: Layout) -> Iterator[Entry]:
 
 
 def _in_pairs(layout: Layout) -> Iterator[Entry]:
-    """Two nodes at once. A stop comes first, as maintenance: `_during_maintenance` has those pairs."""
+    """Yield the scenarios in which two nodes fail at once. `_during_maintenance` has the pairs with a clean stop."""
     active = layout.controllers[0]
     roles = list(dict.fromkeys((LEADER, *layout.followers[:1], *_quorum_roles(layout))))
     pairs = list(combinations(roles, 2))
@@ -206,7 +209,10 @@ def _hits(positions: Iterable[int], kind: str = STOP) -> tuple[Hit, ...]:
 
 
 def _during_maintenance(layout: Layout) -> Iterator[Entry]:
-    """Stop followers first. Stopping the leader would give the same state, because a follower takes over."""
+    """Yield the scenarios in which a node fails while followers are stopped for maintenance.
+
+    Stopping the leader would give the same state, because a follower takes over.
+    """
     active = layout.controllers[0]
     for followers, down, kind in product(layout.follower_orders, range(1, len(layout.followers) + 1), KINDS):
         stops = _hits(followers[:down])
@@ -229,7 +235,10 @@ def _during_maintenance(layout: Layout) -> Iterator[Entry]:
 
 
 def _racks(layout: Layout) -> Iterator[Entry]:
-    """A rack is a key case if it has the leader, or more replicas or members of the quorum than the leader's rack."""
+    """Yield the scenarios in which a whole rack fails.
+
+    A rack is a key case if it has the leader, or more replicas or members of the quorum than the leader's rack.
+    """
     active = layout.controllers[0]
     # How many nodes of each role a rack holds -> the positions in the first such rack.
     different: dict[tuple[int, ...], tuple[int, ...]] = {}
@@ -254,7 +263,7 @@ def _racks(layout: Layout) -> Iterator[Entry]:
 
 
 def _everywhere(layout: Layout) -> Iterator[Entry]:
-    """All brokers fail. These rows have so few scenarios that nearly all are key."""
+    """Yield the scenarios in which all brokers restart or fail. They are so few that nearly all are key scenarios."""
     active = layout.controllers[0]
     brokers = range(layout.brokers)
     yield Entry(

@@ -86,7 +86,10 @@ class NoEvidenceError(Exception):
 
 
 class ScriptedRun:
-    """Call `start`, and then `outcome` once."""
+    """One simulated run of a failure scenario.
+
+    Call `start`, and then `outcome` once.
+    """
 
     def __init__(self, spec: RunSpec, layout: Layout) -> None:
         config = config_of(spec)
@@ -145,7 +148,7 @@ class ScriptedRun:
         )
 
     def outcome_of_pause(self, pause_us: int) -> FailureOutcome:
-        """The group's only member goes away, and its offset is read when the group has been empty for this time."""
+        """Stop the group's only member, and check its offset after the group has been empty for `pause_us`."""
         consumer, config = self._cluster.clients[CONSUMER].consumer, config_of(self._spec)
         if consumer.member is None:
             raise NoEvidenceError("the group had no member before its pause")
@@ -209,7 +212,7 @@ class ScriptedRun:
         self._await_recovery()
 
     def _await_tiering(self) -> None:
-        """Wait until the first record is only in the store, and its metadata is on the disks."""
+        """Wait until the first record is only in the remote store, and its metadata is on the disks."""
         brokers = self._cluster.running_brokers()
         hosted = [brokers[self._ids[position]].replica_manager.partitions for position in self._layout.replicas]
         logs = [partitions[PARTITION].log for partitions in hosted]
@@ -378,7 +381,7 @@ class ScriptedRun:
         return return_together(self._driver, self._waits, faults, running, TOPIC)
 
     def _repair(self, returns_first: int | None = None) -> None:
-        """The quorum returns first. Then each broker has time to be elected before the next one returns."""
+        """Bring the failed nodes back, the quorum first. Each broker has time to be elected before the next returns."""
         order = sorted(self._down, key=lambda position: (position < self._layout.brokers, position != returns_first))
         had_leader = bool(self._reachable_leaders())
         for position in order:

@@ -33,7 +33,10 @@ def work(task: ScenarioTask | RunSpec) -> FailureOutcome:
 
 
 class Simulator:
-    """After Ctrl-C or the loss of the workers, `interrupted` is set and each run that is not done has a gap."""
+    """Runs simulations on the workers, and caches their outcomes.
+
+    After Ctrl-C or the loss of the workers, `interrupted` is set and each run that is not done has a gap.
+    """
 
     def __init__(self, workers: "Workers[ScenarioTask | RunSpec, FailureOutcome]", watch: ProgressListener) -> None:
         self._workers = workers

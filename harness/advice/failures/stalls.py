@@ -57,7 +57,7 @@ class _NotMeasuredError(Exception):
 
 
 def measure_stalls(spec: RunSpec, is_shortened: bool) -> Stalls:
-    """Simulate the cases.
+    """Simulate open transactions and rebalances, and return how long consumers stall in each case.
 
     is_shortened: the spec's times stand for longer ones, which are then used.
     """
@@ -140,7 +140,7 @@ class _Run:
         return dict(answer.value)
 
     def transactions(self, times_us: dict[str, int]) -> None:
-        """A producer crashes with an open transaction: first it stays away, then it restarts at once."""
+        """Measure the stalls when a producer crashes with an open transaction, and stays down or restarts at once."""
         init = Op("init-transactions", key="app")
         crash = Op("txn", key="app", steps=[Send(_TOPIC, 0), Flush()], end="crash")
         self._call(_PRODUCER, init)
@@ -160,7 +160,10 @@ class _Run:
             times_us[case] = min(LIMIT_US, self._driver.now_us - began_us)
 
     def rebalances(self, times_us: dict[str, int]) -> None:
-        """A group has two members. A third joins and leaves, joins and crashes, and joins while one is stuck."""
+        """Measure the stalls of a group of two members during rebalances.
+
+        A third member joins and leaves, joins and crashes, and joins while another is stuck.
+        """
         for partition in range(_PARTITIONS):
             self._call(
                 _PRODUCER,

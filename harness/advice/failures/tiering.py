@@ -15,7 +15,7 @@ _INTERVALS = ("remote.log.manager.task.interval.ms", "log.retention.check.interv
 
 
 def simulated_spec(subject: AdviceSubject, local_records: int) -> RunSpec:
-    """Return the subject's spec. If it is tiered, a segment has so many records, and the brokers keep as many."""
+    """Return the spec to simulate. For tiered topics, a segment and the local retention are `local_records` records."""
     spec = subject.spec
     if not subject.is_tiered:
         return spec

@@ -1,1 +1,1 @@
-"""`remedies` turns the `proposals` into a `patch`, a `reassignment` and their safe `order`."""
+"""Turns the proposed changes into a patch of the user's files, a partition reassignment, and a safe order."""

@@ -31,20 +31,20 @@ class Proposal:
 
     @property
     def words(self) -> str:
-        """Such as "Set acks=all (is 1)"."""
+        """The proposal as text, such as "Set acks=all (is 1)"."""
         first = self.changes[0]
         is_of_topics = first.name == REPLICATION and not self.subject.has_new_topics
         verb = "Set" if first.is_setting and first.name != ELR and not is_of_topics else "Use"
         return f"{verb} {joined(change_words(change, self.subject) for change in self.changes)}"
 
     def covers(self, other: "Proposal") -> bool:
-        """Whether it has all changes of the other."""
+        """Return whether this proposal includes all changes of the other."""
         return {(change.name, change.value) for change in self.changes} >= {
             (change.name, change.value) for change in other.changes
         }
 
     def with_topics_of(self, other: "Proposal") -> "Proposal":
-        """The same changes for the topics of both, to be put into words."""
+        """Return this proposal extended to the other's topics, so that one sentence can describe both."""
         topics = tuple(dict.fromkeys((*self.subject.topics, *other.subject.topics)))
         has_new_topics = self.subject.has_new_topics or other.subject.has_new_topics
         present = [one.before.split(" or ") for one in (*self.changes, *other.changes) if one.name == REPLICATION]
@@ -82,7 +82,11 @@ def proposals_of(advice: Advice) -> list[Proposal]:
 
 
 def _is_needed(improvement: Improvement, advice: Advice) -> bool:
-    """An fsync for each write and eligible leader replicas are a choice, if they only help in rare combinations."""
+    """Return whether an improvement is needed, as opposed to optional.
+
+    An fsync for each write and eligible leader replicas are optional if they only help in rare combinations of
+    failures.
+    """
     helped = {*improvement.saves, *improvement.softens}
     return any(change.name not in (ELR, FLUSH) for change in improvement.changes) or bool(
         helped & {*ONE_FAILURE, *MAINTENANCE, *advice.plan.must_survive}

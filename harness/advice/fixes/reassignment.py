@@ -67,7 +67,7 @@ def reassignment_of(proposals: Sequence[Proposal], description: Description) -> 
 
 
 def _factors(proposals: Sequence[Proposal]) -> dict[str, int]:
-    """A topic -> the fewest replicas that it is to have. 0 if they are only to be spread."""
+    """Return the lowest replication factor that each topic is to have; 0 if its replicas are only to be spread."""
     factors: dict[str, int] = {}
     for proposal in proposals:
         subject = proposal.subject

@@ -21,7 +21,10 @@ from fencepost.model.configuration.cluster.precedence import OFFSETS_REPLICATION
 
 @dataclass(frozen=True, slots=True)
 class Remedies:
-    """The patch and the reassignment have only the changes that are needed."""
+    """The needed and the optional proposals, with the patch and the reassignment that apply them.
+
+    The patch and the reassignment have only the changes that are needed.
+    """
 
     needed: dict[Sentence, Proposal]
     optional: dict[Sentence, Proposal]
@@ -31,7 +34,7 @@ class Remedies:
 
     @property
     def warning(self) -> str | None:
-        """Say that no setting moves the data that exists."""
+        """The warning that a changed setting does not move existing data, or None if it does not apply."""
         if not self.reassignment.is_needed:
             return None
         names = {change.name for proposal in self.needed.values() for change in proposal.changes}
@@ -41,7 +44,7 @@ class Remedies:
 
 
 def remedies_of(advice: Advice, given: Given) -> Remedies:
-    """Find the places of all proposals. It reads the files again."""
+    """Work out the edits and the reassignment for all proposals. This reads the user's files again."""
     proposals = proposals_of(advice)
     needed, optional = (
         [proposal for proposal in proposals if proposal.is_needed],
@@ -80,7 +83,10 @@ def with_fitting_limits(advice: Advice) -> Advice:
 
 
 def _sentences(proposals: Sequence[Proposal], patch: Patch) -> dict[Sentence, Proposal]:
-    """A proposal that an earlier one covers only adds its places to that, and its topics if it adds replicas."""
+    """Describe each proposal in a sentence.
+
+    A proposal that an earlier one covers only adds its edits to that one, and its topics if it adds replicas.
+    """
     edits: dict[int, list[Edit]] = {}
     proposals = list(proposals)
     for place, proposal in enumerate(proposals):
@@ -93,7 +99,7 @@ def _sentences(proposals: Sequence[Proposal], patch: Patch) -> dict[Sentence, Pr
 
 
 def _where(proposal: Proposal, edits: Sequence[Edit]) -> str:
-    """Name the first place, with its key if that differs from Kafka's, and count the others."""
+    """Say where to make a change: name the first place, with its key if that is not Kafka's, and count the others."""
     placed = [edit for edit in edits if position_of(edit.origin)]
     if not placed:
         return ""

@@ -1,1 +1,1 @@
-"""A planned change: the roll from today's files to others, and the next step of a migration in progress."""
+"""Assesses a planned change: a rolling update to new configuration files, or the next step of a migration."""

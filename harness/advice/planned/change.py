@@ -38,7 +38,7 @@ _NEEDED_FACTS = (
 
 @dataclass(frozen=True, slots=True)
 class PlannedChange:
-    """A roll, ready to be simulated."""
+    """A rolling update from today's files to the planned ones, ready to be simulated."""
 
     #: Its procedure has the steps that lead to today's state, which only a migration needs.
     spec: RunSpec
@@ -58,7 +58,7 @@ class PlannedChange:
 
     @property
     def steps(self) -> dict[int, Step]:
-        """The steps of the roll, by their numbers in the run."""
+        """The steps of the rolling update, by their numbers in the run."""
         assert self.spec.procedure is not None
         return dict(enumerate((step for move in self.moves for step in move.steps), len(self.spec.procedure.steps) + 1))
 
@@ -66,8 +66,9 @@ class PlannedChange:
 def planned_change(
     spec: RunSpec, today: Description, planned: Description, typed: Collection[str], vouched: Collection[FactName]
 ) -> PlannedChange:
-    """Compare the files. Raises InputError if the change cannot be simulated.
+    """Return the rolling update from today's files to the planned ones.
 
+    Raises InputError if the change cannot be simulated.
     spec: today's cluster; in a migration, as it was on ZooKeeper.
     typed, vouched: the names of --broker-property and --assume.
     """
@@ -105,7 +106,7 @@ def planned_change(
 
 
 def _both_with_all_nodes(spec: RunSpec, today: Description, planned: Description) -> tuple[Nodes, Nodes]:
-    """A node without a file has a copy of another's, today and in the plan."""
+    """Return today's nodes and the planned ones. A node without a file gets a copy of another node's."""
     if planned.platform is not today.platform or today.platform in (Platform.MSK, Platform.UNKNOWN):
         raise InputError("--planned: give today's and the planned nodes in one form: properties, Compose or Kubernetes")
     if len(planned.nodes) == 1 < len(today.nodes) and not planned.is_whole:

@@ -33,7 +33,7 @@ MIGRATING_RELEASE = "3.9"
 
 
 class Stage(IntEnum):
-    """The last step that a node's file shows."""
+    """The last step of the migration to KRaft that a node's file shows."""
 
     ON_ZOOKEEPER = 0
     MIGRATING_CONTROLLER = 1
@@ -61,7 +61,7 @@ class NodeStage(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class MigrationProgress:
-    """What the files say about the next step. Obstacles prevent it, and doubts leave it open."""
+    """What the files say about the migration's next step. Obstacles prevent it, and doubts leave it open."""
 
     nodes: Sequence[NodeStage]
     next_step: int
@@ -75,7 +75,7 @@ class MigrationProgress:
 
 
 def stage_of(properties: Sequence[Property]) -> Stage:
-    """Return the stage of one file."""
+    """Return the stage of the migration that one node's properties show."""
     values = values_of(properties)
     is_enabled = values.get(MIGRATION, "").strip().lower() == "true"
     if "controller" in roles_of(properties):
@@ -91,7 +91,7 @@ def is_migrating(description: Description) -> bool:
 
 
 def is_in_progress(description: Description) -> bool:
-    """Return whether the files show more of a migration than brokers that are all prepared for it alike."""
+    """Return whether the files show a migration that has gone beyond preparing all brokers alike."""
     stages = {stage_of(own) for _, own in description.nodes}
     is_contradicted = any(fact.holds is False for fact in cluster_facts(description.identities))
     return is_migrating(description) and (stages != {Stage.HYBRID} or is_contradicted)

@@ -35,7 +35,7 @@ from fencepost.model.procedures.steps import Role
 
 @dataclass(frozen=True, slots=True)
 class DeployedNode:
-    """One server."""
+    """One server, as the user's files deploy it."""
 
     role: Role
     #: Its id in the files.
@@ -95,7 +95,10 @@ def deployed_nodes(description: Description) -> Nodes:
 
 
 def _names(description: Description) -> list[str]:
-    """Pods keep their ordinals when a group grows, while the ids that a reader has made up for them shift."""
+    """Return a name for each node that is the same in today's files and in the planned ones.
+
+    Pods keep their ordinals when a group grows, while the ids that a reader has made up for them shift.
+    """
     names, ordinals = [], Counter[str]()
     for _, properties in description.nodes:
         node_id, kind = node_id_of(properties), max(roles_of(properties))
@@ -106,7 +109,7 @@ def _names(description: Description) -> list[str]:
 
 
 def _voters_without_file(nodes: Nodes, description: Description) -> Nodes:
-    """They get the file of another controller, or else that of a broker."""
+    """Return the listed voters that have no file. Each gets the settings of another controller, or else of a broker."""
     sample = max(nodes.values(), key=lambda node: ("controller" in node.role, VOTERS in node.lists))
     if "controller" not in sample.role:
         sample = replace(
@@ -144,7 +147,7 @@ def _zookeepers(description: Description) -> Nodes:
 
 
 def with_copies(nodes: Nodes, role: Role, count: int) -> Nodes:
-    """Return the nodes with so many more of this role, for which no file is given."""
+    """Return the nodes with `count` more of this role, for which no file is given."""
     servers = [node for node in nodes.values() if node.role is not Role.ZOOKEEPER]
     sample = max(servers, key=lambda node: (node.role is role, role in node.role))
     settings = {**sample.settings, ROLES: str(role)} if ROLES in sample.settings else sample.settings

@@ -23,7 +23,7 @@ from fencepost.nemesis.core.faults import Fault, Trigger
 
 
 class Harm(StrEnum):
-    """What the cluster does at a step, the gravest first."""
+    """What can go wrong at a step of a planned change, the gravest first."""
 
     SPLITS = "splits"
     LOSES_DATA = "loses data"
@@ -60,7 +60,10 @@ class _Outcome(NamedTuple):
 
 @dataclass(slots=True)
 class Rehearsal:
-    """The results. Crashes are tried only if the roll itself works, and so is the rollback."""
+    """The results of simulating a planned change.
+
+    Crashes and the rollback are tried only if the change itself works.
+    """
 
     change: PlannedChange
     must_roll_back: bool
@@ -121,7 +124,7 @@ def _crashes(change: PlannedChange, whole: RunSpec) -> Iterator[tuple[int, RunSp
 
 
 def _returns(change: PlannedChange) -> Iterator[tuple[int, RunSpec]]:
-    """Yield the last step of each move, and a run that goes back from there."""
+    """Yield the last step of each `Move`, and a run that rolls back from there."""
     # Once a controller has ended a migration, the old file starts but writes to ZooKeeper no more.
     wait = [Step(Action.WAIT, until=Condition.DUAL_WRITES)] if change.roll.has_dual_writes_today else []
     for done in (change.moves[: count + 1] for count in range(len(change.moves))):
@@ -133,7 +136,7 @@ def _returns(change: PlannedChange) -> Iterator[tuple[int, RunSpec]]:
 def rehearse(
     change: PlannedChange, must_roll_back: bool, jobs: int, make_pool: MakePool, watch: ProgressListener
 ) -> Rehearsal:
-    """Simulate the change, in so many processes."""
+    """Simulate the change, in `jobs` processes."""
     rehearsal = Rehearsal(change, must_roll_back, gaps=list(change.doubts), notes=list(change.notes))
     if not change.moves:
         rehearsal.gaps.append("the planned files change no node's settings, so nothing was rehearsed")

@@ -38,7 +38,7 @@ class Move(NamedTuple):
 
 
 class Roll:
-    """Compares the nodes.
+    """Computes the steps of a rolling update from the differences between today's nodes and the planned ones.
 
     spec: today's cluster.
     fixed: the settings that options give to all nodes.
@@ -124,7 +124,10 @@ class Roll:
         )
 
     def moves(self, platform: Platform, restarts_all: bool) -> list[Move]:
-        """Return the roll. restarts_all: Kafka's nodes restart even if their settings stay, as for a new image."""
+        """Return the moves of the rolling update.
+
+        restarts_all: Kafka's nodes restart even if their settings stay, as for a new image.
+        """
         today, planned = self._today, self._planned
         names = sorted(self._all, key=self._id, reverse=platform is Platform.KUBERNETES)
         names.sort(key=lambda name: _ORDER.index(self._all[name].role))

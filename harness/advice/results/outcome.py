@@ -61,7 +61,7 @@ class FailureOutcome:
 
     @property
     def loss(self) -> DataLoss:
-        """The worse of records and offsets."""
+        """The worse of the loss of records and the loss of committed offsets."""
         return max(self.records, self.offsets or DataLoss.KEPT)
 
 

@@ -99,7 +99,7 @@ def _survives_disk_loss(row: str, table: Table) -> bool:
 
 
 def with_facts(table: Table, deployment: DeploymentFacts, of_machines: Table) -> dict[str, RowResult]:
-    """The table with a gap in each row that lacks a fact.
+    """Return the table in which no row passes that relies on a false or unverified fact about the deployment.
 
     of_machines: the failures of whole machines, by row.
     """

@@ -19,7 +19,10 @@ from fencepost.harness.advice.results.outcome import UNTIL_REPAIRED_US, DataLoss
 
 @dataclass(frozen=True, slots=True)
 class RowResult:
-    """The runs of one row. Each property is the worst of all runs; None if no run measured it."""
+    """The runs for one kind of failure, which is a row of the table.
+
+    Each property is the worst of all runs; None if no run measured it.
+    """
 
     outcomes: tuple[FailureOutcome, ...]
     #: Why the row cannot pass whatever its runs show: a fact that it lacks, or a problem.
@@ -43,7 +46,7 @@ class RowResult:
 
     @property
     def evidence_of_runs(self) -> Evidence:
-        """What the runs checked, with their own gaps.
+        """What the runs checked and what they could not check, without the row's caveats.
 
         A random run in which no fault was injected is set aside: it counts neither way. `Series` counts such runs,
         and more than half of them are a gap.
@@ -83,7 +86,7 @@ class RowResult:
 
     @property
     def loss(self) -> DataLoss:
-        """The worse of records and offsets."""
+        """The worse of the loss of records and the loss of committed offsets."""
         return max(self.records, self.offsets or DataLoss.KEPT)
 
     @property

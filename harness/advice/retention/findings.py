@@ -1,4 +1,4 @@
-"""One result of comparing retention with volumes or purposes."""
+"""A risk that is found by comparing retention settings with the disk sizes, or with what a topic is used for."""
 
 from dataclasses import dataclass
 from enum import StrEnum
@@ -22,7 +22,7 @@ class Harm(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class RetentionRisk:
-    """A harm with its sentence."""
+    """A risk from retention settings: its harm, its message, and the topics and settings that it concerns."""
 
     harm: Harm
     text: str

@@ -1,4 +1,4 @@
-"""Finds limits of size with which the topics fit the volumes.
+"""Finds retention sizes with which the topics fit the volumes.
 
 All replicas get one ceiling, as high as possible, so only the topics with the largest partitions change.
 """
@@ -30,7 +30,7 @@ class Limits:
 
     @property
     def words(self) -> str:
-        """Such as "retention.bytes=1048576 for orders"."""
+        """The limits as text, such as "retention.bytes=1048576 for orders"."""
         named = [policy for policy in self.policies if policy.topic.name]
         if not named:
             return joined(f"log.{name}={value}" for name, value in self.settings)
@@ -47,7 +47,7 @@ class Limits:
 
 
 def fitting_limits(loads: Sequence[Load], volumes: Sequence[BrokerVolumes]) -> Limits | None:
-    """Return limits with which each of these loads leaves a fifth of the volumes free; None if there are none."""
+    """Return size limits with which each set of topics leaves a fifth of the volumes free; None if there are none."""
     usable = [replace(own, sizes_bytes=tuple(int(size * _USABLE) for size in own.sizes_bytes)) for own in volumes]
     # A limit of size would delete what a state topic must keep.
     changeable = [policy for policies, _ in loads for policy in policies if policy.deletes and policy.purpose is None]

@@ -67,7 +67,7 @@ class RetentionForecast:
 
     @property
     def policies(self) -> list[Policy]:
-        """Those of all variants."""
+        """The retention policies of all variants, as one list."""
         return [policy for variant in self.variants for policy in variant]
 
     def having(self, *harms: Harm) -> list[RetentionRisk]:
@@ -75,7 +75,10 @@ class RetentionForecast:
         return [finding for finding in self.findings if finding.harm in harms]
 
     def own_rows(self) -> dict[str, RowResult]:
-        """The row `expired-records`, if some topic has a purpose. Kafka's own topics count only if they lose."""
+        """The row `expired-records`, if some topic holds a program's state.
+
+        Kafka's own topics count only if they lose.
+        """
         lost = self.having(Harm.DELETES)
         stores = {
             policy.topic.name for policy in self.policies if policy.purpose and policy.topic.name not in KAFKAS_TOPICS
@@ -89,7 +92,7 @@ class RetentionForecast:
         return {EXPIRED_RECORDS: RowResult((outcome,), caveats)}
 
     def applied_to(self, table: Table) -> Table:
-        """The table in which `full-disk` does not pass if several disks fill. Its runs fill only one."""
+        """Return the table in which `full-disk` does not pass if several disks fill. That row's runs fill only one."""
         if FULL_DISK not in table or not self.having(Harm.FILLS, Harm.MAY_FILL):
             return table
         row = table[FULL_DISK].with_caveat("retention may let the disks of several brokers fill together")
@@ -127,7 +130,7 @@ class RetentionForecast:
         return loads
 
     def open_facts(self) -> list[Fact]:
-        """Return an open fact if the topics are not known, and few partitions would fill the disks."""
+        """Return an unverified fact if the topics are not known, and few partitions would fill the disks."""
         sizes_bytes = [sum(own.sizes_bytes) for own in self.volumes if own.sizes_bytes]
         new = max((policy for policy in self.policies if not policy.topic.name), key=peak_bytes, default=None)
         if self.has_topics or any(finding.shortage for finding in self.findings):
@@ -143,13 +146,13 @@ class RetentionForecast:
         return [replace(fact, affects=Affects.FULL_DISKS)]
 
     def shortest(self, name: str) -> tuple[int, Policy] | None:
-        """The lowest TIME or SIZE of the topics that consumers read, with its policy."""
+        """The lowest retention time or size of the topics that consumers read, with its policy."""
         read = [policy for policy in self.policies if not policy.purpose and policy.topic.name != REMOTE_METADATA_TOPIC]
         limits = [(limit, one) for one in read if (limit := one.limit(name)) is not None]
         return min(limits, key=lambda pair: pair[0], default=None)
 
     def absence(self, offsets_ms: int) -> str:
-        """Say how long a consumer may be away."""
+        """Say how long a consumer may be down before its records or offsets expire."""
         by_time, by_size = self.shortest(TIME), self.shortest(SIZE)
         if by_time and by_time[0] == offsets_ms and not by_size:
             return f"a consumer that is away for {time_words(offsets_ms)} loses records and offsets"
@@ -171,8 +174,9 @@ def _with_limits(finding: RetentionRisk, limits: Limits) -> RetentionRisk:
 
 
 def _on_disks(policies: Sequence[Policy]) -> list[Policy]:
-    """Streams and the share coordinator delete the records of their topics themselves.
+    """Return the policies of the topics that can fill a disk.
 
+    Streams and the share coordinator delete the records of their topics themselves.
     The metadata of tiered storage has only a few records for each segment.
     """
     small = (SHARE_TOPIC, REMOTE_METADATA_TOPIC)
@@ -216,7 +220,10 @@ def forecast_of(description: Description, options: RetentionOptions) -> Retentio
 
 
 def _policies(description: Description, options: RetentionOptions, brokers: dict[str, Property]) -> Iterator[Policy]:
-    """A state topic that is not described is left out, because its program may create it with the right settings."""
+    """Yield the retention policy of each topic.
+
+    A state topic that is not described is left out, because its program may create it with the right settings.
+    """
     named = {store.topic: store.purpose for store in description.stores}
     topics = [*description.topics, *([DescribedTopic("")] if options.has_new_topics else [])]
     topics += [topic for topic in remote_metadata_topics(description, options.of_brokers) if topic not in topics]
@@ -238,7 +245,7 @@ def _policies(description: Description, options: RetentionOptions, brokers: dict
 
 
 def _of_undescribed(description: Description, brokers: dict[str, Property]) -> Iterator[RetentionRisk]:
-    """Warn of stores whose settings are not known. One that a client uses first gets the brokers' defaults."""
+    """Warn of state topics whose settings are not known. One that a client uses first gets the brokers' defaults."""
     described, defaults = {topic.name for topic in description.topics}, Policy(DescribedTopic(""), {}, brokers)
     names = list(dict.fromkeys(store.topic for store in description.stores if store.topic not in described))
     if names and (time_ms := defaults.limit(TIME)) is not None:

@@ -34,7 +34,10 @@ _ENDLESS = {TIME: 100 * _YEAR_MS, SIZE: 2**50}
 
 @dataclass(frozen=True, slots=True)
 class Policy:
-    """A topic with its own settings and the brokers', each by name. One without a name stands for new topics."""
+    """A topic's retention policy: its own settings and the brokers', by name.
+
+    One without a name stands for new topics.
+    """
 
     topic: DescribedTopic
     own: Mapping[str, Property]
@@ -42,28 +45,28 @@ class Policy:
     purpose: Purpose | None = None
 
     def inherited(self, name: str) -> list[Property]:
-        """The places that give a default for a topic's setting, from the one that counts."""
+        """Return the brokers' properties and Kafka's default for a topic's setting, in order of precedence."""
         stem, _, unit = OF_RETENTION[name].rpartition(".")
         names = [f"{stem}.{one}" for one in (_UNITS_MS if unit == "ms" else (unit,))]
         stated = [self.brokers[name] for name in names if name in self.brokers]
         return [*stated, Property(name, _DEFAULTS[name], KAFKAS_DEFAULT)]
 
     def setting(self, name: str) -> Property:
-        """The value in effect, under the name that it has where it is set."""
+        """Return the property that is in effect for a setting, under the name that it has where it is set."""
         if name == POLICY and name not in self.own and self.topic.name in INTERNAL_TOPICS:
             return Property(name, "compact", KAFKAS_DEFAULT)
         return self.own.get(name) or self.inherited(name)[0]
 
     def number(self, name: str) -> int:
-        """The value in effect, in bytes or milliseconds. Raises PropertyError."""
+        """Return a setting's value in effect, in bytes or milliseconds. Raises PropertyError."""
         return number_of(self.setting(name))
 
     def is_overridden(self, name: str) -> bool:
-        """Whether the topic has another number than the brokers."""
+        """Return whether the topic's value of a setting differs from the brokers' default."""
         return self.number(name) != number_of(self.inherited(name)[0])
 
     def limit(self, name: str, on_brokers: bool = False) -> int | None:
-        """TIME or SIZE, or None if nothing is deleted by it.
+        """Return the retention time or size (`name` is TIME or SIZE), or None if that limit deletes nothing.
 
         on_brokers: the limit of the part that is not only in tiered storage.
         """
@@ -75,34 +78,34 @@ class Policy:
 
     @property
     def is_tiered(self) -> bool:
-        """Whether its old segments move to tiered storage."""
+        """Whether the topic's old segments move to tiered storage."""
         return (
             is_on(self.own[TIERED_TOPIC].value) if TIERED_TOPIC in self.own else TIERED_TOPIC in self.topic.unmodelled
         )
 
     @property
     def deletes(self) -> bool:
-        """Whether its limits apply."""
+        """Whether the topic's cleanup.policy includes `delete`, so that its retention limits apply."""
         return "delete" in self.setting(POLICY).value.lower()
 
     @property
     def compacts(self) -> bool:
-        """Whether it keeps only the last record of each key."""
+        """Whether the topic keeps only the last record of each key."""
         return "compact" in self.setting(POLICY).value.lower()
 
     @property
     def partitions(self) -> int:
-        """Their number, or the brokers' default."""
+        """The topic's number of partitions, or the brokers' default."""
         return self.topic.partitions or len(self.topic.placement) or self._default("num.partitions")
 
     @property
     def replicas(self) -> int:
-        """Their number for each partition, or the brokers' default."""
+        """The topic's replication factor, or the brokers' default."""
         return self.topic.replicas or self._default(REPLICATION)
 
     @property
     def check_ms(self) -> int:
-        """The time between two deletions."""
+        """The interval between two retention checks."""
         return self._default("log.retention.check.interval.ms", 300_000)
 
     def _default(self, name: str, kafkas: int = 1) -> int:
@@ -118,10 +121,10 @@ def number_of(item: Property) -> int:
 
 
 def stated_words(item: Property) -> str:
-    """Such as "log.retention.hours=24 (server.properties line 3)"."""
+    """Describe a setting with its origin, such as "log.retention.hours=24 (server.properties line 3)"."""
     return f"{item.name}={item.value} ({item.origin})"
 
 
 def names_of(policies: Sequence[Policy]) -> str:
-    """The first few of their topics."""
+    """List the names of the first few topics of these policies."""
     return some_topics([policy.topic.name or "a new topic" for policy in policies])

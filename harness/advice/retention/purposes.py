@@ -1,4 +1,4 @@
-"""Compares the policy of each store with what its program requires."""
+"""Compares the retention of each state topic, such as connect-offsets, with what its program requires."""
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
@@ -51,7 +51,7 @@ _Settings = tuple[tuple[str, str], ...]
 
 
 def purpose_findings(policies: Sequence[Policy]) -> Iterator[RetentionRisk]:
-    """Yield what the stores lack. Those with the same requirement and the same remedy share a finding."""
+    """Yield the risks of state topics that keep too little. Topics with the same requirement and remedy share one."""
     alike: dict[tuple[_Requirement, _Settings, bool], list[Policy]] = {}
     for policy in policies:
         if policy.purpose is None:
@@ -78,7 +78,7 @@ def purpose_findings(policies: Sequence[Policy]) -> Iterator[RetentionRisk]:
 
 
 def _of_remote_metadata(policies: Sequence[Policy]) -> Iterator[RetentionRisk]:
-    """The record of a segment in tiered storage must outlast that segment."""
+    """Yield a risk if __remote_log_metadata may delete the record of a remote segment before that segment expires."""
     for metadata in policies:
         if metadata.topic.name != REMOTE_METADATA_TOPIC or (kept_ms := metadata.limit(TIME)) is None:
             continue
@@ -105,7 +105,10 @@ def _remedy(policy: Policy, keeps: _Keeps) -> _Settings:
 
 
 def _is_of_stream_join(policy: Policy) -> bool:
-    """The windows of a join keep duplicates, so compaction has nothing to remove there."""
+    """Return whether the topic's name shows it to belong to a join of Kafka Streams.
+
+    The windows of a join keep duplicates, so compaction has nothing to remove there.
+    """
     name = policy.topic.name
     return any(part in name for part in ("-JOINTHIS-", "-JOINOTHER-", "-OUTERTHIS-", "-OUTEROTHER-", "-join-store-"))
 

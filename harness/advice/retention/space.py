@@ -18,7 +18,7 @@ _NEARLY_FULL = 0.85
 
 
 def peak_bytes(policy: Policy) -> int:
-    """The most that one replica holds; 0 without a limit."""
+    """The most bytes that one replica holds; 0 without a limit."""
     limit = policy.limit(SIZE, on_brokers=True)
     return 0 if limit is None else limit + policy.number(SEGMENT)
 
@@ -42,7 +42,7 @@ class _Broker:
         return sum(self.volumes.sizes_bytes) if self.volumes else 0
 
     def filled_after_ms(self, policy: Policy, replicas: int) -> float:
-        """How long 1 MiB/s to a topic without limits takes to fill what the limits of the others leave."""
+        """Return how long 1 MiB/s to an unlimited topic takes to fill the space that the other topics leave."""
         return 1000 * (self.size_bytes - self.peak_bytes) * policy.partitions / (_MIB * replicas)
 
     def outage_ms(self, policy: Policy, replicas: int) -> float:
@@ -56,7 +56,10 @@ class _Broker:
         return max(0, self.size_bytes - used_bytes) / bytes_per_ms
 
     def overflows(self, at_any_rate: bool = False) -> bool:
-        """A replica is in one directory, so it must also fit the largest volume."""
+        """Return whether the broker's replicas can outgrow its volumes.
+
+        A replica is in one directory, so it must also fit the largest volume.
+        """
         if not (self.volumes and self.size_bytes):
             return False
         kept = [
@@ -84,7 +87,10 @@ class Space:
         self._sized = [broker for broker in self._brokers if broker.size_bytes]
 
     def _by_id(self, policies: Sequence[Policy]) -> dict[int | None, _Broker]:
-        """Files do not say which volume has which id, so placements count only if all volumes are equal."""
+        """Return the brokers by id, or none if their volumes cannot be matched to ids.
+
+        Files do not say which volume has which id, so placements count only if all volumes are equal.
+        """
         reported = {broker.volumes.broker_id: broker for broker in self._brokers if broker.volumes}
         if reported and None not in reported:
             return reported
@@ -144,7 +150,7 @@ class Space:
         return RetentionRisk(harm, f"Add space: {shortage}", (largest.topic,), shortage=shortage)
 
     def findings(self) -> Iterator[RetentionRisk]:
-        """Yield what the known sizes show."""
+        """Yield the risks of full disks that follow from the known volume sizes."""
         for one in self._volumes:
             if not one.sizes_bytes:
                 yield RetentionRisk(Harm.MAY_FILL, f"Give --volume-size: the size in {one.origin} cannot be read")
@@ -169,7 +175,10 @@ class Space:
         ]
 
     def _endless(self) -> Iterator[RetentionRisk]:
-        """A topic without any limit fills the disks at any rate. That is its user's choice if it is meant to last."""
+        """Yield a risk for a topic without any retention limit, which fills the disks at any write rate.
+
+        That is the user's choice if the topic is meant to last.
+        """
         endless = [one for one in self._unbounded() if one[0].limit(TIME, on_brokers=True) is None]
         endless = [one for one in endless if one[0].purpose is None] or endless
         if not endless:
@@ -228,7 +237,7 @@ class Space:
         return f"if the remote store is down, {writes} fills a disk in {time_words(time_ms)}"
 
     def demand(self) -> str:
-        """Say what a broker needs, where the input has no sizes or no topics to compare."""
+        """Say how much disk space a broker needs, where the input has no sizes or no topics to compare."""
         busiest = max(self._sized or self._brokers, key=lambda one: one.peak_bytes)
         new = next((one for one, _ in busiest.replicas if not one.topic.name and peak_bytes(one)), None)
         if new and self._sized and not busiest.overflows():
@@ -248,7 +257,7 @@ class Space:
 
 
 def _of_new_keys(broker: _Broker) -> str:
-    """A topic that is only compacted grows with the number of its keys."""
+    """Say how soon new keys fill a disk, if the broker has a topic that is only compacted."""
     for policy, number in broker.replicas:
         if policy.compacts and not policy.deletes and policy.purpose is None and not broker.overflows():
             time = time_words(broker.filled_after_ms(policy, number))

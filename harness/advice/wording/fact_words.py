@@ -75,7 +75,7 @@ def faults(deployment: DeploymentFacts) -> list[Fact]:
 
 
 def _worth_naming(deployment: DeploymentFacts) -> list[Fact]:
-    """Leave out the disks where the same remedy separates the machines."""
+    """Return the facts to report. One about shared disks is left out if its remedy also separates the machines."""
     remedies = {fact.remedy for fact in deployment.facts if fact.name is FactName.MACHINES}
     return [fact for fact in deployment.facts if fact.name is not FactName.DISKS or fact.remedy not in remedies]
 
@@ -119,7 +119,7 @@ def fact_notes(deployment: DeploymentFacts) -> list[str]:
 
 
 def assumed_line(deployment: DeploymentFacts) -> str:
-    """Name all that is taken for granted, in a few words each."""
+    """Name all assumptions about the deployment, in a few words each."""
     names = [fact.name for fact in deployment.facts if fact.is_assumed]
     words = [WORDING[name].short for name in names if name is not FactName.DISKS or FactName.MACHINES not in names]
     if deployment.facts and all(fact.name is not FactName.NO_OTHER_TOPICS for fact in deployment.facts):

@@ -293,7 +293,7 @@ def assumptions(advice: Advice) -> list[str]:
 
 
 def retention_section(advice: Advice, in_brief: str) -> Section:
-    """Return the row `expired-records`, and the topics that were taken for stores."""
+    """Return the row `expired-records`, and the topics that were taken for state topics."""
     stores: dict[str, dict[str, None]] = {}
     for policy in advice.forecast.policies:
         if policy.purpose:

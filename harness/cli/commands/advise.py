@@ -396,7 +396,10 @@ def _vouched(options: AdviseOptions) -> set[FactName]:
 
 
 def _without_retention(asked: "RunOptions") -> "RunOptions":
-    """Take out what would delete records on purpose. A record that has expired could not show a loss."""
+    """Remove the settings that delete records on purpose, such as retention.
+
+    A record that has expired could not show a loss.
+    """
     from fencepost.model.configuration.known import LOG_PROPERTIES
 
     spec = asked.spec

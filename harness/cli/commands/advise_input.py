@@ -21,7 +21,7 @@ from fencepost.histories.text.plurals import count
 
 
 def example_of(options: ClusterOptions, asked: RunOptions) -> ExampleCluster | None:
-    """Return the example, unless the options name files or a running cluster."""
+    """Return the example cluster, unless the options name files or a running cluster."""
     if options.files or options.bootstrap_server:
         return None
     return example_in(Path(), options.brokers is not None, {*asked.spec.properties, *asked.spec.topic_config})

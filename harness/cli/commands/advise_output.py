@@ -54,7 +54,7 @@ _NARROWEST = 66
 
 @dataclass(frozen=True, slots=True)
 class Answer:
-    """The advice with its input.
+    """Everything that `advise` prints: the results, the proposed changes, and the input that they rest on.
 
     advice: the results of the simulations: a table of rows for each group of topics, and one shrunk run with a loss.
     asked: the user's options and files. Its `may_decide` has settings that are not simulated but may matter.
@@ -80,7 +80,7 @@ class Answer:
 
     @property
     def summary(self) -> Summary:
-        """What to do."""
+        """The headline and the recommended changes."""
         of_lines = [remark for remark in self.without_effect if remark in self.asked.notes]
         others = [*self.without_effect[len(of_lines) :], *(self.migration.obstacles if self.migration else ())]
         summary = summary_of(self.advice, of_lines, self.remedies, others, self.times)

@@ -24,7 +24,7 @@ from fencepost.histories.text.plurals import count
 
 
 def given_input(configuration: Configuration, producer_file: Path | None) -> Given:
-    """What the changes refer to. Only a plain file of the producers takes a new line."""
+    """Return the user's input that a patch can edit. A producer's file takes new lines only if it is not Spring's."""
     file = recognize(producer_file) if producer_file is not None and producer_file.is_file() else None
     return Given(
         configuration.description,

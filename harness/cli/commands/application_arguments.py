@@ -135,7 +135,10 @@ def _schedules(text: str, mode: Mode | None) -> tuple[list[Schedule], Mode | Non
 
 
 def _from_their_start(given: "GivenSchedule") -> list[Fault]:
-    """Return the faults. A stored run of an application counts their times from the start of its cluster."""
+    """Return a schedule's faults, timed from the start of the fault period.
+
+    A stored run of an application counts their times from the start of its cluster.
+    """
     from fencepost.harness.results.runs.replay import stored_results
     from fencepost.harness.simulation.schedules.schedule_file import is_spec
     from fencepost.histories.store import RESULTS

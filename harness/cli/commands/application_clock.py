@@ -22,7 +22,7 @@ _LONG_S, _IDLE_SHARE = 45, 0.25
 
 
 def on_its_clock(plan: Plan, options: ApplicationOptions, arguments: list[str] | None = None) -> Plan:
-    """Return the plan in the time that the options ask for. A typed option overrides the file. Raises InputError.
+    """Return the plan with the clock that the options ask for. A typed option overrides the file. Raises InputError.
 
     arguments: those of `fencepost`, for `replay`.
     """

@@ -20,7 +20,7 @@ _LEAST_CPUS_FOR_CASE = 1 / 16
 def measured_jobs(
     plan: Plan, run_record: RunRecord, footprint: Footprint | None
 ) -> tuple[int, ConcurrencyLimit | None]:
-    """Return the most cases at once, and what admits each. If it is one, say why.
+    """Return how many cases may run at once, and the check that admits each. If only one may, print why.
 
     run_record, footprint: those of the run without faults.
     """

@@ -11,7 +11,10 @@ from fencepost.histories.errors import InputError
 
 
 def with_quick_settled(options: ExecOptions, has_chosen_clock: bool) -> ExecOptions:
-    """Decide between --quick and the other kinds of run. If it stays, let it skip waits. Raises InputError."""
+    """Decide between --quick and the other kinds of run. --quick skips waits unless a clock was chosen.
+
+    Raises InputError.
+    """
     others = ["sweep", "cases", "schedule", "runs"]
     if typed_parameters(["quick"]):
         refuse(["sweep", "schedule", "runs"], "--quick chooses its own runs; leave one of them out")
@@ -29,13 +32,16 @@ def is_campaign(options: ApplicationOptions) -> bool:
 
 
 def is_sweep(options: ApplicationOptions) -> bool:
-    """Return whether they ask for a sweep, or for a part of one."""
+    """Return whether the options ask for a sweep, or for a part of one."""
     is_replaced = typed_parameters(["schedule", "runs"]) and not typed_parameters(["sweep", "cases"])
     return bool(options.quick or options.sweep or options.cases) and not is_replaced
 
 
 def refuse_misplaced_schedule(words: Sequence[str]) -> None:
-    """Refuse our options after the user's command. They would go to that, and a run without faults would be VALID."""
+    """Refuse Fencepost's options after the user's command.
+
+    They would be passed to that command, and a run without faults would be VALID.
+    """
     if flag := next((word for word in words if word in ("--sweep", "--quick")), None):
         raise InputError(f"{flag} comes after the command, so no fault would be injected; put it before the command")
     for option, name in pairwise(words):

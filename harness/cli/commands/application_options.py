@@ -12,7 +12,7 @@ if TYPE_CHECKING:
 
 
 class ApplicationOptions(SearchOptions, ClusterOptions):
-    """What the code reads that these commands share."""
+    """The options that `exec`, `cluster` and `client` share."""
 
     words: tuple[str, ...] = ()
     init: bool = False
@@ -57,7 +57,7 @@ class ApplicationOptions(SearchOptions, ClusterOptions):
 
 
 class ExecOptions(ApplicationOptions):
-    """Those of `exec`, typed or from `fencepost.toml`."""
+    """The options of `exec`, typed or from `fencepost.toml`."""
 
     config: Path | None = None
     compose_file: tuple[Path, ...]

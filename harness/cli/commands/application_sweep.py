@@ -163,7 +163,10 @@ def _rows_that_fit(causes: int, verdict: Verdict) -> int:
 
 
 def _add_cause(screen: Screen, cause: CommonCause, cells: Sequence[Cell], position: int) -> None:
-    """Each cause gets its message, which names the change, or the line that rules its input out."""
+    """Add one cause of failed cases to the screen.
+
+    Each cause gets its message, which names the change, or the line that rules its input out.
+    """
     case, outcome = cells[0].case, cells[0].outcome
     assert outcome is not None
     rank = Rank.ALWAYS if position < _SURE_CAUSES else Rank.CAVEAT

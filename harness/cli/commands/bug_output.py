@@ -101,7 +101,7 @@ def progress_callback(
 
 
 def print_hunted(hunted: Sequence[BugSearchResult], requested: int, interrupted: bool, as_json: bool) -> None:
-    """Print the table, or one JSON object.
+    """Print the results of `bugs hunt` as a table, or as one JSON object.
 
     requested: the number of bugs that were requested.
     """

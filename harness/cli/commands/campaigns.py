@@ -148,8 +148,9 @@ def campaign_config(
 def run_with_progress(
     config: "CampaignConfig", options: SearchOptions, is_here: bool = False, room: "ConcurrencyLimit | None" = None
 ) -> "Campaign":
-    """Run a campaign as --dask and --resume say. Raises FencepostError if one of seeds ends before its first result.
+    """Run a campaign as --dask and --resume say.
 
+    Raises FencepostError if a campaign over seeds ends before its first result.
     is_here: the cases run in this process. They show their own progress, and remove the old --junit.
     room: decides how many run at once. The user has not asked for that, so each failure must recur alone.
     """

@@ -172,7 +172,10 @@ def _roles(names: Sequence[str], library: "Library") -> "tuple[Role, ...]":
 
 
 def _has_sweep(options: ClientOptions) -> bool:
-    """A command that says which runs it wants gets a sweep only if it asks for one. Raises InputError."""
+    """Return whether `client` runs a sweep.
+
+    A command that says which runs it wants gets a sweep only if it asks for one. Raises InputError.
+    """
     if options.patterns:
         refuse(["runs", "time_limit", "faults"], "--case has no random runs; leave one of them out")
     elif not options.sweeps and typed_parameters(["sweeps", "runs", "faults", "schedule", "real_kafka"]):

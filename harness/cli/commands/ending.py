@@ -13,7 +13,7 @@ from fencepost.histories.errors import EXIT_CODES
 
 
 class Results(NamedTuple):
-    """What a command has to tell.
+    """A command's verdict, with the functions that produce its text, its JSON and its JUnit report.
 
     command: the name of its JUnit suite.
     data, add_rows, junit_cases: its JSON, its text and its JUnit report. They are called after `shrink`.

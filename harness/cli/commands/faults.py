@@ -73,7 +73,7 @@ def _kinds() -> list[dict[str, Any]]:
 
 
 def _event(kind: object) -> str:
-    """Return the real event that a kind stands for, from its docstring."""
+    """Return the real event that a kind of fault stands for, from its docstring."""
     return " ".join(inspect.cleandoc(type(kind).__doc__ or "").split()).partition("Stands for: ")[2].rstrip(".")
 
 

@@ -69,7 +69,10 @@ _UPGRADE_STEP_US = 30_000_000
 
 
 class _KafkaCommand(GroupedCommand):
-    """Also takes `--resume COMMAND`, the earlier spelling of `--unpause`. The flag `--resume` has no value."""
+    """A command that also takes `--resume COMMAND`, the earlier spelling of `--unpause`.
+
+    The flag `--resume` has no value.
+    """
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         for place, (word, following) in enumerate(pairwise([*args, "-"])):
@@ -147,7 +150,7 @@ def kafka(options: RealKafkaOptions) -> int:
 
 
 def _managed(options: RealKafkaOptions) -> "tuple[partial[Any], int | None]":
-    """Return the maker of the target, and the fault period, for which an upgrade has a default of its own."""
+    """Return a factory for the cluster that Fencepost starts, and the fault period. An upgrade has its own default."""
     from fencepost.harness.cli.configuration_files import describe_cluster, mode_of, read_configuration, shape_of
     from fencepost.harness.real.java.class_paths import release_of
     from fencepost.harness.real.kafka.connection.codecs import require_codec
@@ -246,7 +249,7 @@ def _existing(options: RealKafkaOptions, bootstrap_server: str) -> "partial[Any]
 
 
 def _existing_target(command_config: Path | None, commands: dict[str, str], **others: Any) -> "RealTarget":
-    """Read the security settings in the process of the run, because they do not pickle."""
+    """Build the target for an existing cluster. The run's own process does this, as security settings do not pickle."""
     from fencepost.harness.cluster_files.reading.command_config import read_command_config
     from fencepost.harness.real.kafka.existing.cluster import ExistingTarget
     from fencepost.harness.real.kafka.existing.commands import Commands

@@ -99,7 +99,10 @@ def shrink_application(
 
 
 def _permitted(run_dir: Path, may_run: bool) -> StoredCommand | str:
-    """Return the stored command, or why it is not run. That of somebody else runs in the current directory."""
+    """Return the stored command, or why it is not run.
+
+    A command that somebody else stored runs in the current directory.
+    """
     if (stored := read_command(run_dir)) is None:
         return f"{run_dir}: {_NO_COMMAND}"
     command, is_own = stored
@@ -116,7 +119,7 @@ def _line(command: StoredCommand) -> str:
 
 
 def _with_plan(command: StoredCommand, use: Callable[[Plan, VirtualTime], int]) -> int:
-    """Let the stored command line make its plan, and use that instead of running it."""
+    """Parse the stored command line into its plan, and pass that plan to `use` instead of running it."""
 
     def take(plan: Plan) -> int:
         if not isinstance(time := plan.time, VirtualTime):

@@ -1,4 +1,4 @@
-"""Which folders of Terraform call which, by their texts. Most files of a large tree then need not be parsed."""
+"""Finds which Terraform modules call which by a text search. Most files of a large tree then need not be parsed."""
 
 import os
 import re

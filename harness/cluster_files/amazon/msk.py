@@ -274,7 +274,7 @@ def _length(value: Any) -> int:
 
 
 def _zones(module: Module, group: Block, name: str, brokers: int, is_express: bool) -> tuple[int, Fact | None]:
-    """Return one zone for each subnet, and the open fact if that is a guess. Each has equally many brokers."""
+    """Return one zone for each subnet, and an unverified fact if that is a guess. Each has equally many brokers."""
     try:
         zones = _length(module.evaluator.value(group.attributes.get(name)))
     except NotKnown:
@@ -349,7 +349,10 @@ def _configuration_arn(module: Module, cluster: Block) -> Expression | None:
 
 
 def _new_slot(module: Module, cluster: Block, names: _Names) -> Slot | None:
-    """None if a configuration exists that could be meant, or that would have the same name."""
+    """Return where a patch can add a new MSK configuration.
+
+    It adds none if a configuration exists that could be meant, or that would have the same name.
+    """
     if module.blocks.inner("resource", CONFIGURATION) or names.properties in cluster.attributes:
         return _empty_slot(cluster, names.properties)
     if names.properties:

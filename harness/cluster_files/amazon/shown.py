@@ -21,12 +21,12 @@ _NEEDED = {
 
 
 def is_shown(text: str) -> bool:
-    """Whether a text is such output."""
+    """Whether a text is the output of `terraform show -json`."""
     return re.match(r"\s*\{", text) is not None and '"format_version"' in text and '"root_module"' in text
 
 
 def shown_blocks(text: str, source: str) -> list[Block]:
-    """Return the resources of all its modules. Raises PropertyError."""
+    """Return the resources of all modules in the output of `terraform show -json`. Raises PropertyError."""
     try:
         top = json.loads(text)
         found = list(_resources(at(top, "planned_values", "root_module") or at(top, "values", "root_module")))
@@ -59,7 +59,10 @@ def _label(resource: Any) -> str:
 
 
 def _resource(resource: Any, found: list[Any], source: str) -> Block:
-    """A cluster refers to its configuration as it would in a file. A plan has no `arn` yet for a new one."""
+    """Convert one resource of the JSON output to a block.
+
+    A cluster refers to its configuration as it would in a file. A plan has no `arn` yet for a new one.
+    """
     origin = f"{source}, {at(resource, 'address')}"
     block = _block(("resource", resource["type"], _label(resource)), at(resource, "values"), origin)
     for info, values in zip(

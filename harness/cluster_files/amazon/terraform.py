@@ -168,7 +168,7 @@ class Module:
         return self.evaluator.value(default) if value is None else value
 
     def _incomplete(self, given: Any) -> Any:
-        """The value of a variable whose type fills in the attributes that it lacks."""
+        """Return a variable's value with its maps marked `Incomplete`, because its type may add default attributes."""
         value = self.evaluator.value(given)
         if isinstance(value, dict):
             return Incomplete({key: partial(self._incomplete, one) for key, one in value.items()})
@@ -247,7 +247,10 @@ def _blocks(files: Mapping[Path, _File], overrides: Sequence[Block]) -> list[Blo
 
 
 def _overridden(block: Block, override: Block) -> Block:
-    """An override replaces attributes by name, and all inner blocks of a type."""
+    """Return a block with a Terraform override applied.
+
+    An override replaces attributes by name, and all inner blocks of a type.
+    """
     if override.labels != block.labels:
         return block
     kept = [inner for inner in block.blocks if not override.inner(*inner.labels)]

@@ -55,7 +55,7 @@ def _as_yaml(default: Any) -> Any:
 
 
 def _heap(chart: Chart, own: Any, site: Site) -> Property | None:
-    """The default of a group hides the `heapOpts` at the top."""
+    """Return the JVM's heap options for a group of pods. The group's default hides the top-level `heapOpts`."""
     if variables := [item for part in (own, chart.values) for item in variables_of(part) if item.name == HEAP_VARIABLE]:
         return variables[-1]
     key = f"{site.name}.heapOpts" if chart.has_groups else "heapOpts"

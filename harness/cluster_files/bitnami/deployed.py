@@ -68,7 +68,7 @@ def _has_own_keys(values: Any) -> bool:
 
 
 def _doubtful_blocks(documents: Sequence[Any]) -> Iterator[Fact]:
-    """Yield an open fact for each block `kafka` that the chart may ignore, because nothing shows a parent chart."""
+    """Yield an unverified fact for each block `kafka` that may be ignored, because nothing shows a parent chart."""
     for top in map(mapping_at, documents):
         if not mapping_at(top, "kafka"):
             continue
@@ -173,7 +173,10 @@ def _cluster_or_error(chart: Chart, source: str) -> Description | PropertyError:
 
 
 def _misfit(chart: Chart) -> tuple[int, int, bool]:
-    """Most charts with the old keys default to ZooKeeper, so that is the better guess among them."""
+    """Return a sort key for how badly a version of the chart fits the user's values.
+
+    Most charts with the old keys default to ZooKeeper, so that is the better guess among them.
+    """
     has_unasked_kraft = (
         versions.KRAFT_BY_DEFAULT <= chart.version < versions.NODE_GROUPS and "kraft" not in chart.values
     )
@@ -189,7 +192,7 @@ def _without_effect(chart: Chart, is_certain: bool) -> Iterator[NoEffect]:
 
 
 def _essentials(result: Description | PropertyError) -> object:
-    """Return what the rows depend on."""
+    """Return the parts of a cluster description that affect the results of `advise`; None for an error."""
     if isinstance(result, PropertyError):
         return None
     facts = [(fact.name, fact.holds) for fact in result.facts if fact.name is not FactName.STAYS_UP]
@@ -197,7 +200,10 @@ def _essentials(result: Description | PropertyError) -> object:
 
 
 def _merge_container_facts(description: Description, possible: Sequence[Description]) -> None:
-    """A heap or a probe that does harm only in some of the possible versions leaves its fact open."""
+    """Merge the facts about heaps and probes over the possible versions of the chart.
+
+    A problem that only some versions have is marked as unverified.
+    """
     facts: list[Fact] = []
     for fact in dict.fromkeys(fact for other in possible for fact in other.facts if fact.name is FactName.STAYS_UP):
         if any(fact not in other.facts for other in possible):

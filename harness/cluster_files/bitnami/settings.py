@@ -72,7 +72,7 @@ class Chart:
                 self.values[group] = self._readable(self.values[group], is_top=False)
 
     def ignore(self, name: str, origin: str, remedy: str) -> None:
-        """Record a line without effect."""
+        """Record a value that this version of the chart ignores."""
         self.ignored.setdefault(remedy, {}).setdefault(name, origin)
 
     def _readable(self, values: Any, is_top: bool) -> Any:
@@ -109,7 +109,7 @@ class Chart:
         return readable
 
     def settings(self, own: Any) -> list[Property]:
-        """Return those of the nodes with these values of their own; later ones win. Raises PropertyError."""
+        """Return Kafka's settings for the node group with the values `own`; later ones win. Raises PropertyError."""
         parts = (self.values, own) if self.has_groups else (own,)
         variables = [item for part in parts for item in variables_of(part)]
         has_file = any(at(part, "config") for part in parts)
@@ -187,7 +187,7 @@ def variables_of(values: Any) -> list[Property]:
 
 
 def _visible(settings: list[Property]) -> list[Property]:
-    """A value from a Secret is refused later, but only if the setting matters."""
+    """Drop the settings from Secrets that do not matter. The other values from Secrets are refused later."""
     return [item for item in settings if item.value != COMPUTED or item.name in (*server_fields(), *DIRECTORY_SETTINGS)]
 
 
@@ -196,7 +196,10 @@ def _origin_of(mapping: Any, name: str) -> str:
 
 
 def _parsed(text: YamlText) -> Any:
-    """Like Helm's `fromYaml`, which drops a text that is not YAML. A template in it stays a value that is not known."""
+    """Parse a text like Helm's `fromYaml`, which drops invalid YAML.
+
+    A template in the text becomes an unknown value.
+    """
     try:
         return next(iter(yaml_documents(text.in_place.replace("{{", "${{"), text.source)), {})
     except NotYaml:

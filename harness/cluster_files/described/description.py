@@ -151,7 +151,7 @@ class Description:
 
     @property
     def is_ephemeral(self) -> bool:
-        """Whether there are such nodes."""
+        """Whether some nodes lose their disk when they stop or are replaced."""
         return bool(self.ephemeral)
 
     def note_managed(self, manager: str, *names: FactName) -> None:
@@ -177,7 +177,7 @@ class Description:
 
 
 def values_of(properties: Iterable[Property]) -> dict[str, str]:
-    """Name -> its last value."""
+    """Return the last value of each property, by name."""
     return {item.name: item.value for item in properties}
 
 
@@ -219,7 +219,7 @@ def counted_nodes(
     zookeeper_connect: str = "zookeeper:2181",
     other_voters: int = 0,
 ) -> list[Node]:
-    """Build the nodes for a form that only counts them.
+    """Build the nodes for a file format that gives only their number.
 
     members: (id, process.roles, settings); no roles: ZooKeeper.
     other_voters: the number of controllers whose settings are not given.

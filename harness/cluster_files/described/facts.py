@@ -2,8 +2,8 @@
 
 `fencepost advise` simulates failures under assumptions that Kafka's settings do not show: for example, that a
 broker's disk survives a restart. Each assumption is a `Fact`. The readers of Compose files, Helm values and so on
-record whether the input confirms it, contradicts it or leaves it open. A result that relies on a fact cannot pass
-unless the fact holds, or the user vouches for it with `--assume`.
+record whether the input confirms it, contradicts it or leaves it open (unverified). A result that relies on a fact
+cannot pass unless the fact holds, or the user vouches for it with `--assume`.
 """
 
 from collections.abc import Iterable
@@ -23,7 +23,7 @@ PIPE_TERRAFORM = "pipe `terraform show -json` into --cluster-file -"
 
 
 class FactName(StrEnum):
-    """The facts, by their names for `--assume`, the gravest first."""
+    """The assumptions about a deployment, by their names for `--assume`, the gravest first."""
 
     ALL_READ = "all-input-read"
     GUESSES = "right-guesses"
@@ -40,7 +40,7 @@ class FactName(StrEnum):
 
 
 class Affects(Enum):
-    """The failures whose results depend on one finding."""
+    """The kinds of failure whose results depend on a fact about the deployment."""
 
     ALL = auto()
     RACKS = auto()
@@ -58,14 +58,14 @@ class Guess(str):
 
     @classmethod
     def of(cls, fact: "Fact") -> Self:
-        """Return the origin for the values that this fact doubts."""
+        """Return the origin for guessed values, with the unverified fact that reports the guess."""
         origin = cls("a guess")
         origin.fact = fact
         return origin
 
 
 class NotApplied(str):
-    """A note that repeats an open fact ALL_READ or GUESSES, for the commands that have no facts."""
+    """A note about unread input or a guessed value, for the commands that do not report `Fact`s."""
 
 
 class FactSource(StrEnum):
@@ -80,7 +80,7 @@ class FactSource(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Fact:
-    """What the input shows of one fact, for some nodes or for all."""
+    """One assumption about the deployment, and whether the input confirms it, contradicts it or leaves it open."""
 
     name: FactName
     source: FactSource
@@ -129,12 +129,12 @@ def without_source(name: FactName, finding: str, origin: str, remedy: str) -> Fa
 
 
 def unread(finding: str, origin: str, remedy: str) -> Fact:
-    """The open fact for a part of the input that may change the cluster, and was not applied."""
+    """Return an unverified fact for a part of the input that may change the cluster, and was not applied."""
     return without_source(FactName.ALL_READ, finding, origin, remedy)
 
 
 def guessed(finding: str, origin: str, remedy: str, affects: Affects = Affects.ALL) -> Fact:
-    """The open fact for something that the simulation needs, and the input does not show."""
+    """Return an unverified fact for something that the simulation needs, and the input does not show."""
     return replace(without_source(FactName.GUESSES, finding, origin, remedy), affects=affects)
 
 

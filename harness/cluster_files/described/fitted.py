@@ -44,8 +44,9 @@ _USUAL_NODES = 3
 
 
 def given_cluster(description: Description, mode: Mode, has_broker_count: bool) -> GivenCluster:
-    """The cluster of that mode. Adds to the description's notes, and fits the replicas of its topics.
+    """Return the cluster to simulate in this mode.
 
+    Adds to the description's notes, and fits the replicas of its topics.
     has_broker_count: the user gave the number of brokers, so it is not taken from the placement of replicas.
     Raises PropertyError, a line for each thing with which a node would not start.
     """
@@ -122,7 +123,10 @@ def _last_of_each(properties: list[Property]) -> dict[str, Property]:
 
 
 def _with_real_offsets_topic(description: Description) -> list[Node]:
-    """Once the offsets topic exists, it keeps its replicas whatever the brokers' setting says."""
+    """Return the nodes with the replication factor that __consumer_offsets really has.
+
+    Once the offsets topic exists, it keeps its replicas whatever the brokers' setting says.
+    """
     topic = next((topic for topic in description.topics if topic.name == OFFSETS_TOPIC and topic.placement), None)
     if topic is None:
         return description.nodes

@@ -1,4 +1,4 @@
-"""Whether the nodes are one cluster.
+"""Checks that the nodes' files describe one cluster, and not several.
 
 The nodes' ids, voters, cluster ids and `zookeeper.connect` are compared. Only a contradiction counts. Another order, a
 subset of the servers on a broker, and a value that is not given are none. A cluster id comes from `CLUSTER_ID`,
@@ -36,7 +36,7 @@ class NodeIdentity:
 
     @property
     def voter_addresses(self) -> dict[int, str]:
-        """The id of each voter that it lists -> its address."""
+        """The address of each voter that the node lists, by the voter's id."""
         entries = re.findall(r"(\d+)@([^,\s]+)", self.voters.value if self.voters else "")
         return {int(voter): address.lower() for voter, address in entries}
 
@@ -89,7 +89,7 @@ def cluster_facts(nodes: Sequence[NodeIdentity], ensemble: Iterable[str] = ()) -
 
 
 def missing_voters(nodes: Sequence[NodeIdentity]) -> list[Fact]:
-    """Return an open fact if a deployment with controllers lacks one of their voters."""
+    """Return an unverified fact if a deployment with controllers lacks one of their voters."""
     running = {node.node_id for node in nodes}
     for node in nodes:
         if node.is_controller and node.voters and (missing := node.voter_addresses.keys() - running):
@@ -156,7 +156,7 @@ def short_host(address: str) -> str:
 
 
 def _of_servers(lists: Sequence[tuple[str, Property]], ensemble: set[str]) -> Iterator[Fact]:
-    """Yield a fact for two lists of servers that no other list connects."""
+    """Yield a fact if two lists of ZooKeeper servers share no server, and no other list connects them."""
     hosts = {item: set(map(short_host, zookeeper_servers(item.value))) for _, item in lists}
     for (first, own), (second, other) in combinations(lists, 2):
         both = hosts[own] | hosts[other]

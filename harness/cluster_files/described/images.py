@@ -54,7 +54,7 @@ class Image:
 
     @property
     def release(self) -> str | None:
-        """The release of Kafka in it; None for tags such as `latest` and for images with other numbers."""
+        """The release of Kafka in the image; None for tags such as `latest` and for images with other numbers."""
         if self.maker == CONFLUENT:
             match = _RELEASE.match(self.tag)
             first = _PLATFORMS.get(int(match[1])) if match else None

@@ -19,7 +19,7 @@ HOSTNAME = "kubernetes.io/hostname"
 
 
 class Disk(Enum):
-    """Where the nodes of a site keep their data."""
+    """Where the nodes of a `Site` keep their data."""
 
     #: Each node claims a volume of its own.
     CLAIMED = auto()
@@ -33,7 +33,7 @@ class Disk(Enum):
 
 @dataclass(frozen=True, slots=True)
 class Rule:
-    """A rule that keeps the nodes of a site off the machines of other nodes."""
+    """A scheduling rule that keeps the nodes of a site off the machines of other nodes."""
 
     origin: str
     #: Whether it covers the nodes of this site.
@@ -77,17 +77,17 @@ class Machine:
 
     @property
     def brokers(self) -> int:
-        """The number of its brokers, with those that are controllers too."""
+        """The number of the machine's brokers, with those that are controllers too."""
         return sum(site.count for site in self.sites if site.is_broker)
 
     @property
     def voters(self) -> int:
-        """The number of its controllers or ZooKeeper servers, with those that are brokers too."""
+        """The number of the machine's controllers or ZooKeeper servers, with those that are brokers too."""
         return sum(site.count for site in self.sites if site.is_voter)
 
     @property
     def has_one_disk(self) -> bool:
-        """Whether all its nodes are known to use the same disk."""
+        """Whether all nodes on the machine are known to use the same disk."""
         return all(site.disk is Disk.MAIN for site in self.sites)
 
 

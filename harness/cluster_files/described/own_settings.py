@@ -1,4 +1,7 @@
-"""What each node's own file adds to a procedure. Any other run gives all nodes the weakest value."""
+"""Gives each node the settings of its own file in a procedure, such as a rolling restart.
+
+Any other run gives all nodes the weakest value.
+"""
 
 from collections.abc import Iterable
 from dataclasses import replace

@@ -22,7 +22,7 @@ _DEFAULT_REPLICAS = 3
 
 
 def remote_metadata_topics(description: Description, typed: Sequence[Property] = ()) -> list[DescribedTopic]:
-    """Return the topic as it is described, or else as each broker would create it. Raises PropertyError.
+    """Return __remote_log_metadata as it is described, or else as each broker would create it. Raises PropertyError.
 
     typed: the settings of the command line.
     """

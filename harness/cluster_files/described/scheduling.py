@@ -69,7 +69,10 @@ def labels_at(value: Any, *keys: str) -> dict[str, str | None]:
 
 
 def _allowed(pod: Any) -> dict[str, frozenset[str]]:
-    """A machine must fit one of the terms of a node affinity, so a label counts only if all of them name it."""
+    """Return the values of each label that a machine must have to run the pod.
+
+    A machine must fit one of the terms of a node affinity, so a label counts only if all of them name it.
+    """
     terms = [
         {
             str(at(one, "key")): frozenset(map(str, list_at(one, "values")))
@@ -107,7 +110,10 @@ def _topology(term: Any) -> YamlText | None:
 
 
 def _selects(term: Any, site: Site) -> bool:
-    """A term without a selector selects nothing, and one with an empty selector everything."""
+    """Return whether a term's `labelSelector` surely selects these pods.
+
+    A term without a selector selects nothing, and one with an empty selector everything.
+    """
     selector = at(term, "labelSelector")
     if not isinstance(selector, dict) or selector.keys() - {"matchLabels", "matchExpressions"}:
         return False

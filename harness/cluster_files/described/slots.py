@@ -13,7 +13,7 @@ from fencepost.model.configuration.properties_file import Property
 
 
 class Syntax(Enum):
-    """How the settings of a slot are written."""
+    """The syntax in which settings are written at one place of a file."""
 
     #: Lines `name=value`, in a file of their own or in a block of text.
     LINES = auto()
@@ -33,7 +33,7 @@ class Syntax(Enum):
 
 @dataclass(frozen=True, slots=True)
 class Slot:
-    """A place for new settings."""
+    """A place in a user's file where `advise --patch` can add settings."""
 
     syntax: Syntax
     #: The file and line at which it is, or beside which it would be.
@@ -84,12 +84,15 @@ class HostedLimits:
 
 
 def lines_slot(neighbours: Sequence[Property], prefix: str = "", syntax: Syntax = Syntax.LINES) -> Slot | None:
-    """The slot beside these settings, each of which has its own line. None without any."""
+    """Return the place for new settings beside these, each of which has its own line. None without any."""
     return Slot(syntax, neighbours[-1].origin, tuple(neighbours), prefix=prefix) if neighbours else None
 
 
 def yaml_slot(mapping: Any, path: tuple[str, ...], syntax: Syntax, prefix: str = "") -> Slot | None:
-    """The slot under these keys of a mapping. If files override each other, it is in the one that counts."""
+    """Return the place for new settings under these keys of a YAML mapping.
+
+    If files override each other, it is in the one that counts.
+    """
     if len(path) > 1 and mapping_at(mapping, path[0]):
         return yaml_slot(mapping[path[0]], path[1:], syntax, prefix)
     keys = [key for key in mapping_at(mapping) if isinstance(key, YamlText)]

@@ -1,4 +1,4 @@
-"""What keeps a node from staying up, or from starting again.
+"""Finds heap sizes and probes that keep a node from staying up, or from starting again.
 
 The fact `nodes-stay-up` is false if a heap (`-Xmx`) is not below its container's memory limit. Heaps come from
 `KAFKA_HEAP_OPTS` (1 GiB by default), a chart's `heapOpts` or `heapOptions`, Strimzi's `jvmOptions` and Confluent's
@@ -66,8 +66,9 @@ def heap_facts(nodes: str, options: Property | None, limit: Property | None) -> 
 
 
 def probe_facts(nodes: str, container: Any, settings: Sequence[Property], origin: str) -> Iterator[Fact]:
-    """Yield an open fact if the probes of a broker's container may kill it during a recovery. Raises PropertyError.
+    """Yield an unverified fact if the probes of a broker's container may kill it during a recovery.
 
+    Raises PropertyError.
     settings: its properties and variables, which show what its ports are for.
     """
     # Kubernetes holds the liveness probe back until the startup probe has succeeded.

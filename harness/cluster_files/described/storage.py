@@ -38,7 +38,7 @@ from fencepost.model.configuration.properties_file import Property
 
 
 class Unsure(str):
-    """A place that may or may not outlive its container."""
+    """A storage location that may or may not outlive its container."""
 
 
 #: Path in the container -> None for a volume that outlives it, or else where the data is, such as "on tmpfs".
@@ -93,7 +93,10 @@ def storage_fact(name: FactName, place: str | None, origin: str, remedy: str) ->
 
 
 def chart_storage(name: FactName, values: Any) -> Fact:
-    """The fact for the part of a chart's values that has `persistence`. If that is off, charts mount an emptyDir."""
+    """Return whether data survives a restart, as a fact, from a chart's `persistence`.
+
+    If that is off, charts mount an emptyDir.
+    """
     enabled = text_at(values, "persistence", "enabled")
     if enabled is None:
         return Fact(name, FactSource.DEFAULT, f"the chart claims volumes for {NODES}")
@@ -102,7 +105,7 @@ def chart_storage(name: FactName, values: Any) -> Fact:
 
 
 def moved_folders(settings: Sequence[Property], volumes: Volumes) -> list[Fact]:
-    """The facts for the folders that the user has chosen, where a chart or an operator mounts these volumes."""
+    """Return facts on whether the user's own log folders survive a restart, given the volumes that are mounted."""
     remedy = f"use a folder in {next(iter(volumes))}"
     return [
         storage_fact(FactName.STORAGE, volatile_place(_folders(item), volumes), item.origin, remedy)
@@ -137,7 +140,7 @@ def log_directories(properties: Sequence[Property], default: str) -> list[str]:
 
 
 def host_storage(name: FactName, setting: Property) -> Fact:
-    """The fact for a setting that names folders of a host."""
+    """Return, as a fact, whether the host folders that a setting names survive a reboot."""
     for folder in _folders(setting):
         if place := place_on_host(folder):
             remedy = f"move them while the node is stopped, and set {setting.name}"
@@ -148,7 +151,7 @@ def host_storage(name: FactName, setting: Property) -> Fact:
 
 
 def note_host_storage(description: Description) -> None:
-    """Add the facts for nodes that run outside containers, or that have reported their folders."""
+    """Add the storage facts for nodes that run outside containers, or that have reported their folders."""
     for source, properties in description.nodes:
         settings, node_id = _folder_settings(properties), node_id_of(properties)
         facts = [host_storage(FactName.STORAGE, item) for item in settings]
@@ -158,7 +161,10 @@ def note_host_storage(description: Description) -> None:
 
 
 def _without_folder(source: str, properties: Sequence[Property], description: Description) -> Fact:
-    """Return the fact for a node without log.dirs. Only its own complete file proves that Kafka's default applies."""
+    """Return the storage fact for a node without log.dirs.
+
+    Only its own complete file proves that Kafka's default applies.
+    """
     if description.has_node_files:
         fact = host_storage(FactName.STORAGE, Property("log.dirs", KAFKAS_DIRECTORY, source))
         return replace(fact, source=FactSource.DEFAULT)

@@ -76,7 +76,7 @@ def usual_purpose(topic: str) -> Purpose | None:
 
 
 def named_stores(text: str, source: str) -> Iterator[StateTopic]:
-    """Yield the stores that a file of any form names."""
+    """Yield the state topics that a file of any format names."""
     text = re.sub(r"(?m)^[ \t]*#.*", "", text)
     for sign, (topic, purpose) in _REGISTRIES.items():
         if re.search(sign, text, re.IGNORECASE) and not _values(_SETTINGS[purpose], text, source):

@@ -79,7 +79,7 @@ class DescribedTopic:
 
     @property
     def stages(self) -> list[Partition]:
-        """Its partitions as they are, and as the running reassignments will leave them."""
+        """The topic's partitions as they are, and as the running reassignments will leave them."""
         moving = [one for one in self.placement if one.target]
         return [*self.placement, *(Partition(one.number, one.target, one.target, one.target[0]) for one in moving)]
 
@@ -90,7 +90,7 @@ class DescribedTopic:
 
     @property
     def unmodelled(self) -> tuple[str, ...]:
-        """The names of the others."""
+        """The names of the topic's settings that the model does not use."""
         return tuple(name for name, _ in self.settings if name not in TOPIC_PROPERTIES)
 
 

@@ -117,7 +117,7 @@ def read_compose(files: Sequence[Source], env_files: Sequence[Path], home: Path 
 
 
 def _unnamed_files(named: Sequence[Path], description: Description) -> Iterator[Fact]:
-    """Yield an open fact for each file that `docker compose up` would add, if it may change the cluster."""
+    """Yield an unverified fact for each file that `docker compose up` would add, if it may change the cluster."""
     usual = default_files(named[0].parent)
     # Who names several files has chosen among them.
     if len(set(named)) > 1 or named[0] not in usual:
@@ -155,7 +155,7 @@ def with_scripts(service: ComposeService, description: Description) -> ComposeSe
 
 
 def _started(services: list[ComposeService], source: str, description: Description) -> list[ComposeService]:
-    """Return those of the active profiles. If that leaves no node, assume the first profile that has one."""
+    """Return the services of the active profiles. If that leaves no node, assume the first profile that has one."""
     nodes = [service for service in services if is_node(service)]
     servers = [*nodes, *filter(is_zookeeper, services)]
     assumed = None

@@ -1,4 +1,4 @@
-"""What matters for a cluster in the services of a Compose project.
+"""Extracts from the services of a Compose project what matters for a Kafka cluster.
 
 `deploy.replicas`, a mounted `server.properties` and `--override` are read, also from `configs`. Settings inside an
 image and commands such as `RACK_COMMAND` are not. `--env-file` replaces `.env`. A modelled setting with an unset
@@ -29,7 +29,7 @@ _OF_ONE_NODE = ("node.id", "broker.id", "advertised.listeners", "advertised.host
 
 
 def containers_of(project: ComposeProject) -> list[ComposeService]:
-    """Return one for each service, in their order. Raises PropertyError."""
+    """Return a container for each service, in their order. Raises PropertyError."""
     networks = mapping_at(project.sections, "networks").values()
     is_swarm = any(at(network, "driver") == "overlay" for network in networks) or any(
         at(service.keys, "deploy", "placement") for service in project.services.values()
@@ -38,7 +38,7 @@ def containers_of(project: ComposeProject) -> list[ComposeService]:
     of_brokers = {item for container in containers if container.image.is_kafka for item in container.variables}
 
     def without_borrowed(container: ComposeService) -> ComposeService:
-        """A program that shares an `env_file` with a broker does not become one."""
+        """Remove the KAFKA_ variables that a container has only because it shares an `env_file` with a broker."""
         own = [item for item in container.variables if item not in of_brokers or not item.name.startswith("KAFKA_")]
         may_be_node = container.image.is_kafka or any(item.name in _OF_ONE_NODE for item in kafka_properties(own))
         return container if may_be_node else replace(container, variables=own)

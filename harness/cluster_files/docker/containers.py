@@ -112,14 +112,14 @@ class ComposeService:
         return storage_fact(name, place, self.origin, remedy).about(self.name)
 
     def heap_facts(self) -> Iterator[Fact]:
-        """Yield a false fact if the heap of its Kafka does not fit its memory limit."""
+        """Yield a false fact if the heap of Kafka does not fit the container's memory limit."""
         has_default = self.image.maker is not None and self.image.name != "kafka-native"
         default = Property(HEAP_VARIABLE, "-Xmx1G", "kafka-server-start") if has_default else None
         options = {item.name: item for item in self.variables if item.value}.get(HEAP_VARIABLE, default)
         return heap_facts(self.name, options, self.memory_limit)
 
     def site_of_node(self, properties: Sequence[Property]) -> Site:
-        """Its site, if it runs a broker or a controller with these properties."""
+        """Return the container's placement (`Site`) as a broker or a controller with these properties."""
         roles, rack = roles_of(properties), values_of(properties).get(RACK)
         return replace(self.site, is_broker="broker" in roles, is_voter="controller" in roles, rack=rack)
 

@@ -42,7 +42,7 @@ def created_topics(service: ComposeService) -> Iterator[DescribedTopic]:
 
 
 def unapplied_commands(service: ComposeService) -> Iterator[Fact]:
-    """Yield an open fact if the container changes topics or settings in another way than `created_topics` reads."""
+    """Yield an unverified fact if the container changes topics or settings in a way that `created_topics` misses."""
 
     def unless_read(call: re.Match[str]) -> str:
         return "" if "--create" in call[1] and _topic_of_call(call[1], service.origin) else call[0]

@@ -63,7 +63,7 @@ class ZooKeeper:
 
     @property
     def settings(self) -> dict[str, Property]:
-        """Its settings by ZooKeeper's names. A file replaces the variables, and the command overrides both."""
+        """The server's settings by ZooKeeper's names. A file replaces the variables, and the command overrides both."""
         service = self.service
         assigned = [
             Property(name, value, service.origin)
@@ -85,7 +85,7 @@ class ZooKeeper:
 
     @property
     def folders(self) -> list[str]:
-        """The folders of its snapshots and of its transaction log."""
+        """The folders of the server's snapshots and of its transaction log."""
         # COMPUTED stands for a path that the files do not show.
         folders = {_DATA: COMPUTED, _LOG: COMPUTED}
         if self.has_known_defaults:
@@ -97,7 +97,10 @@ class ZooKeeper:
 
     @property
     def listed(self) -> list[str]:
-        """The addresses of the servers that it lists. An image that is given their number makes the list itself."""
+        """The addresses of the servers that this one lists.
+
+        An image that is given their number makes the list itself.
+        """
         settings = self.settings
         text = settings[_SERVERS].value if _SERVERS in settings else ""
         if re.fullmatch(r"[0-9]{1,2}", text):
@@ -190,7 +193,7 @@ def _may_write_a_list(server: ZooKeeper) -> bool:
 
 
 def file_facts(properties: Sequence[Property], servers: int) -> list[Fact]:
-    """The facts of a server's own file.
+    """Return the deployment facts that a ZooKeeper server's own configuration file shows.
 
     servers: how many the cluster is simulated with.
     """

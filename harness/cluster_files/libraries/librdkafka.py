@@ -104,7 +104,7 @@ _JAVAS_LINGER_MS = 5
 
 
 def as_javas(properties: Sequence[Property], scope: str) -> tuple[list[Property], list[str]]:
-    """(the properties with which Java's client would behave alike, the names that are not used).
+    """Return the equivalent properties of Java's client, and the names of the properties that are not used.
 
     scope: "producer" or "consumer". Raises PropertyError for a wrong boolean.
     """

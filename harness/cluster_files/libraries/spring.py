@@ -50,7 +50,7 @@ def is_springs(name: str) -> bool:
 
 
 def _canonical(name: str) -> str:
-    """Relaxed binding: letter case and separators do not count."""
+    """Normalise a name as Spring's relaxed binding does: letter case and separators do not count."""
     return re.sub(r"[^a-z0-9]", "", name.lower())
 
 
@@ -110,7 +110,10 @@ def _client_properties(settings: _Document, scope: str, notes: list[str]) -> tup
 
 
 def _refuse_misplaced_acks(settings: _Document) -> None:
-    """The application's code may read such a setting, and then Kafka's default would be the wrong assumption."""
+    """Raise PropertyError for an `acks` that Spring does not pass to its producers.
+
+    The application's code may read such a setting, and then Kafka's default would be the wrong assumption.
+    """
     for item in settings.values():
         is_of_other_client = re.search("consumer|streams|admin", item.name)
         if re.search(r"[._-]acks$", item.name, re.IGNORECASE) and not is_of_other_client:

@@ -53,7 +53,7 @@ def _umbrella_values(top: Any) -> Any:
 
 
 def is_confluents(top: Any) -> bool:
-    """Whether a YAML document holds values of these charts."""
+    """Whether a YAML document holds values of Confluent's Helm charts."""
     values = mapping_at(top, "cp-helm-charts") or top
     if _KAFKA in values:
         is_compose_service = any(at(values, _KAFKA, key) for key in ("environment", "env_file", "ports", "build"))

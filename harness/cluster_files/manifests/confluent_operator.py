@@ -64,7 +64,7 @@ _ASSUMED_CONTROLLERS = 3
 
 
 def own_resources(documents: Sequence[Any]) -> list[Any]:
-    """The resources of the four kinds."""
+    """Return Confluent's resources of the kinds Kafka, KRaftController, Zookeeper and KafkaTopic."""
     return resources(documents, ("kafka", "kraftcontroller", "zookeeper", "kafkatopic"), "platform.confluent.io")
 
 

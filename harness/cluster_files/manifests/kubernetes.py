@@ -32,17 +32,17 @@ def distinct(found: Sequence[Any]) -> list[Any]:
 
 
 def kind_of(resource: Any) -> str:
-    """The kind in lower case; empty if it is no resource."""
+    """Return a resource's kind in lower case; empty if the document is no resource."""
     return (text_at(resource, "kind") or "").lower()
 
 
 def name_of(resource: Any) -> str:
-    """The name in its metadata."""
+    """Return a resource's `metadata.name`."""
     return str(text_at(resource, "metadata", "name") or "(no name)")
 
 
 def origin_of(resource: Any) -> str:
-    """The file and line of its kind."""
+    """Return the file and line of a resource's `kind`."""
     kind: YamlText = resource["kind"]
     return kind.origin
 

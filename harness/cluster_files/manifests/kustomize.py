@@ -37,7 +37,7 @@ _BY_NAME = ("replicas", "images", "configMapGenerator", "secretGenerator")
 
 
 def is_kustomization(document: Any) -> bool:
-    """Whether a YAML document is one. It need not state its kind."""
+    """Whether a YAML document is a Kustomization. It need not state its kind."""
     return any(Path(key.source).stem.lower() == "kustomization" for key in list(mapping_at(document))[:1])
 
 
@@ -57,7 +57,7 @@ def _patch_file(entry: Any) -> Path | None:
 
 
 def unapplied_directives(documents: Sequence[Any], used: Sequence[Any], given: Collection[Path]) -> Iterator[Fact]:
-    """Yield an open fact for each directive that may change the cluster.
+    """Yield an unverified fact for each directive that may change the cluster.
 
     used: the resources from which the cluster was read.
     given: all files of the input, resolved.

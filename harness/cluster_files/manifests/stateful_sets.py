@@ -85,7 +85,7 @@ def has_kafka(documents: Sequence[Any]) -> bool:
 
 
 def read_stateful_sets(documents: Sequence[Any]) -> Description:
-    """The cluster of these documents, in which `has_kafka` holds.
+    """Describe the Kafka cluster in these manifests. `has_kafka` must be true for them.
 
     Raises PropertyError if a setting that matters is not visible, a role is missing, or there are several clusters.
     """
@@ -200,7 +200,10 @@ def _containers(documents: Sequence[Any], maps: ConfigMaps) -> list[PodContainer
 
 
 def _runs_kafka(container: PodContainer, maps: ConfigMaps) -> bool:
-    """A pod often starts Kafka through a script in a ConfigMap, so that counts as its command."""
+    """Return whether a container runs a broker or a controller.
+
+    A pod often starts Kafka through a script in a ConfigMap, so that counts as its command.
+    """
     service = container.service
     scripts = [text for key, text in _mounted(container, maps) if key in service.command and key.endswith(".sh")]
     return not is_zookeeper(service) and is_node(replace(service, command=" ".join((service.command, *scripts))))

@@ -84,7 +84,7 @@ _Member = tuple[int, str, list[Property]]
 
 
 def own_resources(documents: Sequence[Any]) -> list[Any]:
-    """The resources of the three kinds."""
+    """Return Strimzi's resources of the kinds Kafka, KafkaNodePool and KafkaTopic."""
     return resources(documents, _KINDS, "strimzi.io")
 
 
@@ -331,7 +331,7 @@ def _storage_types(spec: Any) -> list[YamlText | None]:
 
 
 def _log_directories(spec: Any) -> list[Property]:
-    """log.dirs, for JBOD."""
+    """Return the property log.dirs for JBOD storage with several volumes; otherwise nothing."""
     types = [kind for kind in _storage_types(spec) if kind]
     directories = ",".join(f"/var/lib/kafka/data-{index}" for index in range(len(types)))
     return [Property("log.dirs", directories, types[0].origin)] if len(types) > 1 else []

@@ -1,1 +1,1 @@
-"""Detects the form of each file, calls its reader, and combines the results."""
+"""Detects the format of each file, calls its reader, and combines the results."""

@@ -58,7 +58,7 @@ def _at(site: Site, host: str | None) -> Site:
 
 
 def _host(address: str) -> str | None:
-    """None for an address that names no machine, such as 0.0.0.0 or a variable."""
+    """Return the host of an address, or None for an address that names no machine, such as 0.0.0.0 or a variable."""
     match = _HOST.search(address)
     host = match[1].lower().rstrip(".") if match else ""
     if host in ("", "0.0.0.0", "[::]") or re.search(r"[${}%<]", host):

@@ -154,7 +154,10 @@ def _as_cluster_file(file: File, usable: set[Form]) -> File:
 
 
 def _usable_forms(files: Sequence[File]) -> set[Form]:
-    """Plain manifests are of use only if one of them runs Kafka."""
+    """Return the file formats that can describe the cluster.
+
+    Plain manifests are of use only if one of them runs Kafka.
+    """
     has_workload = has_kafka(
         [document for file in files if file.form is Form.KUBERNETES for document in file.documents]
     )
@@ -162,7 +165,7 @@ def _usable_forms(files: Sequence[File]) -> set[Form]:
 
 
 def _account_for_rest(taken: dict[Path, File], folders: Iterable[Folder], description: Description) -> None:
-    """Name the files that were not read, and leave a fact open for whatever may change the cluster."""
+    """Name the files that were not read, and add an unverified fact for whatever may change the cluster."""
     read = {*taken, *description.read_files}
     rests = [
         replace(folder, left=[file for file in folder.left if file.path.resolve() not in read]) for folder in folders
@@ -218,7 +221,7 @@ def _documents(files: Iterable[File]) -> list[dict[Any, Any]]:
 
 
 def _read_nodes(form: Form, by_form: dict[Form, list[File]], chart: ChartOptions) -> Description:
-    """Read the files of the one form that describes the nodes."""
+    """Read the files of the one format that describes the nodes."""
     files = by_form[form]
     if form is Form.HELM:
         return read_helm(_documents(files), files[0].path, chart)

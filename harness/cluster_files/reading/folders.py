@@ -124,7 +124,10 @@ def files_of_nodes(folder: Path) -> Iterator[Path]:
 
 
 def chosen(path: Path, files: Sequence[File], usable: set[Form]) -> Folder:
-    """Divide the files of a folder. Raises PropertyError if it has no cluster, or several side by side."""
+    """Divide a folder's files into those to read and the others.
+
+    Raises PropertyError if it has no cluster, or several side by side.
+    """
     patches = patch_files([document for file in files for document in file.documents])
     candidates = [
         file

@@ -1,4 +1,4 @@
-"""Recognizes the form of a file.
+"""Recognizes the format (`Form`) of a file from its content.
 
 The form of a file is detected from its content; of its name, only `.tfvars` and `.tfvars.json` count. Other forms are
 refused, and the refusal lists the settings to copy into a properties file. Java reads any text as a properties file, so
@@ -42,7 +42,7 @@ from fencepost.model.configuration.properties_file import Property, PropertyErro
 
 
 class Form(Enum):
-    """The forms that are read, with their names in messages."""
+    """The file formats that are read, with their names in messages."""
 
     SERVER = "a broker's properties"
     ENVIRONMENT = "a container's environment"
@@ -63,7 +63,7 @@ class Form(Enum):
 
 @dataclass(frozen=True, slots=True)
 class File:
-    """A file and its form.
+    """A file and its detected format.
 
     other: what it seems to be, if the form does not say.
     documents: of a file in YAML.
@@ -80,11 +80,11 @@ class File:
 
     @property
     def properties(self) -> list[Property]:
-        """Its lines as Java reads them. Raises PropertyError for a wrong escape."""
+        """The file's properties as Java reads them. Raises PropertyError for a wrong escape."""
         return parse_properties(self.text, str(self.path))
 
     def refusal(self, wanted: str) -> PropertyError:
-        """The error for a file of the wrong form.
+        """The error for a file of the wrong format.
 
         wanted: what to give instead.
         """
@@ -161,7 +161,7 @@ _NAME = re.compile(r"[\w.\[\]-]+")
 
 
 def recognize(path: Path) -> File:
-    """Read a file and detect its form. Raises PropertyError if it cannot be read, or is invalid YAML."""
+    """Read a file and detect its format. Raises PropertyError if it cannot be read, or is invalid YAML."""
     if path == Path("-"):
         path = STANDARD_INPUT
     text = _read(path).replace("\r\n", "\n").replace("\r", "\n")
@@ -195,7 +195,7 @@ def _read(path: Path) -> str:
 
 
 def _by_signature(text: str, lines: list[str], path: Path) -> _Found | None:
-    """Return the form if it shows without parsing the text. `lines` has neither comments nor empty lines."""
+    """Return a file's format if it shows without parsing the text. `lines` has neither comments nor empty lines."""
     if "\0" in text:
         return "a binary file"
     if not lines:
@@ -275,7 +275,10 @@ def _unsupported_yaml(documents: list[Any], top: dict[Any, Any], text: str) -> s
 
 
 def _is_compose(top: dict[Any, Any]) -> bool:
-    """Helm values can have `services` and images too, but also keys that Compose refuses."""
+    """Return whether a YAML mapping is a Compose file.
+
+    Helm values can have `services` and images too, but also keys that Compose refuses.
+    """
     services = mapping_at(top, "services")
     if services or isinstance(top.get("include"), list):
         is_shaped = not top.keys() & {*_NOT_OF_SERVICES, "image", "global"}
@@ -288,7 +291,7 @@ def _is_compose(top: dict[Any, Any]) -> bool:
 
 
 def _of_lines(lines: list[str], text: str, source: str) -> _Found:
-    """Return the form of a file without nesting: properties, variables, or something else."""
+    """Return the format of a file without nesting: properties, variables, or something else."""
     variables = [line for line in lines if _KAFKA_VARIABLE.match(line)]
     if any("SPRING_KAFKA_" in line for line in variables):
         return Form.SPRING
@@ -330,7 +333,7 @@ def _is_setting(line: str) -> bool:
 
 
 def _of_names(names: set[str], is_a_node: bool) -> _Found | None:
-    """Return the form that these property names indicate, or None if they indicate none."""
+    """Return the file format that these property names indicate, or None if they indicate none."""
     of_clients = known_names("producer") | known_names("consumer") | known_names("admin") | librdkafka.OWN_NAMES
     of_clients |= {name for name in names if name.startswith("config.providers")}
     of_brokers = {name for name in names if is_known_to_brokers(name) or name in server_fields()}

@@ -54,7 +54,7 @@ _NOT_RECONCILED = {
 
 
 def leftover_facts(taken: Sequence[File], folders: Sequence[Folder], description: Description) -> Iterator[Fact]:
-    """Yield an open fact for each part of the input that was not applied and may change the cluster."""
+    """Yield an unverified fact for each part of the input that was not applied and may change the cluster."""
     left = [file for folder in folders for file in folder.left]
     documents = [document for file in (*taken, *left) for document in file.documents]
     given = {file.path.resolve() for file in (*taken, *left)}
@@ -131,7 +131,7 @@ def _may_change(resource: Any) -> bool:
 
 
 def _sets_more(text: str, is_companion: bool = False) -> bool:
-    """Whether a text has a bearing on the cluster beyond the stores that it names."""
+    """Return whether a text may change the cluster in other ways than by the state topics that it names."""
     stores = list(named_stores(text, ""))
     if not (stores or is_companion):
         return may_change_cluster(text)
@@ -140,7 +140,10 @@ def _sets_more(text: str, is_companion: bool = False) -> bool:
 
 
 def _of_variants(folder: Folder, description: Description) -> Iterator[Fact]:
-    """A folder does not say which of its files with the same nodes are deployed together."""
+    """Yield an unverified fact if several files in a folder describe the same nodes.
+
+    A folder does not say which of its files with the same nodes are deployed together.
+    """
     files = [file for file in folder.taken if not file.home and file.path.resolve() not in description.read_files]
     rivals = [[file for file in files if file.form in _CHARTS]]
     composed = [file for file in files if file.form is Form.COMPOSE and ".override." not in file.path.name]

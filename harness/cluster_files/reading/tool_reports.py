@@ -61,7 +61,10 @@ def add_reports(files: Sequence[File], description: Description) -> None:
 
 
 def _read(file: File, description: Description) -> tuple[list[DescribedTopic], list[ConfigSection]]:
-    """Return what each of the two tools has printed in a file. Its notes and facts go to the description."""
+    """Return what `kafka-topics` and `kafka-configs` have printed in a file.
+
+    Its notes and facts go to the description.
+    """
     source = str(file.path)
     topics = read_described_topics(file.text, source, description.notes)
     description.facts += reassignment_facts(file.text, source)

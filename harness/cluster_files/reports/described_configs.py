@@ -44,7 +44,7 @@ class ConfigSection:
 
 
 def is_described(text: str) -> bool:
-    """Return whether any line of the text is output of this command."""
+    """Return whether any line of the text is output of `kafka-configs --describe`."""
     return _HEADER.search(text) is not None or (
         "sensitive=" in text.lower() and any(entry["source"] is not None for entry in _ENTRY.finditer(text))
     )
@@ -93,7 +93,10 @@ def _section_of(header: re.Match[str], origin: str) -> ConfigSection:
 
 
 def _setting_of(entry: re.Match[str], origin: str) -> Reported:
-    """The first of an entry's synonyms says where its value comes from. An empty list means the default."""
+    """Convert one entry of the output to a setting.
+
+    The first of an entry's synonyms says where its value comes from. An empty list means the default.
+    """
     source = None if entry["source"] is None else entry["source"].upper()
     return Reported(
         Property(entry["name"].lower(), entry["value"].strip(), origin),

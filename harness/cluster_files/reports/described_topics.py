@@ -41,7 +41,7 @@ class _Seen:
 
 
 def is_described(text: str) -> bool:
-    """Return whether any line of the text is output of this command."""
+    """Return whether any line of the text is output of `kafka-topics --describe`."""
     return _START.search(text) is not None
 
 
@@ -151,7 +151,10 @@ def _partition(fields: dict[str, str], origin: str) -> Partition:
 
 
 def _topic(name: str, seen: _Seen) -> DescribedTopic:
-    """The tool takes ReplicationFactor from the first partition, so it counts only if partitions are not all shown."""
+    """Build a topic from its lines of output.
+
+    The tool takes ReplicationFactor from the first partition, so it counts only if partitions are not all shown.
+    """
     placement = tuple(seen.partitions[number] for number in sorted(seen.partitions))
     observers = ((OBSERVERS, "true"),) if seen.has_observers else ()
     if not seen.fields:

@@ -80,7 +80,7 @@ def read_running_cluster(
     watch: ProgressListener = NO_PROGRESS,
     timeout_s: float = TIMEOUT_S,
 ) -> Description:
-    """Read the cluster.
+    """Connect to a running cluster, and return its description.
 
     bootstrap: HOST:PORT each.
     security: see `command_config`.

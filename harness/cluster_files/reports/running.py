@@ -18,7 +18,7 @@ _OF_FEATURES = ("inter.broker.protocol.version", "eligible.leader.replicas.enabl
 
 
 class Reported(NamedTuple):
-    """A setting in effect.
+    """A setting that a running broker reports to be in effect.
 
     is_default: it was not set, so it has the default of the broker's release.
     is_for_all: it is the cluster default, which controllers use too.

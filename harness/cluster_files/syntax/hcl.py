@@ -114,7 +114,7 @@ class Block:
     blocks: list["Block"]
 
     def inner(self, *labels: str) -> list["Block"]:
-        """The blocks in it whose labels begin like this."""
+        """Return the nested blocks whose labels begin with the given ones."""
         return [block for block in self.blocks if block.labels[: len(labels)] == labels]
 
 
@@ -316,7 +316,7 @@ class Evaluator:
         return self._member(self.value(base), key, "an element of a map")
 
     def _of_full_splat_expr_term(self, _: Expression, base: Expression, splat: Expression) -> Any:
-        """Only the length is of use."""
+        """Evaluate `list[*].name` to a list of the right length. Only its length is of use."""
         items = self.value(base)
         return [splat] * (len(items) if isinstance(items, list) else 1)
 
@@ -387,7 +387,10 @@ class Evaluator:
         return functions[name.word()](*arguments)
 
     def _try(self, choices: list[Expression]) -> Any:
-        """A value that only the files do not show is no error in Terraform, so it does not lead to the next choice."""
+        """Evaluate Terraform's `try`.
+
+        A value that the files merely do not show is no error in Terraform, so it does not lead to the next choice.
+        """
         for choice in choices[:-1]:
             with contextlib.suppress(_NoSuchElement):
                 return self.value(choice)
@@ -406,7 +409,10 @@ class Evaluator:
         return Incomplete(merged) if any(isinstance(mapping, Incomplete) for mapping in maps) else merged
 
     def _set(self, items: list[Any]) -> _Set:
-        """Unknown elements, such as the ids of subnets, count as different."""
+        """Evaluate Terraform's `toset`.
+
+        Unknown elements, such as the ids of subnets, count as different.
+        """
         known, unknown = {}, []
         for item in items:
             try:

@@ -12,7 +12,10 @@ class FilePosition(NamedTuple):
 
 
 def position_of(origin: str) -> FilePosition | None:
-    """None for an origin without a line, such as a default or an option."""
+    """Parse an origin into its file and line.
+
+    Return None for an origin without a line, such as a default or an option.
+    """
     match = re.fullmatch(r"(.+) line (\d+)", origin)
     return None if match is None else FilePosition(match[1], int(match[2]))
 

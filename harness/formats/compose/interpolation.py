@@ -34,7 +34,7 @@ class Interpolated(YamlText):
 
 
 def marked(name: str) -> str:
-    """Return what stands for a variable; see UNSET."""
+    """Return the placeholder that marks a variable in a text; see UNSET."""
     return f"\0{name}\0"
 
 
@@ -86,7 +86,7 @@ def _template(text: str, values: Mapping[str, str], depth: int) -> str:
 
 
 def _replacement(start: re.Match[str], argument: str, values: Mapping[str, str], depth: int) -> str:
-    """Return what stands for one variable.
+    """Return the text that replaces one variable.
 
     argument: the text after its operator, which may have variables too.
     """

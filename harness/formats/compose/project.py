@@ -48,7 +48,7 @@ class ComposeProject:
     files: frozenset[Path]
 
     def is_active(self, service: Service) -> bool:
-        """Whether the active profiles let `docker compose up` start it."""
+        """Whether the active profiles let `docker compose up` start the service."""
         profiles = service.texts_at("profiles")
         return not profiles or not self.profiles.isdisjoint(("*", *profiles))
 
@@ -114,7 +114,10 @@ def read_project(sources: Sequence[Source], env_files: Sequence[Path] = (), home
 
 
 def _is_rendered(document: Any) -> bool:
-    """Whether `docker compose config` has printed it. It then has only active services, still with their profiles."""
+    """Whether `docker compose config` has printed the document.
+
+    It then has only active services, still with their profiles.
+    """
     networks = mapping_at(document, "networks")
     has_full_names = any(at(networks, key, "name") == f"{at(document, 'name')}_{key}" for key in networks)
     services = mapping_at(document, "services").values()
@@ -126,7 +129,7 @@ def _scope(outer: ComposeScope, folder: Path, files: Sequence[Path]) -> ComposeS
 
 
 def _services_of(document: Any) -> dict[YamlText, Any]:
-    """The first layout of Compose files has its services at the top."""
+    """Return a document's services by name. Version 1 of the Compose format has them at the top level."""
     is_first_layout = not document.keys() & {*_SECTIONS, "include"}
     services = document if is_first_layout else mapping_at(document, "services")
     return {name: keys for name, keys in services.items() if isinstance(keys, dict) and not name.startswith("x-")}

@@ -16,7 +16,7 @@ from fencepost.model.configuration.properties_file import Property
 
 @dataclass(frozen=True, slots=True, repr=False)
 class ComposeScope:
-    """The project, or an included one.
+    """The folder and the variables of a Compose project, or of a project that it includes.
 
     folder: relative paths count from it.
     values: those for `${NAME}`.
@@ -39,8 +39,9 @@ class ComposeScope:
 
 @dataclass(frozen=True, repr=False, eq=False)
 class Service:
-    """Its `keys` are in long syntax, with their variables replaced.
+    """One service of a Compose project.
 
+    Its `keys` are in long syntax, with their variables replaced.
     scope: that of the file which first defines it.
     root: that of the whole project.
     """
@@ -55,30 +56,30 @@ class Service:
         return [text for text in list_at(self.keys, *path) if isinstance(text, str)]
 
     def variables_at(self, *path: str) -> dict[YamlText, str]:
-        """Return those of `environment` or `build.args` that have a value."""
+        """Return the variables of `environment` or `build.args` that have a value."""
         variables = self.root.passed_through(mapping_at(self.keys, *path))
         return {name: value for name, value in variables.items() if isinstance(value, str)}
 
     @property
     def env_files(self) -> list[EnvFile]:
-        """Those that exist."""
+        """The files of the service's `env_file` that exist."""
         return [file for file in list_at(self.keys, "env_file") if os.path.isfile(file.path)]
 
     @property
     def missing_files(self) -> list[EnvFile]:
-        """Those of `env_file` without which Compose does not start."""
+        """The required files of the service's `env_file` that are missing, so that Compose would not start."""
         return [file for file in list_at(self.keys, "env_file") if file.is_required and not os.path.isfile(file.path)]
 
     @cached_property
     def file_variables(self) -> dict[str, Property]:
-        """Those of `env_file` that `environment` does not replace. Raises PropertyError."""
+        """The variables of `env_file` that `environment` does not replace. Raises PropertyError."""
         outer = {str(name): value for name, value in self.variables_at("environment").items()} | dict(self.root.values)
         replaced = mapping_at(self.keys, "environment")
         return {name: item for name, item in read_variables(self.env_files, outer).items() if name not in replaced}
 
     @property
     def environment(self) -> list[Property]:
-        """All variables that Compose gives to its containers. Raises PropertyError."""
+        """All variables that Compose gives to the service's containers. Raises PropertyError."""
         own = [Property(str(name), str(value), name.origin) for name, value in self.variables_at("environment").items()]
         return [*(replace(item, value=str(item.value)) for item in self.file_variables.values()), *own]
 
@@ -92,7 +93,7 @@ class Service:
 
     @property
     def context(self) -> Path | None:
-        """The folder from which it is built, if it is."""
+        """The service's build context, or None if its image is not built."""
         if "build" not in self.keys:
             return None
         context = at(self.keys, "build", "context")
@@ -100,13 +101,13 @@ class Service:
 
     @property
     def replicas(self) -> int:
-        """The number of its containers. Raises PropertyError."""
+        """The number of the service's containers. Raises PropertyError."""
         counts = count_at(self.keys, "deploy", "replicas"), count_at(self.keys, "scale")
         return next((count for count in counts if count is not None), 1)
 
     @property
     def needs(self) -> list[str]:
-        """The services that Compose starts before it."""
+        """The services that Compose starts before this one."""
         linked = [text.partition(":")[0] for key in ("links", "volumes_from") for text in self.texts_at(key)]
         modes = [text for key in ("network_mode", "ipc", "pid") for text in self.texts_at(key)]
         joined = [text.removeprefix("service:") for text in modes if text.startswith("service:")]

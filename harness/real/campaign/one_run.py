@@ -45,7 +45,7 @@ _STACKS_S, _CLEANUP_S = 1, 240
 
 
 class RealJob(NamedTuple):
-    """One run.
+    """The input of one run on real servers, which is sent to a child process.
 
     make_target: it must pickle.
     has_own_servers: Fencepost starts the servers. Otherwise an interrupted run must clean up the user's cluster.
@@ -62,7 +62,7 @@ class RealJob(NamedTuple):
 
     @property
     def limit_s(self) -> float:
-        """The time within which it must end."""
+        """The time within which the run must end."""
         return self.request.duration_us / 1_000_000 + _BEYOND_FAULTS_S
 
     def stored_name(self, result: RealRunResult) -> str | None:

@@ -88,7 +88,10 @@ class Shrinking:
         return outcome if outcome.violations else None
 
     def _keep(self, outcome: SeedOutcome, faults: list[Fault]) -> None:
-        """Only the original and the smallest failure stay in the store."""
+        """Keep a smaller failure, and delete the stored run of the previous one.
+
+        Only the original and the smallest failure stay in the store.
+        """
         larger = self.smallest.run_directory
         if larger is not None and larger not in (self._failure.run_directory, outcome.run_directory):
             shutil.rmtree(larger, ignore_errors=True)

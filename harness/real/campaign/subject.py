@@ -1,4 +1,4 @@
-"""Runs on real servers as the subject of a campaign.
+"""Adapts runs on real servers to the general campaign runner.
 
 A campaign runs many seeds and combines their verdicts. Its subject tells it how to perform one run, and how long that
 can take. Here each seed is a job for a child process, which starts or contacts the servers.

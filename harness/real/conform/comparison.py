@@ -35,7 +35,7 @@ ERRORS, ROLES, RECOVERIES = "errors", "roles", "recoveries"
 
 @dataclass(frozen=True, slots=True)
 class Difference:
-    """Something that the model did not do.
+    """A behaviour of the real cluster that the model did not show.
 
     kind: `ERRORS`, `ROLES` or `RECOVERIES`.
     what, real, model: descriptions.
@@ -51,7 +51,7 @@ class Difference:
 
 @dataclass(slots=True)
 class ModelComparison:
-    """The result.
+    """The result of comparing a real run with the model.
 
     agreed: by kind, how many comparisons fell within the model's range.
     not_compared: descriptions of what could not be compared.
@@ -66,7 +66,7 @@ class ModelComparison:
 
     @property
     def verdict(self) -> Verdict:
-        """Valid if the model could have done it."""
+        """The verdict: valid if the model could have behaved as the real cluster did."""
         if self.differences:
             return INVALID
         return VALID if self.agreed[ERRORS] and self.seeds >= MIN_SEEDS else UNKNOWN
@@ -117,7 +117,7 @@ def _compare_answers(
 def _compare_after(
     comparison: ModelComparison, real: RealRun, fault: Event, after: After, simulated: Sequence[After]
 ) -> None:
-    """Compare the successions and the recovery times after one fault.
+    """Compare the changes of leaders and the recovery times after one fault.
 
     Roles that a faulted node held are compared apart from the others. Each real role needs one possible succession that
     some seed has too.

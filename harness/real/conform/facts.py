@@ -38,7 +38,7 @@ Succession = tuple[str, ...]
 
 @dataclass(slots=True)
 class After:
-    """What followed a fault; empty if the fault was skipped.
+    """The changes of leaders and the recovery times that followed a fault; empty if the fault was skipped.
 
     successions: (kind of role, whether a faulted node held it) -> the possible successions of each such role.
     recoveries_us: by role or service.
@@ -130,7 +130,7 @@ def holder_at(holders: list[tuple[int, int]], time_us: int) -> int | None:
 
 
 def _successions(holders: list[tuple[int, int]], begin_us: int, end_us: int, faulted: set[int]) -> set[Succession]:
-    """Return the role's possible successions from `begin_us` on, given that `end_us` is uncertain."""
+    """Return the possible sequences of a role's holders from `begin_us` on, given that `end_us` is uncertain."""
     return {
         _succession(holders, begin_us, until_us, faulted)
         for until_us in (max(begin_us, end_us - POLLING_DELAY_US), end_us, end_us + POLLING_DELAY_US)

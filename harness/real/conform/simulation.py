@@ -18,7 +18,7 @@ from fencepost.histories.vocabulary import Injected
 
 
 def simulate(spec: RunSpec, seeds: int, jobs: int, watch: ProgressListener) -> list[ObservedBehaviour]:
-    """Return the facts of each seed. Seeds with which the model crashed are left out."""
+    """Return the model's behaviour for each seed. Seeds with which the model crashed are left out."""
     watch.begin("playing", "seeds", seeds)
     with Workers(simulate_seed, jobs) as workers:
         found = []

@@ -88,7 +88,7 @@ class RealCluster:
         return self.sandbox.hosts.get(node_id) or self.sandbox.add_host(node_id)
 
     def give_up(self, *reasons: str) -> None:
-        """Record gaps after which the clients' recovery can no longer be checked."""
+        """Record the reasons why the clients' recovery can no longer be checked."""
         self.gaps += reasons
         self.recovery_checked = self.recovery_checked and not reasons
 

@@ -64,7 +64,7 @@ class RealTarget(Protocol):
         """Values of the user's files that must not get into stored logs or messages."""
 
     def sandbox(self) -> Sandbox:
-        """Return the sandbox for its hosts, to be used as a context manager."""
+        """Return the sandbox for the target's hosts, to be used as a context manager."""
 
     def cluster(self, sandbox: Sandbox, clock: WallClock) -> Any:
         """Return the `RealCluster`, not yet started."""

@@ -36,7 +36,7 @@ class PhaseCounts:
 
     @property
     def words(self) -> str:
-        """Such as "brokers, 41 s, 2 faults: 950 ok, writes within 3.1 s, 2 TIMED_OUT"."""
+        """The phase as text: "brokers, 41 s, 2 faults: 950 ok, writes within 3.1 s, 2 TIMED_OUT"."""
         commonest = Counter(self.errors).most_common(1)
         others = sum(self.errors.values()) - sum(number for _, number in commonest)
         seen = [f"{self.succeeded:,} ok", f"writes within {self.slowest_write_us / 1_000_000:.1f} s"]

@@ -88,7 +88,7 @@ def _registers(period: int) -> list[str]:
 
 
 class _ZooKeeperClient:
-    """One client.
+    """One ZooKeeper client, which reads, writes and takes locks in its own thread.
 
     ended: set when it has done its final reads, or must stop.
     failure: the exception that ended it, which is a bug in Fencepost.

@@ -129,7 +129,7 @@ class Ensemble(RealCluster):
         )
 
     def cannot(self, kind: str, node_id: int | None) -> str | None:
-        """Also allow `expire-session`, for the sessions of clients."""
+        """Return why this kind of fault cannot be injected, or None. `expire-session` is allowed, for clients."""
         return None if kind == "expire-session" else super().cannot(kind, node_id)
 
     def expire_session(self, node_id: int) -> bool:

@@ -70,7 +70,7 @@ class ProcessId:
 
 
 class ZooKeeperSession:
-    """One session. Use it as a context manager.
+    """One ZooKeeper session, which records its requests. Use it as a context manager.
 
     id: ZooKeeper's session id, once connected.
     lost: set when the client learns that the session has expired.

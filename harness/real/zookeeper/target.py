@@ -39,8 +39,9 @@ _ROLES = {
 
 
 class ZooKeeperTarget:
-    """Implements `lifecycle.RealTarget`.
+    """A real ZooKeeper ensemble as the system under test.
 
+    Implements `lifecycle.RealTarget`.
     own: the settings of the user's zoo.cfg.
     """
 

@@ -1,4 +1,4 @@
-"""Gives coverage.py the lines that a fork has run.
+"""Gives coverage.py the lines that a forked process has run.
 
 Its own support for forks needs a setting, names its files by the process id and by chance, which both follow the seed
 here, and misses a process that a fault kills.
@@ -22,7 +22,7 @@ def covered() -> Covered:
 
 
 def changed() -> list[str]:
-    """Return the attributes that coverage.py lacks, if it is running."""
+    """Return the private attributes that we need and the running coverage.py lacks."""
     return [] if _running() is None else missing(_running(), {"_collector.data": dict})
 
 
@@ -32,7 +32,7 @@ def _running() -> Any:
 
 
 def add_covered(lines: Covered) -> None:
-    """Count these as run by this process."""
+    """Count these lines as run by this process."""
     own = covered()
     for file, numbers in lines.items():
         own.setdefault(file, set()).update(numbers)

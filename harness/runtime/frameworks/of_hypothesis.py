@@ -1,4 +1,4 @@
-"""The private parts of Hypothesis."""
+"""Wraps the private parts of Hypothesis that Fencepost uses."""
 
 from collections.abc import Callable
 from contextlib import ExitStack
@@ -16,7 +16,7 @@ _OF_EXAMPLE = {"is_final": bool, "data.events": dict, "data.target_observations"
 
 
 def changed() -> list[str]:
-    """Return the attributes that Hypothesis, or its running example, lacks."""
+    """Return the private attributes that we need and Hypothesis, or its running example, lacks."""
     found = missing(hypothesis, dict.fromkeys((*_FUNCTIONS, *(f"{_DATA}.{draw}" for draw in _DRAWS)), Callable))
     return found if found or current_example() is None else missing(current_example(), _OF_EXAMPLE)
 
@@ -56,7 +56,7 @@ def forbid_draws(refuse: Callable[[], NoReturn]) -> None:
 
 
 class Remarks(NamedTuple):
-    """What `note`, `event` and `target` were told in one example."""
+    """The arguments of Hypothesis' `note`, `event` and `target` in one example."""
 
     notes: list[str]
     events: dict[str, Any]
@@ -64,7 +64,7 @@ class Remarks(NamedTuple):
 
 
 def collect_remarks(scope: ExitStack) -> Remarks | None:
-    """Return those of the running example, if there is one. They grow until the end of the scope."""
+    """Return the `Remarks` of the running example, if there is one. They grow until the end of the scope."""
     if (example := current_example()) is None:
         return None
     remarks = Remarks([], example.data.events, example.data.target_observations)

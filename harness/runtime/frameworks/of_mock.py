@@ -1,4 +1,4 @@
-"""The private parts of `unittest.mock`."""
+"""Wraps the private parts of `unittest.mock` that Fencepost uses."""
 
 from collections.abc import Callable
 from functools import cache
@@ -17,7 +17,7 @@ CALL_LIST: type = type(mock.Mock().mock_calls)
 
 @cache
 def changed() -> list[str]:
-    """Return the attributes that mocks lack."""
+    """Return the private attributes that we need and this version of `unittest.mock` lacks."""
     own = vars(mock.Mock())
     methods = ("CallableMixin._increment_mock_call", "AsyncMockMixin._execute_mock_call", "_Call")
     names = (*_SETTINGS, "_mock_children", "_mock_new_parent", "_mock_new_name")
@@ -25,7 +25,10 @@ def changed() -> list[str]:
 
 
 def is_mock(value: Any) -> bool:
-    """`isinstance` would ask a proxy for its class."""
+    """Return whether a value is a mock, by its real type.
+
+    `isinstance` would ask a proxy for its class.
+    """
     return issubclass(type(value), mock.NonCallableMock)
 
 
@@ -76,7 +79,7 @@ def record_calls(note: Callable[..., None]) -> None:
 
 
 def _count_call(called: Any, given: tuple[Any, ...], named: dict[str, Any]) -> None:
-    """Its side effect has happened already, so a list of them only advances."""
+    """Record a call on a mock without running it. Its side effect has happened, so a list of effects only advances."""
     called._increment_mock_call(*given, **named)
     if type(called.side_effect) in _LIST_ITERATORS:
         next(called.side_effect, None)

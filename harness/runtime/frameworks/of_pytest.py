@@ -32,7 +32,7 @@ _OF_DEFINITION = {"func": Callable, "finish": Callable, "argnames": Sequence, "_
 
 
 def changed(item: pytest.Item) -> list[str]:
-    """Return the attributes that the running test lacks."""
+    """Return the private attributes that we need and pytest, or its running test, lacks."""
     found = missing(_PRIVATE, _OF_PACKAGE) + missing(item, _OF_ITEM)
     for one in next(iter(definitions_of(item).values()), ()):
         found += missing(one, _OF_DEFINITION) + ([] if hasattr(one, "cached_result") else ["cached_result"])
@@ -45,7 +45,10 @@ def is_built_in(definition: object) -> bool:
 
 
 def stop_rewriting(manager: pytest.PytestPluginManager) -> None:
-    """pytest compiles every module of a plugin's package again, which takes seconds. It has no public way out."""
+    """Keep pytest from rewriting the assertions in Fencepost's own modules.
+
+    pytest compiles every module of a plugin's package again, which takes seconds. It has no public way out.
+    """
     with suppress(AttributeError):
         reach(manager, "rewrite_hook._must_rewrite").discard("fencepost")
         reach(manager, "rewrite_hook._marked_for_rewrite_cache").clear()
@@ -83,12 +86,12 @@ def active(owner: object) -> Mapping[str, "pytest.FixtureDef[Any]"]:
 
 
 def fixture_values(item: pytest.Item) -> dict[str, Any]:
-    """Return the values of those that a test has got, also through other fixtures."""
+    """Return the values of the fixtures that a test has got, also through other fixtures."""
     return {name: one.cached_result[0] for name, one in active(item).items() if one.cached_result is not None}
 
 
 def caplog_handler(item: pytest.Item) -> logging.Handler | None:
-    """Return the handler behind that fixture, if pytest captures logs."""
+    """Return the handler behind the fixture `caplog`, if pytest captures logs."""
     return item.stash.get(_PRIVATE.logging.caplog_handler_key, None)
 
 
@@ -104,7 +107,7 @@ def collections_of(item: pytest.Item) -> list[tuple[str, object]]:
 
 
 def state_of(item: pytest.Item) -> dict[str, Sequence[object]]:
-    """Return what a test can tell pytest through `request`, by the words for a change of it."""
+    """Return the state that a test can change through `request`, keyed by a description such as "added a marker"."""
     owners = *item.listchain(), item.config
     finalizers = [one for own, _ in item.session._setupstate.stack.values() for one in own]
     return {

@@ -1,4 +1,4 @@
-"""What the results of all commands share. It is quick to import."""
+"""Output helpers that all commands share. It is quick to import."""
 
 import sys
 from typing import Any

@@ -43,18 +43,21 @@ def _checked(allowed: str, is_allowed: Callable[[Any], object]) -> ValueType:
 
 
 def whole(low: int, high: int) -> ValueType:
-    """A whole number in this range. A bool is none."""
+    """Return the type of whole numbers in this range. It refuses a bool."""
     allowed = f"a whole number from {low}" + (f" to {high}" if high < _MAX_ID else "")
     return _checked(allowed, lambda value: type(value) is int and low <= value <= high)._replace(is_number=True)
 
 
 def time_from(low_us: int) -> ValueType:
-    """Whole microseconds. `reading` converts the short form with a unit first."""
+    """Return the type of times in whole microseconds, from `low_us` on.
+
+    `reading` converts the short form with a unit first.
+    """
     return whole(low_us, _YEAR_US)._replace(allowed=f"a time from {low_us} us to one year")
 
 
 def spelt(allowed: str, spellings: Mapping[str, Any]) -> ValueType:
-    """One of the values of `spellings`, or the text that is its key, in any letter case."""
+    """Return a type that accepts a value of `spellings`, or its key in any letter case."""
 
     def read(value: Any) -> Any:
         text = str(value).lower() if isinstance(value, str | int) else ""
@@ -66,12 +69,12 @@ def spelt(allowed: str, spellings: Mapping[str, Any]) -> ValueType:
 
 
 def one_of(*names: str) -> ValueType:
-    """One of these names, in any letter case."""
+    """Return a type that accepts one of these names, in any letter case."""
     return spelt(f"{', '.join(names[:-1])} or {names[-1]}", {name.lower(): name for name in names})
 
 
 def text(allowed: str, is_allowed: Callable[[str], object] = bool) -> ValueType:
-    """A text that Kafka's protocol can hold. By default it must not be empty."""
+    """Return the type of texts that Kafka's protocol can hold. By default it must not be empty."""
     return _checked(
         allowed,
         lambda value: isinstance(value, str) and len(value) <= _MAX_TEXT and value.isprintable() and is_allowed(value),
@@ -79,7 +82,7 @@ def text(allowed: str, is_allowed: Callable[[str], object] = bool) -> ValueType:
 
 
 def resource(*types: str, needs_name: bool = True) -> ValueType:
-    """A text of the form type:name."""
+    """Return the type of texts of the form type:name."""
 
     def is_allowed(value: str) -> bool:
         kind, colon, name = value.partition(":")
@@ -89,12 +92,12 @@ def resource(*types: str, needs_name: bool = True) -> ValueType:
 
 
 def or_null(inner: ValueType) -> ValueType:
-    """A value of the type, or None."""
+    """Return a type that accepts None, or a value of `inner`."""
     return ValueType(f"{inner.allowed}, or null", lambda value: None if value is None else inner.read(value))
 
 
 def list_of(item: ValueType, allowed: str, fewest: int = 1, most: int = MAX_ITEMS) -> ValueType:
-    """A list of values of one type. In Python it may be a tuple."""
+    """Return the type of lists of `item`. It also accepts a tuple."""
 
     def read(value: Any) -> list[Any]:
         if not isinstance(value, list | tuple) or not fewest <= len(value) <= most:
@@ -133,7 +136,10 @@ def _node_id(value: Any) -> str:
 
 
 def _setting(value: Any) -> str:
-    """Kafka's settings are texts, but people write numbers and flags without quotes."""
+    """Return a setting's value as text.
+
+    Kafka's settings are texts, but people write numbers and flags without quotes.
+    """
     if isinstance(value, float) or (isinstance(value, int) and abs(value) <= _MAX_OFFSET):
         return str(value).lower()
     return str(_ANY_TEXT.read(value))

@@ -17,8 +17,9 @@ from fencepost.model.zookeeper.election import FastLeaderElection
 
 
 class Decisions(NamedTuple):
-    """The stable part of a component. Each field but the first has names with spaces between them.
+    """The methods and attributes of a model component on which plugins can rely.
 
+    Each field but the first has names with spaces between them.
     role: what one instance is, and in which mode.
     methods: those that a change may override.
     members: the attributes that it may read, and the further methods that it may call.
@@ -85,5 +86,5 @@ ARGUMENTS = {
 
 
 def stable_methods(change: type) -> list[str]:
-    """Return the decisions that a subclass of a component can override."""
+    """Return the stable methods that a subclass of a component can override."""
     return [name for base in change.__mro__ if base in DECISIONS for name in DECISIONS[base].methods.split()]

@@ -65,5 +65,5 @@ def _mark(function: object, kind: PartKind, argument: str) -> None:
 
 
 def kind_of(value: object) -> PartKind | None:
-    """Return what a decorator has made of a function, or None."""
+    """Return how a function is marked: as a target, a fault or a workload. None if it is not marked."""
     return vars(value).get("plugin_part") if inspect.isfunction(value) else None

@@ -1,4 +1,7 @@
-"""A plugin as a spec has it. Only a file that the user names is loaded, never one that a stored run names."""
+"""Loads plugins, and stores them in a spec.
+
+Only a file that the user names is loaded, never one that a stored run names.
+"""
 
 import hashlib
 import os
@@ -25,7 +28,7 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, slots=True)
 class Plugin:
-    """A Python file of the user.
+    """A user's Python file with rules, changes of the model, targets, faults or workloads.
 
     file: its name as the user gave it. It is only shown.
     changes: the names of its subclasses of components that are switched on.
@@ -132,7 +135,10 @@ def _load(file: object, where: str) -> Plugin:
 
 
 def changes_in(plugins: Iterable[Plugin]) -> list[type]:
-    """Return the changes that are switched on. Raises InputError if the code of one was not given."""
+    """Return the plugins' changes of the model that are switched on.
+
+    Raises InputError if the code of one was not given.
+    """
     return [change for plugin in plugins if plugin.changes for change in plugin.contents.changes]
 
 
@@ -177,7 +183,7 @@ def functions_in(plugins: Iterable[Plugin], kind: "PartKind") -> dict[str, Calla
 
 
 def with_given(stored: Sequence[Plugin], given: Sequence[Plugin]) -> tuple[Plugin, ...]:
-    """Return a run's plugins after the user has given these.
+    """Merge the plugins of a stored run with those that the user has given.
 
     A given file replaces the one with its digest or its name. Another file with changes replaces the changes whose code
     is missing, so that a repair can be saved under a new name.

@@ -89,7 +89,7 @@ class ProcedureExecution(Execution):
         return cluster
 
     def _schedule_heal(self) -> None:
-        """The heal comes when the steps and the faults are over."""
+        """Do nothing: a procedure heals the cluster when its steps and faults are over, not at a fixed time."""
 
     def with_progress(self, watch: ProgressListener, until_us: int | None = None) -> Self:
         if watch is not NO_PROGRESS:

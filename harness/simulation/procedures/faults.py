@@ -45,7 +45,7 @@ def fault_around_step(spec: RunSpec) -> Fault:
 
 
 def _turns(spec: RunSpec, step: Step, *earlier: Step) -> int:
-    """Return how often a step reaches its point at least."""
+    """Return the least number of times that a step acts: once for each node if it is a rolling step."""
     if step.action not in ROLLING:
         return 1
     if isinstance(step.nodes, Group) and any(other.action is Action.REMOVE for other in earlier):

@@ -89,7 +89,10 @@ class ProcedureLoad:
             self._waiting.insert(0, Op("final-offsets", group=GROUPS[0], partitions=list(self._partitions)))
 
     def _late_topic(self) -> Op:
-        """Each attempt has a new name, because an earlier one may have taken effect without an answer."""
+        """Return the creation of a topic that tests the cluster after the steps.
+
+        Each attempt has a new name, because an earlier one may have taken effect without an answer.
+        """
         self._late_topics += 1
         return new_topic(f"{LATE_TOPIC}-{self._late_topics}", 1, 1, _KEPT_FOREVER)
 

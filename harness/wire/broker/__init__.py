@@ -1,1 +1,1 @@
-"""A request of a real client inside a simulated broker."""
+"""Handles the requests of real clients inside a simulated broker."""

@@ -34,7 +34,7 @@ _MODEL_NAMES = {"Heartbeat": "GroupHeartbeat", "OffsetForLeaderEpoch": "OffsetsF
 
 
 class Outcome(NamedTuple):
-    """How an operation ends.
+    """The completion of an operation in the history: its type, its error and its results.
 
     results: what the completion adds to the value of the invocation.
     """
@@ -45,7 +45,7 @@ class Outcome(NamedTuple):
 
 
 class Sent(NamedTuple):
-    """Operations that are invoked when the request leaves the application's host.
+    """Declares a request's operations in the history that are invoked when the request leaves the application's host.
 
     complete: gets an operation's value and the response, when that has arrived there. The operation is `info` if the
     connection ends first. Without `complete`, it is `ok` at once.
@@ -57,7 +57,10 @@ class Sent(NamedTuple):
 
 
 class Received(NamedTuple):
-    """Reads, from the request and its response. They change nothing, so both events have the time of the response."""
+    """Declares the reads that the history records for a request and its response.
+
+    Reads change nothing, so the invocation and the completion both have the time of the response.
+    """
 
     f: str
     describe: Callable[[Message, Values], Iterable[Described]]
@@ -79,7 +82,7 @@ Recorded = Sent | Received | Change
 
 
 class RequestContext(NamedTuple):
-    """A request that a fault is about to give an error.
+    """A request into which a fault is about to inject an error.
 
     mode: that of the cluster.
     is_applied: the request takes effect first.
@@ -126,7 +129,7 @@ _NO_ERRORS = Errors()
 
 @dataclass(frozen=True, slots=True)
 class Api:
-    """A request as `api` has declared it.
+    """A Kafka API with its versions and its handler, as the decorator `api` has declared it.
 
     title: Kafka's name, such as `ListOffsets`.
     name: kio's, `list_offsets`.
@@ -142,7 +145,7 @@ class Api:
     handle: Callable[[Any], None]
 
     def versions_in(self, release: Release | None) -> range:
-        """Return those of its versions that a release has; all for None."""
+        """Return the versions of this API that a release has; all for None."""
         last = self.versions[-1]
         if release is not None:
             last = release.last_versions.get(self.title, last)
@@ -168,16 +171,16 @@ class RequestFrame:
 
     @property
     def names(self) -> list[str]:
-        """How a point names it: `Produce`, and `Produce:orders` for each subject."""
+        """The names by which a failpoint matches the request: `Produce`, and `Produce:orders` for each subject."""
         return [self.api.title, *(f"{self.api.title}:{subject}" for subject in self.subjects)]
 
     @property
     def is_own(self) -> bool:
-        """Whether Fencepost has sent it for a test, so that it is not the application's."""
+        """Whether Fencepost has sent the request for a test, so that it is not the application's."""
         return self.header.client_id == OWN_CLIENT_ID
 
     def failure(self, error: Exception) -> str:
-        """Return the gap for a mistake of Fencepost's in answering it."""
+        """Return the message for an exception in Fencepost's own handling of the request."""
         return (
             f"the simulated broker failed to handle {type(self).__name__} version {self.header.version}: "
             f"{type(error).__name__}: {error!s:.200}"

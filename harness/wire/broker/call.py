@@ -79,7 +79,7 @@ def error_values(response: Any) -> Values:
 
 
 def report_point(stream: Connection, name: str, subjects: Iterable[str]) -> None:
-    """Tell the nemesis that an application has reached a point of `nemesis.core.events`, unless there is no subject.
+    """Tell the nemesis that an application has reached a failpoint of `nemesis.core.events`, if there are subjects.
 
     The point is reported alone, and with each subject: the topic, the group or the transactional id that it concerns.
     """
@@ -114,7 +114,7 @@ class Call:
         self._has_asked = False
 
     def run(self, step: Callable[..., None], *args: Any) -> None:
-        """Run `step(call, *args)`. If it raises, close only this connection, and note the gap."""
+        """Run `step(call, *args)`. If it raises, close only this connection, and record the failure."""
         try:
             step(self, *args)
         except Exception as error:
@@ -122,7 +122,7 @@ class Call:
             self.hang_up()
 
     def report(self, name: str, subjects: Iterable[str]) -> None:
-        """Report a point of the application now. Fencepost's own requests reach none."""
+        """Tell the nemesis that the application has reached a failpoint. Fencepost's own requests reach none."""
         if not self.frame.is_own:
             report_point(self.reply.connection, name, subjects)
 

@@ -14,7 +14,7 @@ from fencepost.model.cluster.simulated_cluster import SimulatedCluster
 
 
 class Sender(NamedTuple):
-    """An instance, and one kind of its requests.
+    """The key by which requests are counted: an application instance, a kind of request, and its subject.
 
     request: the title, such as `Produce`.
     subject: one of `RequestFrame.subjects`, or nothing.
@@ -49,7 +49,7 @@ def has_fetch_sessions(tallies: Tallies) -> bool:
 
 
 class Census:
-    """An observer of the gateway. It leaves out Fencepost's own requests."""
+    """Counts the application's requests as they pass the gateway. It leaves out Fencepost's own requests."""
 
     def __init__(self, cluster: SimulatedCluster) -> None:
         self._cluster = cluster
@@ -68,7 +68,7 @@ class Census:
                 self.tallies[sender] = self.tallies[sender]._replace(response=response.values)
 
     def abandon(self, session: Session) -> None:
-        """A request counts whether or not it is answered."""
+        """Do nothing when a connection ends: a request counts whether or not it is answered."""
 
 
 def _senders(frame: RequestFrame) -> list[Sender]:

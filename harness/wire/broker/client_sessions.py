@@ -17,14 +17,17 @@ _FETCH = "Fetch"
 
 
 class ClientSessions:
-    """An observer of the gateway. It gives each Fetch request the field `wanted`, with all of its partitions."""
+    """Tracks the clients' fetch sessions at the gateway.
+
+    It gives each Fetch request the field `wanted`, with all of its partitions.
+    """
 
     def __init__(self) -> None:
         #: By the broker and the id of the session. A session can go on over a new connection.
         self._wanted: dict[tuple[int, int], Wanted] = {}
 
     def complete(self, title: str, request: Message, broker_id: int) -> None:
-        """Add the field to a request that has been decoded, if it is a Fetch."""
+        """Add the field `wanted` to a request that has been decoded, if it is a Fetch."""
         if title == _FETCH:
             earlier = self._wanted.get((broker_id, request.session_id)) if is_incremental(request) else None
             request.wanted = wanted_by(request, earlier)
@@ -47,7 +50,7 @@ class ClientSessions:
             self._wanted[frame.session.broker_id, values["session_id"]] = frame.message.wanted
 
     def abandon(self, session: Session) -> None:
-        """A fetch session outlives its connection."""
+        """Do nothing when a connection ends: a fetch session outlives its connection."""
 
 
 def _key_of(frame: RequestFrame) -> tuple[int, int]:

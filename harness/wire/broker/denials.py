@@ -13,7 +13,7 @@ _MOST_LINES = 5
 
 
 class Denials:
-    """An observer of the gateway.
+    """Collects the authorization errors in the responses that pass the gateway.
 
     lines: the first different refusals, in words for the user.
     """
@@ -22,10 +22,10 @@ class Denials:
         self.lines: dict[str, None] = {}
 
     def on_request(self, frame: RequestFrame) -> None:
-        """Only responses show a refusal."""
+        """Do nothing: only responses show a refusal."""
 
     def abandon(self, session: Session) -> None:
-        """Only responses show a refusal."""
+        """Do nothing: only responses show a refusal."""
 
     def on_response(self, response: ResponseFrame) -> None:
         """Note the errors of authorization in any part of the response."""

@@ -57,7 +57,7 @@ class ProtocolFaults:
                     yield one
 
     def stale_images(self, session: Session, image: MetadataImage) -> Iterator[tuple[ActiveFault, MetadataImage]]:
-        """Yield the faults that make a broker's image stale, each with the image as it was."""
+        """Yield the faults that make a broker's metadata image stale, each with the image as it was."""
         for fault in self.hitting(session, StaleMetadata.name):
             if image in self._copies[fault]:
                 yield fault, self._copies[fault][image]
@@ -86,7 +86,10 @@ class ProtocolFaults:
         self._close_idle(list(self._streams))
 
     def _close_idle(self, sessions: Iterable[Session]) -> None:
-        """As in Kafka, a connection whose request waits for its response is idle too."""
+        """Close those of the connections that have been idle for too long.
+
+        As in Kafka, a connection whose request waits for its response is idle too.
+        """
         now_us = self._cluster.now_us
         for session in sessions:
             limits: list[tuple[int, ActiveFault | None]] = [(self._max_idle_us, None)] if self._max_idle_us >= 0 else []

@@ -148,7 +148,7 @@ def next_epoch(epoch: int) -> int:
 
 
 def _evictable(sessions: list[FetchSession], partitions: int, now_us: int) -> FetchSession | None:
-    """Return the session that must make room for a new one with so many partitions, or None."""
+    """Return the session that must make room for a new one with this number of partitions, or None."""
     idlest = min(sessions, key=lambda session: session.used_us, default=None)
     if idlest is None or now_us - idlest.used_us > _EVICTION_US:
         return idlest

@@ -1,4 +1,4 @@
-"""The records with which the error of a `sticky` fault stays."""
+"""Remembers the record that a `sticky` fault has refused, so that each retry of it gets the same error."""
 
 from collections.abc import Sequence
 
@@ -19,7 +19,7 @@ class RefusedRecords:
         self._refused: dict[ActiveFault, tuple[str, ClientRecord]] = {}
 
     def is_among(self, fault: ActiveFault, topic: str, records: Sequence[ClientRecord]) -> bool:
-        """Return whether a batch has the record of this fault. The first record that a fault sees becomes that."""
+        """Return whether a batch contains the record that this fault refuses, which is the first that it saw."""
         own_topic, refused = self._refused.setdefault(fault, (topic, records[0]))
         return topic == own_topic and any(self._is_same(topic, refused, record) for record in records)
 

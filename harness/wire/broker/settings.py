@@ -42,7 +42,7 @@ class Source(IntEnum):
 
 
 class Synonym(NamedTuple):
-    """One place that sets a value."""
+    """A config synonym, as in DescribeConfigs: a name, a value, and where that is set."""
 
     name: str
     value: str | None
@@ -50,7 +50,7 @@ class Synonym(NamedTuple):
 
 
 class Setting(NamedTuple):
-    """A value that is in effect.
+    """The value of a setting that is in effect, with its synonyms.
 
     synonyms: the places that set it, from the one that takes precedence.
     """
@@ -97,7 +97,7 @@ def _with_own(call: Call, scope: str, name: str, inherited: Setting, own: Synony
 
 
 def broker_setting(call: Call, name: str) -> Setting:
-    """Return a property of the broker. Like Kafka, it lists no place before the first that has this very name."""
+    """Return a property of the broker. Like Kafka, it lists no synonym before the first that has this very name."""
     units = {name: 1, **_OTHER_UNITS.get(name, {})}
     places = [Synonym(unit, _value_in(call, unit, source), source) for source in _OF_A_BROKER for unit in units]
     places = [place for place in places if place.value is not None]

@@ -143,7 +143,7 @@ class SharedContext:
 
 
 class BrokerProcess:
-    """One broker until it stops. It is a `PartitionListener`.
+    """The state that one broker process keeps for real clients, until it stops. It is a `PartitionListener`.
 
     watchers: partition -> the callbacks that wait for its next change, by their request.
     creating: the topics that this broker is creating on first use.

@@ -11,7 +11,10 @@ from fencepost.harness.wire.codec.reader import Message
 
 
 def subjects_of(title: str, request: Message, context: SharedContext) -> list[str]:
-    """Return the subjects of a request. A transactional id is none, because it differs from instance to instance."""
+    """Return what a request is about: its topics, its groups or its purpose.
+
+    A transactional id does not count, because it differs from instance to instance.
+    """
     match title:
         case "Produce":
             names = [context.name_in(topic) for topic in request.topic_data]

@@ -28,7 +28,7 @@ _INT16, _INT32 = NUMBERS["int16"].pack, NUMBERS["int32"].pack
 
 
 def without(values: Values, *names: str) -> dict[str, Any]:
-    """Return the values without the fields that only another response has."""
+    """Return a response's values without the named fields."""
     return {name: value for name, value in values.items() if name not in names}
 
 

@@ -36,7 +36,10 @@ def canonical(schema: PayloadSchema) -> str:
 @lru_cache(maxsize=256)
 def _parsed(schema: PayloadSchema) -> Any:
     def plain(part: dict[str, Any]) -> dict[str, Any]:
-        """Logical types do not count for compatibility, and the library warns of those that it lacks."""
+        """Hide the `logicalType` of a part of a schema from the Avro library.
+
+        Logical types do not count for compatibility, and the library warns of those that it lacks.
+        """
         return {MEANING if name == "logicalType" else name: value for name, value in part.items()}
 
     names = Names()

@@ -15,7 +15,7 @@ _MOST_NESTED = 100
 
 
 def is_framed(data: bytes) -> bool:
-    """Return whether a payload begins like a framing. JSON in UTF-8 never does."""
+    """Return whether a payload begins like Confluent's wire format. JSON in UTF-8 never does."""
     return (data[:1] == b"\0" and len(data) > _ID_BYTES) or (data[:1] == b"\1" and len(data) > _GUID_BYTES)
 
 
@@ -29,7 +29,7 @@ def unframed(data: bytes) -> tuple[str, bytes]:
 
 
 def frame(schema_id: int) -> bytes:
-    """Return the start of a payload."""
+    """Return the prefix of Confluent's wire format for a schema id."""
     return b"\0" + schema_id.to_bytes(_ID_BYTES)
 
 

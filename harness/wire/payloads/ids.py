@@ -1,4 +1,4 @@
-"""Where a record has the id that relates it to others.
+"""Finds the id in a record's key, value or header, by which it is matched with other records.
 
 To see that each input of a pipeline has one output, both need the same id. The user names its *place*: the key, the
 value, a header, or a field inside JSON, Avro or Protobuf. Ids are compared as text.
@@ -35,7 +35,7 @@ class RecordParts(Protocol):
 
 @dataclass(frozen=True, slots=True)
 class IdPlace:
-    """A value of `--key`.
+    """Where a record has its id, as `--key` states it.
 
     part: key, value or header.
     format: that of the part, if the id is inside it.

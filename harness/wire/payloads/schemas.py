@@ -16,7 +16,7 @@ class Wrapper(dict[str, object]):
 
 
 class Format(StrEnum):
-    """The values are those of a registry's `schemaType`."""
+    """The format of a schema. The values are those of a registry's `schemaType`."""
 
     AVRO = "AVRO"
     JSON = "JSON"
@@ -56,7 +56,7 @@ class PayloadSchema:
         return found
 
     def to_data(self) -> dict[str, Any]:
-        """Return it as JSON data."""
+        """Return the schema as JSON data."""
         references = [[name, one.to_data()] for name, one in self.references]
         return {"format": self.format, "text": self.text, "references": references, "message": self.message}
 

@@ -77,7 +77,7 @@ def _access(entry: AccessControlEntryRecord) -> Values:
 
 @api(29, "DescribeAcls", versions=(1, 3), records=[])
 def handle_describe(call: Call) -> None:
-    """Respond with the entries that match a filter, by resource."""
+    """Respond with the ACLs that match a filter, by resource."""
     if (refusal := _access_error(call, "DESCRIBE")) is not None:
         call.respond(**error_values(refusal))
         return
@@ -90,7 +90,7 @@ def handle_describe(call: Call) -> None:
 
 @api(30, "CreateAcls", versions=(1, 3), records=[])
 def handle_create(call: Call) -> None:
-    """Add each entry."""
+    """Create each ACL of the request."""
     refusal = _access_error(call, "ALTER")
     call.ask_all(
         dict(enumerate(refusal or _creation(call, creation) for creation in call.request.creations)), _respond_create
@@ -119,7 +119,7 @@ def _respond_create(call: Call, responses: dict[int, Any]) -> None:
 
 
 def _deletion(request: AdminRequest) -> Described:
-    """Return the key and the value with which the history records the deletion of an entry."""
+    """Return the key and the value with which the history records the deletion of an ACL."""
     given = request.arguments
     entry = {name: given[name] for name in ("principal", "operation", "permission")}
     return f"{given['resource_type']}:{given['resource_name']}", entry
@@ -127,7 +127,7 @@ def _deletion(request: AdminRequest) -> Described:
 
 @api(31, "DeleteAcls", versions=(1, 3), records=[Change("delete-acl", _deletion)])
 def handle_delete(call: Call) -> None:
-    """Delete the entries that match each filter in this broker's metadata."""
+    """Delete the ACLs that match each filter in this broker's metadata."""
     if (refusal := _access_error(call, "ALTER")) is not None:
         call.respond(filter_results=[error_values(refusal) for _ in call.request.filters])
         return

@@ -70,7 +70,10 @@ def _is_software_name(text: str) -> bool:
 
 
 def _versions(offered: Api, release: Release) -> dict[str, int]:
-    """Like Kafka 4, offer Produce from version 0. Otherwise older librdkafka does not compress (KAFKA-18659)."""
+    """Return the range of versions that ApiVersions offers for one API.
+
+    Like Kafka 4, offer Produce from version 0. Otherwise older librdkafka does not compress (KAFKA-18659).
+    """
     min_version = 0 if offered.title == "Produce" else offered.versions[0]
     return {"api_key": offered.key, "min_version": min_version, "max_version": offered.versions_in(release)[-1]}
 

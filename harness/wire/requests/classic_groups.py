@@ -61,7 +61,7 @@ def _ask(call: Call, request: Any, then: Callable[..., None]) -> None:
 
 
 def joining(request: Message, topics: Iterable[str], session_ms: int | None) -> Described:
-    """Describe the `app-join` of either protocol."""
+    """Return the key and the value of the history's `app-join` event, for either group protocol."""
     timeouts = {"session_timeout_ms": session_ms, "rebalance_timeout_ms": request.get("rebalance_timeout", session_ms)}
     return request.group_id, {"topics": list(topics), **timeouts}
 
@@ -72,7 +72,7 @@ def _joins(request: Message, _: SharedContext) -> Iterator[Described]:
 
 
 def assignments(request: Message, response: Values) -> Iterator[Described]:
-    """Describe the `app-assignment` of either protocol."""
+    """Describe a member's assignment for the history's `app-assignment` event, for either group protocol."""
     if response.get("_assigned") is not None:
         member = response.get("member_id") or request.member_id
         generation = response.get("member_epoch", request.get("generation_id"))

@@ -37,7 +37,10 @@ _NOT_AVAILABLE_VERSION = 5
 
 
 def _as_sent(asked: RequestContext, error: str) -> str | None:
-    """A new leader withholds only the latest offset (KIP-207)."""
+    """Return the injected error, or None if Kafka could not send it for this request.
+
+    A new leader withholds only the latest offset (KIP-207).
+    """
     are_latest = all(partition.timestamp == LATEST for topic in asked.request.topics for partition in topic.partitions)
     return error if are_latest or error != errors.OFFSET_NOT_AVAILABLE else None
 

@@ -71,7 +71,10 @@ def _metadata(call: Call) -> dict[str, Any]:
 
 
 def _failed(topic: Values, error: str) -> Values:
-    """LEADER_NOT_AVAILABLE is an error of the partitions. Any other is one of the topic."""
+    """Return a topic's metadata with an error.
+
+    LEADER_NOT_AVAILABLE is an error of the partitions. Any other is one of the topic.
+    """
     if error != errors.LEADER_NOT_AVAILABLE:
         return {"name": topic["name"], "error_code": error}
     partitions = [{**one, "error_code": error, "leader_id": -1} for one in topic.get("partitions", ())]
@@ -88,7 +91,10 @@ def _brokers(call: Call, with_fenced: bool) -> list[Values]:
 
 
 def _cluster(call: Call) -> Values:
-    """As in Kafka, clients of a KRaft cluster get a broker as the controller, because every broker forwards."""
+    """Return the fields of a response that describe the cluster as a whole.
+
+    As in Kafka, clients of a KRaft cluster get a broker as the controller, because every broker forwards.
+    """
     live = [broker["node_id"] for broker in _brokers(call, with_fenced=False)]
     controller_id = call.broker.controller_id()
     if call.context.mode != "zk" and controller_id not in live:

@@ -27,7 +27,7 @@ _ADVICE = {
 
 
 def missing_features(used: Collection[str], has_share_groups: bool) -> dict[str, str]:
-    """Return the gap for each of these features that clients have asked for.
+    """Return a message for each of these features that clients have asked for.
 
     used: their requests, such as `share_fetch`.
     """
@@ -63,7 +63,7 @@ def needs_share_groups(handler: Callable[[Call], None]) -> Callable[[Call], None
 
 
 def share_apis(call: Call) -> ShareApis:
-    """Return the broker's part in share groups. The release must have them."""
+    """Return the broker's component for share groups. The release must have them."""
     assert isinstance(call.broker, BrokerServer)
     return call.broker.share
 

@@ -96,7 +96,10 @@ def _as_sent(asked: RequestContext, error: str) -> str | None:
 
 
 def _for_member(asked: RequestContext, error: str) -> str:
-    """Each protocol has its own error for a commit that a rebalance has overtaken. Transactions keep the old one."""
+    """Return the form of an injected commit error that fits the member's group protocol.
+
+    Each protocol has its own error for a commit that a rebalance has overtaken. Transactions keep the old one.
+    """
     if error == errors.UNKNOWN_MEMBER_ID:
         return error
     if asked.request.get("transactional_id") is not None:

@@ -286,7 +286,10 @@ def _with_codec(call: Call, topic: str, batch: bytes) -> bytes:
 
 
 def _timestamp_limit_ms(call: Call, topic: str, name: str) -> int:
-    """Before Kafka 4.0, an older setting counts for a side that has no limit of its own (KIP-937)."""
+    """Return how far a record's timestamp may be before or after the broker's time.
+
+    Before Kafka 4.0, an older setting counts for a side that has no limit of its own (KIP-937).
+    """
     limit_ms = int(topic_config(call, topic, name))
     both_ms = topic_config(call, topic, "message.timestamp.difference.max.ms")
     return int(both_ms) if both_ms and limit_ms == NEVER else limit_ms
@@ -340,7 +343,10 @@ def _respond(call: Call, responses: dict[Named, Any], sent: dict[Named, Message]
 
 
 def _success(call: Call, partition: Named, request: ProduceRequest, base_offset: int) -> Values:
-    """Like Kafka, give a duplicate the timestamp of its first copy, whatever the topic's timestamp type is."""
+    """Return a partition's response to a successful append.
+
+    Like Kafka, give a duplicate the timestamp of its first copy, whatever the topic's timestamp type is.
+    """
     replica = call.broker.replica_manager.partitions.get(partition.name)
     producer = None if replica is None else replica.log.producers.entries.get(request.producer_id)
     copies = (

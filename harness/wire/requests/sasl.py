@@ -105,7 +105,10 @@ def _login_error(call: Call, outcome: LoginOutcome) -> LoginError | None:
 
 
 def _refuse_credentials(call: Call, outcome: LoginOutcome, error: LoginError, is_bare: bool) -> None:
-    """A token is refused in two rounds: the client gets a status, confirms that, and then gets the error."""
+    """Refuse a login with wrong credentials.
+
+    An OAuth token is refused in two rounds: the client gets a status, confirms that, and then gets the error.
+    """
     login = call.frame.session.login
     if login.wanted != OAUTHBEARER:
         _fail(call, None, None, is_bare)

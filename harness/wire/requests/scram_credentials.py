@@ -78,7 +78,10 @@ def _error(call: Call, change: Message, times: int) -> Refusal | None:
 
 
 def _request(call: Call, change: Message) -> AdminRequest:
-    """The model would also demand the right to alter quotas, so the administrator asks."""
+    """Return the model's request that sets or deletes a SCRAM credential.
+
+    It is sent as the administrator, because the model would also demand the right to alter quotas.
+    """
     stored = _stored(change)
     arguments = {
         "resource_type": "user",

@@ -47,7 +47,10 @@ _RECORD_LIMIT = 1
 
 
 def _acknowledgements(request: Message, partition: Message) -> tuple[Acknowledgement, ...]:
-    """A batch has one type, or one for each offset. An invalid batch gets a type that the model refuses."""
+    """Convert a partition's acknowledgement batches to ranges of offsets, each with its type.
+
+    A batch has one type, or one for each offset. An invalid batch gets a type that the model refuses.
+    """
     names = {code: how for code, how in enumerate(ACKNOWLEDGEMENTS) if how != RENEW or request.get("is_renew_ack")}
     ranges: list[tuple[int, int, str]] = []
     for batch in partition.acknowledgement_batches:
@@ -80,7 +83,10 @@ def _acknowledges(request: Message, context: SharedContext) -> Iterator[Describe
 
 
 def _acknowledged(value: Values, response: Values) -> Outcome:
-    """Even an acknowledgement that has failed may have been stored."""
+    """Return the outcome of an acknowledgement for the history.
+
+    Even an acknowledgement that has failed may have been stored.
+    """
     refused = response.get("_refused", {})
     offsets = {key: offset for key, offset in value["offsets"].items() if key not in refused}
     if response.get("error_code") or not offsets:
@@ -151,7 +157,10 @@ def handle(call: Call) -> None:
 
 
 def _topic_id(call: Call, topic: Message) -> str:
-    """A UUID that no client was given stands for itself, without the "@" of the model's ids."""
+    """Return the model's id for a topic of the request.
+
+    A UUID that no client was given stands for itself, without the "@" of the model's ids.
+    """
     return call.context.topic_id_of(topic.topic_id) or (topic.topic_id or bytes(16)).hex()
 
 

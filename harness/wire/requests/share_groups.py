@@ -28,7 +28,7 @@ _DEAD_LETTERS = "errors.deadletterqueue.topic.name"
 @api(76, "ShareGroupHeartbeat", versions=(1, 1), records=HEARTBEAT_RECORDS, errors=HEARTBEAT_ERRORS)
 @needs_share_groups
 def handle_heartbeat(call: Call) -> None:
-    """Join, stay or leave."""
+    """Let a member join a share group, stay in it or leave it."""
     request = call.request
     if call.image.config("group", request.group_id, _DEAD_LETTERS):
         call.context.note_gap(f"the simulated brokers write no dead letters; remove the group's {_DEAD_LETTERS}")
@@ -41,7 +41,7 @@ def handle_heartbeat(call: Call) -> None:
 
 
 def _respond_heartbeat(call: Call, response: messages.ShareGroupHeartbeatResponse) -> None:
-    """The response has the same fields as that of a consumer group."""
+    """Send the response to a share group's heartbeat. It has the same fields as that of a consumer group."""
     if response.error:
         respond_heartbeat(call, ConsumerGroupHeartbeatResponse(response.error))
     else:

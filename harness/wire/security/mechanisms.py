@@ -27,7 +27,7 @@ _OTHER_IDENTITY = "Authentication failed: Client requested an authorization id t
 
 
 class LoginOutcome(NamedTuple):
-    """What one message of a client has shown. It holds no secret.
+    """The result of checking one SASL message of a client. It holds no secret.
 
     user: the name, if the cluster has such a user. An unknown one could be a password in the wrong field.
     has_failed: the login is refused.

@@ -32,8 +32,9 @@ _READ_BYTES = 1 << 16
 
 
 class Authority:
-    """A new authority, and its files in a private temporary folder until `close`. Its own key is never written.
+    """A new certificate authority, and its files in a private temporary folder until `close`.
 
+    Its own key is never written.
     hosts: the names and addresses that the brokers' certificate is for, beside those of loopback.
     ca_file: its certificate in PEM.
     trust_store: the same in PKCS12, without a password.
@@ -86,7 +87,10 @@ class Authority:
     def _certificate(
         self, name: str, key: "EllipticCurvePrivateKey", *extensions: "x509.ExtensionType"
     ) -> "x509.Certificate":
-        """The extensions are those that OpenSSL's strict mode demands, which Python 3.13 uses."""
+        """Return a certificate for a name and a key, signed by this authority.
+
+        The extensions are those that OpenSSL's strict mode demands, which Python 3.13 uses.
+        """
         from cryptography import x509
         from cryptography.hazmat.primitives.hashes import SHA256
 

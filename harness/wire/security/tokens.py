@@ -53,7 +53,7 @@ class TokenIssuer:
         return LoginOutcome(subject, is_complete=True, expires_ms=round(1000 * expires_s))
 
     def _claims(self, token: bytes) -> dict[str, Any]:
-        """Return none if the token is malformed, or has another's signature."""
+        """Return a token's claims; empty if it is malformed or has a wrong signature."""
         try:
             unchecked = jws.extract_compact(token)
             if self._takes_unsigned and unchecked.headers()["alg"] == "none" and token.endswith(b"."):

@@ -53,7 +53,7 @@ class Stored(NamedTuple):
 
 
 def read_outcome(token: bytes) -> tuple[LoginOutcome, bool]:
-    """Return the outcome that stands for a token, and whether the client sent that without a request around it."""
+    """Decode the login outcome that has replaced a SASL token, and whether the token came without a request header."""
     *values, is_bare = json.loads(token)
     return LoginOutcome(*values), is_bare
 
@@ -137,7 +137,7 @@ class Vault:
         return b"".join(parts)
 
     def _next_frame(self, stream: _Stream) -> bytes | None:
-        """Return what stands for the frame at the start of `held`, or None if more of it is needed."""
+        """Return the bytes to record for the frame at the start of `held`, or None if more of it is needed."""
         held = stream.held
         if len(held) < _LENGTH_BYTES:
             return None

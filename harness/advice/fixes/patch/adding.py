@@ -55,7 +55,7 @@ def _indented(lines: list[str], indent: str = "  ") -> list[str]:
 
 
 def _beside(document: Document, slot: Slot, settings: Mapping[str, str]) -> Splice:
-    """Insert after the last existing setting, or earlier if the diff would show a possible secret there."""
+    """Insert settings after the last existing one, or earlier if the diff would show a possible secret there."""
     places: list[int] = []  # the lines, counted from 0, before which the settings could go
     indent = ""
     quote = '"?' if slot.syntax is Syntax.HCL_MAP else ""
@@ -90,7 +90,7 @@ def _in_empty_value(document: Document, number: int, slot: Slot, settings: Mappi
 
 
 def _in_terraform(document: Document, number: int, slot: Slot, settings: Mapping[str, str]) -> Splice:
-    """Add to the block that begins in this line, and ends at the next brace in the first column."""
+    """Add settings to the Terraform block that begins in this line, and ends at the next brace in the first column."""
     end = next((one for one in range(number, len(document.lines)) if document.line(one).rstrip() == "}"), None)
     inside = document.lines[number + 1 : end]
     if (
@@ -123,7 +123,10 @@ def _in_terraform(document: Document, number: int, slot: Slot, settings: Mapping
 
 
 def _in_yaml(document: Document, number: int, slot: Slot, settings: Mapping[str, str]) -> Splice:
-    """Start at the mapping that has `slot.key`, follow the keys of `slot.path` that exist, and create the others."""
+    """Add settings to a YAML file.
+
+    Start at the mapping that has `slot.key`, follow the keys of `slot.path` that exist, and create the others.
+    """
     node, path, syntax = _mapping_with(document, number, slot.key), slot.path, slot.syntax
     while path and isinstance(node, yaml.MappingNode) and path[0] in _entries(node):
         node, path = _entries(node)[path[0]], path[1:]
@@ -147,7 +150,7 @@ def _entries(mapping: Any) -> dict[str, Any]:
 
 
 def _nodes(roots: list[Any]) -> Iterator[Any]:
-    """Yield each node once, even if it has aliases."""
+    """Yield each YAML node once, even if it has aliases."""
     seen, waiting = set(), list(roots)
     while waiting:
         node = waiting.pop()
@@ -173,7 +176,7 @@ def _mapping_with(document: Document, number: int, name: str) -> Any:
 
 
 def _in_flow(document: Document, node: Any, lines: list[str]) -> Splice:
-    """Add entries after the opening bracket, as JSON, which is YAML too."""
+    """Add entries to a YAML collection in flow style, after its opening bracket. They are written as JSON."""
     number = node.start_mark.line
     bracket = re.compile(r"[{\[]").search(document.line(number), node.start_mark.column)
     if bracket is None:
@@ -184,7 +187,10 @@ def _in_flow(document: Document, node: Any, lines: list[str]) -> Splice:
 
 
 def _in_block(document: Document, node: Any, lines: list[str]) -> Splice:
-    """Add entries after the last one if that has one line, or else before an entry that begins its line."""
+    """Add entries to a YAML collection in block style.
+
+    They go after the last entry if that has one line, or else before an entry that begins its line.
+    """
     is_mapping = isinstance(node, yaml.MappingNode)
     places, indent = [], ""
     for entry in node.value:

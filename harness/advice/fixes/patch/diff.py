@@ -1,4 +1,4 @@
-"""Print splices as a unified diff. Unlike `difflib`, it leaves out the context that may hold a secret.
+"""Print edits of files as a unified diff. Unlike `difflib`, it leaves out the context that may hold a secret.
 
 This is the output of `advise --patch`. A `Document` is one of the user's files, and `may_show` says whether one of
 its lines is known to hold no secret. A `Splice` replaces the columns from `start` to `end` of one line with `text`.

@@ -30,7 +30,10 @@ class Splice(NamedTuple):
 
 
 class Document:
-    """The lines keep their ends and their bytes. Raises NotSafe for a file that a diff cannot describe."""
+    """A user's file as lines that keep their line ends and their bytes.
+
+    Raises NotSafe for a file that a diff cannot describe.
+    """
 
     def __init__(self, path: Path) -> None:
         self.path = path
@@ -47,14 +50,14 @@ class Document:
 
     @cached_property
     def yaml_nodes(self) -> list[Any]:
-        """Its YAML documents, with the position of each part. Raises NotSafe."""
+        """The file's YAML documents, with the position of each part. Raises NotSafe."""
         try:
             return list(yaml.compose_all(self.text.encode(errors="replace").decode(), LOADER))
         except yaml.YAMLError:
             raise NotSafe("the layout of this file is not understood") from None
 
     def line(self, number: int) -> str:
-        """A line; empty outside the file."""
+        """Return the line with this number, or an empty text if the file has none."""
         return self.lines[number] if 0 <= number < len(self.lines) else ""
 
     def may_show(self, number: int, is_needed: bool = False) -> bool:
@@ -66,7 +69,10 @@ class Document:
         return not may_hold_secret(line, previous) if is_needed else is_harmless(line, previous)
 
     def changed(self, splice: Splice) -> Splice:
-        """Check a change within a line. `git apply` also needs the next line, so both are shown."""
+        """Return the splice, or raise NotSafe if its diff could show a secret.
+
+        `git apply` also needs the next line, so both lines are checked.
+        """
         if not all(self.may_show(number, is_needed=True) for number in (splice.line, splice.line + 1)):
             raise NotSafe("a diff would show a line that may hold a secret")
         return splice

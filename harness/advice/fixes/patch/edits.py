@@ -28,7 +28,7 @@ from fencepost.model.configuration.values import whole_number
 
 @dataclass(frozen=True, slots=True)
 class Edit:
-    """One value in one place, in the words of that file."""
+    """An edit of one setting in one place, with the key spelled as in that file."""
 
     key: str
     value: str
@@ -106,7 +106,10 @@ class Patch:
         return proposal.subject.spec.shape.brokers
 
     def _edits_of(self, proposal: Proposal, brokers: int) -> Iterable[SettingEdit]:
-        """With too few brokers, more replicas would keep Kafka from creating topics."""
+        """Yield the edits of a proposal. Those that need more brokers are marked to be done by hand.
+
+        With too few brokers, more replicas would keep Kafka from creating topics.
+        """
         for change in proposal.changes:
             for setting_edit in setting_edits(change, proposal.subject, self._given):
                 yield (
@@ -125,7 +128,7 @@ class Patch:
         return self._documents[path], position.line - 1
 
     def _try(self, together: Sequence[SettingEdit]) -> bool:
-        """Make one replacement, or all additions to one slot. Returns whether that is safe."""
+        """Make one replacement, or all additions at one place in a file. Returns whether that is safe."""
         first = together[0]
         try:
             document, number = self._line_at(first.origin)
@@ -188,7 +191,7 @@ def _strongest(every: Iterable[SettingEdit]) -> list[SettingEdit]:
 
 
 def _clashes(one: Splice, other: Splice) -> bool:
-    """Whether they change the same characters differently, or would add the same line twice."""
+    """Whether two splices change the same characters differently, or would add the same line twice."""
     if one == other or (one.line, one.start) != (other.line, other.start):
         return False
     return bool(one.end) or not set(one.text.splitlines()).isdisjoint(other.text.splitlines())

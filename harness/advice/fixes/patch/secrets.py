@@ -82,7 +82,10 @@ def _is_secret(key: re.Match[str], value: str, previous: str) -> bool:
 
 
 def _name_of(key: re.Match[str], previous: str) -> str:
-    """The `value` of a variable in Kubernetes belongs to the `name` before it."""
+    """Return the name of the setting that a matched key stands for.
+
+    The `value` of a variable in Kubernetes belongs to the `name` before it.
+    """
     if key[1] != "value":
         return key[1]
     named = re.findall(r"""name["']?:\s*["']?(\w+)""", f"{previous} {key.string[: key.start()]}")

@@ -46,7 +46,7 @@ _ALTER_TOPIC = "use kafka-configs --alter --entity-type topics --add-config"
 
 @dataclass(frozen=True, slots=True)
 class Given:
-    """The user's input."""
+    """The user's cluster description and settings, to which the proposed changes refer."""
 
     description: Description = field(default_factory=Description)
     #: The settings of brokers and topics that count, with those of the command line.
@@ -57,7 +57,7 @@ class Given:
 
 @dataclass(frozen=True, slots=True)
 class SettingEdit:
-    """One value in one place. It has one of `present`, `slot` and `by_hand`."""
+    """A new value for a setting in one place of the user's input. It has one of `present`, `slot` and `by_hand`."""
 
     name: str
     value: str
@@ -71,7 +71,10 @@ class SettingEdit:
 
 
 def setting_edits(change: SettingChange, subject: AdviceSubject, given: Given) -> list[SettingEdit]:
-    """What the change means for this input. Replicas of existing partitions are left to `reassignment`."""
+    """Return the edits that a change needs in the user's input.
+
+    Replicas of existing partitions are left to `reassignment`.
+    """
     if change.name == PLACEMENT:
         return []
     if change.name in PRODUCER_SETTINGS:
@@ -100,7 +103,7 @@ def setting_edits(change: SettingChange, subject: AdviceSubject, given: Given) -
 
 
 def retention_edits(finding: RetentionRisk) -> Iterator[SettingEdit]:
-    """Yield the places for the settings that remove a finding."""
+    """Yield the edits of settings that remove a retention risk."""
     if finding.shortage:
         return
     for topic in finding.topics:
@@ -119,7 +122,10 @@ def _is_lowering(change: SettingChange) -> bool:
 
 
 def _falls_short(value: str, change: SettingChange) -> bool:
-    """A number that goes further than the change is left alone."""
+    """Return whether the present value still needs the change.
+
+    A number that goes further than the change is left alone.
+    """
     now, wanted = whole_number(value), whole_number(change.value)
     if now is None or wanted is None or change.name == FLUSH:
         return value.lower() != change.value
@@ -143,7 +149,10 @@ def _of_producer(change: SettingChange, given: Given) -> SettingEdit:
 
 
 def _of_size(change: SettingChange, description: Description) -> SettingEdit:
-    """Add nodes. A patch can only add brokers, and only if a file has a count for them (`size`), such as `replicas`."""
+    """Describe the edit that adds nodes.
+
+    A patch can only add brokers, and only if a file has a count for them (`size`), such as `replicas`.
+    """
     size = next((group.size for group in description.groups if group.size), None)
     if change.name == BROKERS and size is not None:
         return SettingEdit(
@@ -217,7 +226,10 @@ def _of_replicas(change: SettingChange, topics: Sequence[DescribedTopic]) -> Ite
 
 
 def _of_topics(change: SettingChange, topics: Sequence[DescribedTopic]) -> Iterator[SettingEdit]:
-    """A topic's own value overrides that of the brokers. __transaction_state always has its own minimum."""
+    """Yield the edits of the topics' own settings.
+
+    A topic's own value overrides that of the brokers. __transaction_state always has its own minimum.
+    """
     name, others = _DYNAMIC.get(change.name, ""), []
     how = _ALTER_TOPIC
     if change.name == TRANSACTIONS_MIN_ISR:

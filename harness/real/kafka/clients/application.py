@@ -56,7 +56,7 @@ _BACKOFF_S = 0.1
 
 
 class Application:
-    """One client.
+    """One client of a real Kafka cluster, which runs operations and records their outcomes.
 
     index: its number and first process id. Each retirement adds `clients` to the process id.
     stopping: once it is set, no further operation begins.
@@ -96,7 +96,7 @@ class Application:
 
     @property
     def share_member(self) -> "ShareMember":
-        """Its consumer for share groups, which older releases of confluent-kafka lack."""
+        """The client's consumer for share groups, which older releases of confluent-kafka lack."""
         from fencepost.harness.real.kafka.clients.librdkafka.share_member import ShareMember
 
         self._share_member = self._share_member or ShareMember(self._connector, self._process, self._stopping)
@@ -224,7 +224,10 @@ class Application:
         return read_all(self._connector, operation)
 
     def _read_both_tiers(self, operation: Op) -> dict[str, Any]:
-        """Add the leader's local start from before the read. It proves nothing if another broker has taken over."""
+        """Read a tiered partition, and add the leader's local log start offset from before the read.
+
+        The offset is left out if another broker has taken over, because it then proves nothing.
+        """
         before = tiers_of(self._connector.bootstrap, operation.topic, operation.partition)
         answer = self._read(operation)
         after = tiers_of(self._connector.bootstrap, operation.topic, operation.partition)

@@ -90,7 +90,7 @@ class ShareWorkload:
 
 
 def write(topic: str, index: int, records: int = 1) -> Op:
-    """Return a produce of so many records, without a time or a client."""
+    """Return a produce of this number of records, without a time or a client."""
     several = Op(sizes=[0] * records, codec="none") if records > 1 else Op()
     return Op("produce", topic=topic, partition=index, acks=-1, idempotent=True) | several
 

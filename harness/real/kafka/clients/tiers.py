@@ -11,7 +11,7 @@ _TIMEOUT_S = 5.0
 
 
 class Tiers(NamedTuple):
-    """The offsets of one leader, which is given as host:port. The end is exclusive."""
+    """A leader's host:port, the start of its local log, and the exclusive end of its remote segments."""
 
     leader: str
     local_start_offset: int

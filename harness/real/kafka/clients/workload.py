@@ -121,7 +121,7 @@ def load(seed: int, client: int, pause_us: int, producer: ClientConfig, begin_us
 
 
 def delayed(operations: Iterable[Op], by_us: int) -> Operations:
-    """Return the operations, each so much later."""
+    """Return the operations, each `by_us` later."""
     return [_delayed(operation, by_us) for operation in operations]
 
 

@@ -66,7 +66,7 @@ class Connector:
 
     @property
     def suits_librdkafka(self) -> bool:
-        """Whether that library is installed, and can be as safe as the user has asked."""
+        """Whether librdkafka is installed, and can be as safe as the user has asked."""
         return find_spec("confluent_kafka") is not None and allows_tls_1_2(self.security)
 
     def patient(self) -> "Connector":

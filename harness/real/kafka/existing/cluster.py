@@ -75,7 +75,7 @@ _STATE_BEFORE = {"start": "down", "unpause": "paused"}
 
 
 class ClusterInfo(NamedTuple):
-    """What was found at the address.
+    """The mode, the brokers and the topic defaults of an existing cluster.
 
     mode: `kraft`, `zk` or `OTHER_MODE`.
     settings: the settings that a new topic would get; empty if the brokers do not report them.

@@ -13,7 +13,10 @@ _UPGRADE = 1
 
 
 def levels_to_raise(broker: Connection) -> dict[str, int]:
-    """Return the highest level of each feature that is below it. Others depend on the first. Raises OSError."""
+    """Return the highest supported level of each feature that can still be raised. Raises OSError.
+
+    The other features depend on the first one.
+    """
     request = schema("api_versions", 3).ApiVersionsRequest
     answer = broker.ask(request(client_software_name="fencepost", client_software_version="1"))
     # Version 3 leaves out the features that can be off (KAFKA-17011).

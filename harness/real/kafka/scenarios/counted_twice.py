@@ -20,7 +20,7 @@ _EXPIRY_S = 20.0
 
 
 def counted_twice(stage: Stage) -> None:
-    """Run the steps."""
+    """Run the scenario in which a new leader counts its copied segments twice."""
 
     def configure(name: str, value: str) -> None:
         stage.must(0, Op("alter-config", key=TOPIC, name=name, value=value, retry=True))

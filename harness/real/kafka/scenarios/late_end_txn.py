@@ -24,7 +24,7 @@ _BEFORE_LATE_MARKER = 3
 
 
 def late_end_txn(stage: Stage) -> None:
-    """Run the steps."""
+    """Run the scenario in which a late EndTxn ends the producer's next transaction."""
 
     def deliver_the_copy() -> None:
         stage.end(stall)

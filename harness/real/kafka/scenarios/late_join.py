@@ -31,7 +31,7 @@ _NOT_READY = (errors.NOT_COORDINATOR, errors.COORDINATOR_NOT_AVAILABLE, errors.C
 
 
 def late_join(stage: Stage) -> None:
-    """Run the steps."""
+    """Run the scenario in which a late copy of a member's first heartbeat confirms a revocation."""
 
     def polled(client: int) -> set[str]:
         """Poll once, and return the partitions that the consumer then owns."""
@@ -69,7 +69,10 @@ def late_join(stage: Stage) -> None:
 
 
 def _fetches_offsets(stage: Stage, client: int) -> bool:
-    """The first fetch creates __consumer_offsets. A broker names itself the coordinator before it has taken that up."""
+    """Return whether the group coordinator answers an offset fetch yet.
+
+    The first fetch creates __consumer_offsets. A broker names itself the coordinator before it is ready.
+    """
     try:
         with stage.cluster.host(stage.cluster.client_ids[client]).entered():
             _member(stage, client).open(_POLL).committed(with_offsets({FIRST: 0}), PATIENCE_S)

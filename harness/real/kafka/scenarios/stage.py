@@ -44,7 +44,7 @@ class StepFailed(Exception):
 
 
 class Stage:
-    """Runs one script in a thread. Implements `run.execution.Clients` and `Script`.
+    """Runs the script of one scenario in a thread. Implements `run.execution.Clients` and `Script`.
 
     is_control: the script must leave out the step that causes the flaw.
     clients: one for each client node. The faults are added to the spec as they happen.

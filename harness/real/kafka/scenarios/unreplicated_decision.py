@@ -27,7 +27,7 @@ _COMMIT_S, _MARKERS_S = 3.0, 12.0
 
 
 def unreplicated_decision(stage: Stage) -> None:
-    """Run the steps."""
+    """Run the scenario in which a coordinator sends markers for a decision that is not replicated."""
 
     def log_bytes(broker: int) -> int:
         return sum(file.stat().st_size for file in (stage.cluster.host(broker).folder / "data" / _STATE).glob("*.log"))

@@ -20,7 +20,7 @@ _POLL = Op(group=_GROUP, topics=[TOPIC])
 
 
 def unstored_start(stage: Stage) -> None:
-    """Run the steps."""
+    """Run the scenario in which a share group loses records before its first acknowledgement."""
 
     def gets_records(client: int, accepts: bool) -> bool:
         """Write a record, and poll once. Only a record that follows the leader's first fetch is delivered."""

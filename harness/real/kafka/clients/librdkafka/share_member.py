@@ -53,7 +53,7 @@ class ShareMember:
             self.acknowledge(operation.group, records, Stream(operation.seed, "answers"))
 
     def drain(self, operation: Op) -> None:
-        """Accept everything, until so many partitions have delivered and nothing has come for `idle_us`."""
+        """Accept all records, until the expected partitions have delivered and nothing has come for `idle_us`."""
         served: set[str] = set()
         last_us = self._process.now_us
         while not self._stopping.is_set():
