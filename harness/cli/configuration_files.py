@@ -325,7 +325,7 @@ def _read_ensemble(path: Path | None, description: "Description | None", mode: M
 def consumer_options(options: ClusterOptions) -> tuple[list[Property], list[Property]]:
     """Return the `--consumer-property` options of the consumer before 0.9, and those of the current one.
 
-    They are all of the old one if one of them is a setting that only it has.
+    All options go to the old consumer if any of them is a setting that only the old consumer has.
     """
     given = named("--consumer-property", options.consumer_property)
     current, old = known_names("consumer"), sorted({*known_names(OLD_CONSUMER), *old_consumer_fields()})

@@ -132,7 +132,7 @@ class _Worker:
 class Pool:
     """Runs `task(item)` in `jobs` processes. The task is a module-level function; items and values must pickle.
 
-    room: decides how many of them work at once; None for all.
+    room: decides how many processes work at once; None for all.
     """
 
     is_remote = False

@@ -104,7 +104,7 @@ def batch_contents(
 ) -> Iterator[tuple[str, dict[str, Any]]]:
     """Yield the partition and the value of `app-records` for each readable batch.
 
-    sent: its name -> its partition.
+    sent: the partition of each batch, by the batch's name.
     """
     for name, partition in sent.items():
         with suppress(*UNREADABLE):

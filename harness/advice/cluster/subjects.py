@@ -176,7 +176,7 @@ def transaction_log(
 class _Cluster:
     """The state of the cluster that all groups of topics share. It builds the `AdviceSubject` of each group.
 
-    kinds: how partitions of __consumer_offsets are crowded.
+    kinds: the ways in which partitions of __consumer_offsets have too many replicas in one rack.
     """
 
     def __init__(self, spec: RunSpec, offsets: DescribedTopic, kinds: set[str]) -> None:

@@ -68,7 +68,7 @@ class WorkItem(NamedTuple):
 class Measured(NamedTuple):
     """The results of one measurement, for one mode and number of partitions.
 
-    repetitions: the figures of each one, in virtual microseconds (see `measurements`).
+    repetitions: the figures of each repetition, in virtual microseconds (see `measurements`).
     """
 
     what: str

@@ -105,7 +105,7 @@ class Description:
     identities: those of the nodes, unless a chart or an operator assigns them.
     volume_sources: each service or set of pods -> the volumes, claims and folders that it mounts.
     sites: where the nodes run, unless only their addresses show it.
-    unread_zookeeper_file: without those, such a file in a given folder.
+    unread_zookeeper_file: a ZooKeeper configuration in a given folder that was not read.
     groups: where the files configure the nodes; a report of a running cluster has none.
     limits: what the platform prescribes.
     zookeeper_files: the properties of each ZooKeeper server whose own file is given.

@@ -51,7 +51,7 @@ class Affects(Enum):
 class Guess(str):
     """The origin of a value that is neither read from a line nor a known default.
 
-    fact: is open for as long as that value is in effect.
+    fact: stays unverified for as long as the guessed value is in effect.
     """
 
     fact: "Fact"

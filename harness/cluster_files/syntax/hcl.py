@@ -57,7 +57,7 @@ class _Set(list[Any]):
 class Expression:
     """A part of a parsed file.
 
-    tree: the parser's.
+    tree: its syntax tree.
     names: the variables of the loops and templates around it.
     """
 
@@ -190,7 +190,7 @@ _PLAIN_FUNCTIONS: dict[str, Callable[..., Any]] = {
 class Evaluator:
     """Evaluates expressions.
 
-    roots: the names that they can begin with, such as `var`.
+    roots: the names that an expression can begin with, such as `var`.
 
     Lists and maps hold Expressions until an element is needed, so a list of unknown ids still has a length.
 

@@ -1,7 +1,7 @@
 """Gives coverage.py the lines that a forked process has run.
 
-Its own support for forks needs a setting, names its files by the process id and by chance, which both follow the seed
-here, and misses a process that a fault kills.
+coverage.py's support for forks needs a setting, names its files by the process id and by chance, which both follow the
+seed here, and misses a process that a fault kills.
 
 In virtual time, a test's coroutine runs in a fork of the test's process. The fork sends the result of `covered` before
 it ends, and the test's process passes that to `add_covered`.

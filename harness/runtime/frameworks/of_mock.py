@@ -55,7 +55,7 @@ def origin_of(value: Any) -> tuple[Any, str]:
 def record_calls(note: Callable[..., None]) -> None:
     """Report each call, await and reset of a mock, for the rest of this process.
 
-    note: gets a function that repeats it, the mock, and the function's further arguments.
+    note: gets a function that repeats the event, the mock, and the function's further arguments.
     """
     classes: Any = mock
     count, execute = classes.CallableMixin._increment_mock_call, classes.AsyncMockMixin._execute_mock_call

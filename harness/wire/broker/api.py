@@ -47,7 +47,7 @@ class Outcome(NamedTuple):
 class Sent(NamedTuple):
     """Declares a request's operations in the history that are invoked when the request leaves the application's host.
 
-    complete: gets an operation's value and the response, when that has arrived there. The operation is `info` if the
+    complete: gets an operation's value and the response, once the client has it. The operation is `info` if the
     connection ends first. Without `complete`, it is `ok` at once.
     """
 

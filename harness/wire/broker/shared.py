@@ -211,7 +211,7 @@ class Session:
     active_us: when the broker last read from it or wrote to it.
     is_closed: the broker takes no more requests.
     is_own: Fencepost has written on it for a test.
-    was_throttled: its last Fetch was.
+    was_throttled: its last Fetch was throttled.
     """
 
     number: int

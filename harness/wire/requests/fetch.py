@@ -140,7 +140,7 @@ def _session_of(call: Call) -> FetchSession | str | None:
 class _Fetch:
     """A fetch that reads its partitions again whenever one of them changes, until it can respond.
 
-    session: the one that it continues.
+    session: the fetch session that it continues.
     """
 
     def __init__(self, call: Call, session: FetchSession | None) -> None:

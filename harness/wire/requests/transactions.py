@@ -1,6 +1,6 @@
 """InitProducerId (22), AddPartitionsToTxn (24), AddOffsetsToTxn (25), EndTxn (26) and TxnOffsetCommit (28).
 
-Each handler translates it for the model of the broker, and `call.ask` passes the model's response to a `_respond`
+A handler translates its request for the model's broker, and `call.ask` passes the model's response to a `_respond`
 function. In `@api`, `records` lists the operations that the history gets. `errors` lists those that a fault may inject:
 transient ones `before` or `after` the request's effect, those that force an abort, and `final` ones.
 

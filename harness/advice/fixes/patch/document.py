@@ -63,7 +63,7 @@ class Document:
     def may_show(self, number: int, is_needed: bool = False) -> bool:
         """Whether a diff may print this line.
 
-        is_needed: it cannot do without.
+        is_needed: the diff does not apply without this line.
         """
         line, previous = self.line(number), self.line(number - 1)
         return not may_hold_secret(line, previous) if is_needed else is_harmless(line, previous)

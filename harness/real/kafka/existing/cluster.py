@@ -6,7 +6,7 @@ injected only through the user's commands.
 `ExistingTarget` inspects the cluster, and gives the code that all real runs share its clients, its random faults and
 the history's header. `ExistingCluster` runs the commands. A command may succeed without any effect, so a
 `MetadataObserver` polls every broker. If the target has kept answering, `amend_fault` marks the fault as not injected.
-`give_up` adds one, and also cancels the check that the clients recover. `observe` writes an event to the history.
+`give_up` rules out VALID, and cancels the check that the clients recover. `observe` writes an event to the history.
 """
 
 import threading
