@@ -239,7 +239,10 @@ class Header(_TypedObject):
 
     @property
     def is_before_claims(self) -> bool:
-        """Whether a release that made no claims wrote it. Such a header also lacks the fields that came with them."""
+        """Whether the header was written by a release from before claims.
+
+        It then also lacks the fields that came with them.
+        """
         return self.claims is None and "fired_faults" not in self
 
     def offers(self, *observations: str) -> bool:

@@ -105,7 +105,10 @@ def _read(name: str, lines: Iterable[str]) -> History:
 
 
 def _header_digest(header: Header) -> str:
-    """The header chooses the checkers, so an edit of it must show. Older histories do not have this digest."""
+    """Return the SHA-256 of the header.
+
+    The header chooses the checkers, so an edit of it must show. Older histories do not have this digest.
+    """
     # JSON turns integer keys into strings, which sort differently.
     return hashlib.sha256(_line(json.loads(_line(header))).encode()).hexdigest()
 

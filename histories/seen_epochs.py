@@ -64,16 +64,16 @@ class SeenEpoch(NamedTuple):
 
     @property
     def events(self) -> list[int]:
-        """The events that show it."""
+        """The events that show that the node has adopted the epoch."""
         return [] if self.event is None else [self.event]
 
     def fences(self, epoch: int) -> bool:
-        """Whether it is newer than that epoch. A negative epoch was not sent."""
+        """Whether the adopted epoch is newer than `epoch`. A negative `epoch` was not sent."""
         return self.epoch > epoch >= 0
 
 
 class SeenEpochs:
-    """Follows a history. newest: by node and scope."""
+    """Tracks the newest epochs that each node has adopted. `newest` has them by node and scope."""
 
     def __init__(self) -> None:
         self.newest: dict[int, dict[Scope, SeenEpoch]] = defaultdict(dict)
@@ -85,7 +85,7 @@ class SeenEpochs:
             self.newest[node][scope] = seen
 
     def take(self, event: Adoption | Forgetting) -> None:
-        """Learn from the next such event."""
+        """Update a node's epochs with an event in which it adopts or forgets some."""
         own = self.newest[event.node]
         if isinstance(event, ev.NodeStopped):
             self.newest[event.node] = {scope: own[scope] for scope in _FILES.values() if scope in own}

@@ -18,7 +18,10 @@ _BATCH = 512
 
 
 class Extent(NamedTuple):
-    """The counts and the times of a regular history. Without times, the first and the last are equal."""
+    """The numbers of calls and nemesis lines in a regular history, and its first and last time.
+
+    Without times, the first and the last are equal.
+    """
 
     calls: int
     nemesis_lines: int

@@ -155,7 +155,7 @@ class Op(_GivenFields):
 
     @property
     def has_member_settings(self) -> bool:
-        """Whether its consumer has a protocol, an assignor or enable.auto.commit of its own."""
+        """Whether the operation's consumer has a protocol, an assignor or enable.auto.commit of its own."""
         return bool(self.protocol or self.assignor) or self.auto_commit is not None
 
     @classmethod

@@ -87,7 +87,7 @@ class AnomalyReport:
         self.verdict = verdict_word(self.verdict)
 
     def __bool__(self) -> bool:
-        """Only a valid history is true, so that `assert report` cannot pass by mistake."""
+        """Whether the history is valid. Any other verdict is false, so that `assert report` cannot pass by mistake."""
         return self.verdict == VALID
 
     @property

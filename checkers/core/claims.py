@@ -1,4 +1,4 @@
-"""Claims: what a run is to show, and how far it has shown it.
+"""Claims: the properties that a run must check, each with the checks, violations and gaps found so far.
 
 Before a run, what the user asked for becomes a list of claims. Each starts open. Only code that compares can settle
 one: it held (with the number of comparisons), it was violated, or it was waived for a named reason. A gap keeps a claim
@@ -19,7 +19,7 @@ from fencepost.checkers.core.gaps import Gap, GapKind
 
 
 class ClaimKind(StrEnum):
-    """What a claim says. Results list claims in this order."""
+    """The property that a claim is about, such as a single controller. Results list claims in this order."""
 
     PROCEDURE = "procedure"
     SINGLE_CONTROLLER = "single-controller"
@@ -45,12 +45,12 @@ class ClaimKind(StrEnum):
 
     @property
     def is_guarantee(self) -> bool:
-        """Whether it is about the system under test. The other kinds say that the test itself was sound."""
+        """Whether the claim is about the system under test. The other kinds say that the test itself was sound."""
         return self not in (ClaimKind.CHANGE, ClaimKind.PLUGIN_FAULT, ClaimKind.FAULT, ClaimKind.COMPLETE_RUN)
 
     @property
     def words(self) -> str:
-        """Its name in results: "single controller"."""
+        """The kind's name in results: "single controller"."""
         return self.value.replace("-", " ")
 
 
@@ -59,7 +59,7 @@ APPLICATION = "application"
 
 
 class ClaimId(NamedTuple):
-    """Names a claim.
+    """Identifies a claim by its kind and its subject.
 
     subject: tells claims of one kind apart, such as the pipeline `orders:invoices`.
     """
@@ -69,7 +69,7 @@ class ClaimId(NamedTuple):
 
 
 class Status(StrEnum):
-    """How far a claim is settled."""
+    """Whether a claim has held, was violated, was waived or is still open."""
 
     OPEN = "open"
     HELD = "held"
@@ -78,7 +78,7 @@ class Status(StrEnum):
 
 
 class Count(StrEnum):
-    """What a claim can count besides its comparisons."""
+    """The counters of a claim besides its comparisons, such as acknowledged or lost records."""
 
     #: The two sides of a balance: ACKNOWLEDGED = READ_BACK + LOST + EXPECTED_LOSSES + EXPIRED + NOT_READ.
     ACKNOWLEDGED = "acknowledged"
@@ -109,7 +109,7 @@ class Count(StrEnum):
 
 @dataclass(slots=True)
 class Checks:
-    """The checks of one rule.
+    """How many checks of one rule were made, skipped or tolerated.
 
     compared: the checks that were made.
     violated: those that found a violation.
@@ -153,7 +153,7 @@ class Checks:
 
 @dataclass(slots=True)
 class Claim:
-    """One thing that a run, or a series of runs, is to show.
+    """One property that a run, or a series of runs, must check, with the results so far.
 
     kind, subject: as in `ClaimId`.
     rules: the checks of each rule that it rests on, by the rule's name.
@@ -183,7 +183,7 @@ class Claim:
 
     @property
     def title(self) -> str:
-        """Its name in results: "single controller", "pipeline orders:invoices"."""
+        """The claim's name in results: "single controller", "pipeline orders:invoices"."""
         if self.kind == ClaimKind.USER_RULE:
             return self.subject
         if self.subject == APPLICATION:
@@ -210,7 +210,10 @@ class Claim:
 
     @property
     def status(self) -> Status:
-        """It follows from the fields, so nothing can overwrite it."""
+        """Whether the claim has held, was violated, was waived or is open.
+
+        This follows from the fields, so nothing can overwrite it.
+        """
         if self.violations:
             return Status.VIOLATED
         if self.gaps:

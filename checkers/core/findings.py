@@ -118,7 +118,7 @@ class Result:
 
     @property
     def gaps(self) -> list[str]:
-        """Why it could not check everything, a sentence each."""
+        """Why the checker could not check everything, a sentence each."""
         return list(dict.fromkeys(gap.message for claim in self.claims for gap in claim.gaps))
 
     @property

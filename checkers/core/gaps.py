@@ -54,7 +54,7 @@ class GapKind(StrEnum):
 
     @property
     def reported(self) -> "GapKind":
-        """The kind itself, or the one of which it is a case."""
+        """The kind that `--json` reports: this one, or the more general kind that includes it."""
         return _CASES.get(self, self)
 
 

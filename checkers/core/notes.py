@@ -10,7 +10,7 @@ from typing import Self
 
 
 class NoteKind(StrEnum):
-    """What a note says."""
+    """The kind of a note, such as a skipped fault or a stall."""
 
     #: A rule was broken in a way that `--allow` accepts.
     ALLOWED = "allowed"

@@ -5,7 +5,7 @@ from typing import NamedTuple
 
 
 class Outcome(StrEnum):
-    """Each input record ends in exactly one of these."""
+    """What became of an input record. Each record has exactly one outcome."""
 
     #: It has its output. Where no id relates the two, as in an aggregation, it was fetched and passed.
     PROCESSED = "processed"
@@ -24,7 +24,7 @@ class Outcome(StrEnum):
 
 
 class OutcomeCount(NamedTuple):
-    """How many inputs of a pipeline have ended alike.
+    """How many input records of a pipeline had the same outcome.
 
     service: its name, or nothing.
     output: the topic that has their outputs, or nothing.

@@ -1,11 +1,11 @@
-"""The story of a record: what happened to the first one that an application's failure affects, in order."""
+"""The story of a record: what happened, step by step, to the first record that an application's failure affects."""
 
 from enum import StrEnum
 from typing import NamedTuple
 
 
 class Act(StrEnum):
-    """What a step of a story is."""
+    """The kind of a step in a record's story, such as a fetch, a write or a commit."""
 
     FETCH = "fetch"
     CALL = "call"
@@ -18,7 +18,7 @@ class Act(StrEnum):
 
 
 class StoryStep(NamedTuple):
-    """One step, or several alike in a row.
+    """One step in a record's story, or several similar steps in a row.
 
     first, last: the indexes of their events.
     instance: the one that took it, if any did.

@@ -244,7 +244,7 @@ class BaseChecker(EventRouter):
 
     @property
     def has_gaps(self) -> bool:
-        """Whether it has left a claim open."""
+        """Whether the checker has left a claim open."""
         return any(claim.gaps for claim in self.claims.values())
 
     @property

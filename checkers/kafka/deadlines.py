@@ -36,7 +36,7 @@ timed_rule = partial(Rule, source="manual", assumes=INTACT_CLOCKS)
 
 
 class Clock(NamedTuple):
-    """A running clock: the node and the key (such as a partition) that it is about, and the event that began it."""
+    """The running timer of a deadline: its node, its key (such as a partition), and the event that started it."""
 
     node: int
     key: str

@@ -64,7 +64,10 @@ class Analysis:
         self.operations, self._found = operations, found
 
     def __bool__(self) -> bool:
-        """Only a valid history is true, so that `assert analysis` cannot pass by mistake."""
+        """Whether the history is valid.
+
+        Any other verdict is false, so that `assert analysis` cannot pass by mistake.
+        """
         return self.verdict == VALID
 
     @property

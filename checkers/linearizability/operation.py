@@ -53,7 +53,7 @@ class Operation(NamedTuple):
 
     @property
     def crashed(self) -> bool:
-        """Whether it never returned."""
+        """Whether the operation never returned."""
         return self.ret is None
 
     def words(self, is_query: bool = False) -> str:

@@ -40,7 +40,7 @@ class ForcedLosses:
         self._hit: dict[int, tuple[str, list[int]]] = {}
 
     def take(self, event: Event) -> None:
-        """Learn from an event of `consumes`."""
+        """Update the forced disk losses with an event of `consumes`."""
         if isinstance(event, Injected) and event.error is None:
             for node in event.nodes:
                 self._hit.pop(node, None)
@@ -62,8 +62,9 @@ class Destruction(NamedTuple):
 
 
 class Basis(NamedTuple):
-    """What a finding rests on. None stands for all, if the history does not tell.
+    """The logs and the nodes' clocks that a finding depends on.
 
+    None stands for all, if the history does not show which.
     logs: the partitions, such as "orders-0".
     nodes: those whose clocks can matter.
     """
@@ -105,7 +106,7 @@ class Catastrophes:
         self._just_hit: dict[int, None] = {}
 
     def take(self, event: Event) -> None:
-        """Learn from an event of `consumes`."""
+        """Update the destroyed assumptions with an event of `consumes`."""
         if isinstance(event, Injected) and event.error is None:
             self._take_fault(event)
         elif isinstance(event, DiskLost) and event.node in self._hit:

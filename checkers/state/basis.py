@@ -22,7 +22,10 @@ _OF_ONE_LOG = (ClaimKind.REPLICATED_LOGS, ClaimKind.ACKNOWLEDGED_RECORDS, ClaimK
 def basis_of(
     state: SharedState, claim: ClaimKind, subjects: Iterable[str | None], blamed: Iterable[int | None] = ()
 ) -> Basis:
-    """Return what a finding about these subjects and nodes rests on. Without a catastrophe nobody asks."""
+    """Return the logs and the clocks that a finding about these subjects and nodes depends on.
+
+    They are computed only after a catastrophic fault, because they do not matter otherwise.
+    """
     if not state.policy.catastrophes.destroyed:
         return Basis()
     logs = _logs(state, claim, [subject for subject in subjects if subject])

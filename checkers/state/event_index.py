@@ -25,7 +25,10 @@ V = TypeVar("V")
 
 
 class Selection:
-    """Those events of some growing lists that `accepts` accepts, or all. Calling it returns them in order."""
+    """A filtered view of some growing lists of events.
+
+    Calling it returns, in order, those that pass `accepts`, or all.
+    """
 
     def __init__(self, sources: Sequence[list[Event]], accepts: Callable[[Any], bool] | None) -> None:
         self._sources, self._accepts = sources, accepts
@@ -107,21 +110,21 @@ class EventIndex:
         return self._selections[wanted]()
 
     def earlier(self, before: int, *kinds: type[E], node: int | None = None, key: str | None = None) -> Iterator[E]:
-        """Yield such events, the latest first."""
+        """Yield the events of these kinds with an index below `before`, the latest first."""
         events = self.all(*kinds, node=node, key=key)
         return (events[place] for place in reversed(range(bisect_left(events, before, key=_index_of))))
 
     def last(self, before: int, *kinds: type[E], node: int | None = None, key: str | None = None) -> E | None:
-        """Return the latest such event."""
+        """Return the latest event of these kinds with an index below `before`, or None."""
         return next(self.earlier(before, *kinds, node=node, key=key), None)
 
     def later(self, after: int, *kinds: type[E], node: int | None = None, key: str | None = None) -> Iterator[E]:
-        """Yield such events with an index above `after`, in order."""
+        """Yield the events of these kinds with an index above `after`, in order."""
         events = self.all(*kinds, node=node, key=key)
         return (events[place] for place in range(bisect_right(events, after, key=_index_of), len(events)))
 
     def following(self, event: Event, *kinds: type[E], key: str | None = None) -> E | None:
-        """Return the next such event of the same node."""
+        """Return the same node's next event of these kinds, or None."""
         return next(self.later(event.index, *kinds, node=event.node, key=key), None)
 
 

@@ -37,7 +37,10 @@ class Exchanges(EventRouter):
 
     @handles()
     def _take_timeout(self, removal: ev.GroupMemberRemoved) -> None:
-        """After a pause, a timer can fire in the same instant as a request. The request's handler has ended by then."""
+        """Note that a timer, and not the latest request, has removed a group member.
+
+        After a pause, a timer can fire in the same instant as a request. The request's handler has ended by then.
+        """
         if removal.why in ("session-timeout", "rebalance-timeout"):
             self._latest.pop(removal.node, None)
 

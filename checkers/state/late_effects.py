@@ -20,7 +20,10 @@ class Unanswered(NamedTuple):
 
 
 class LateEffects:
-    """Remembers which attempts are used up. Ask it only about an effect that nothing else explains."""
+    """Assigns each late effect to one unanswered attempt of a request, which is then used up.
+
+    Ask it only about an effect that nothing else explains.
+    """
 
     def __init__(self) -> None:
         #: (index of an invocation, subject) -> the effects that its attempts explain

@@ -60,8 +60,9 @@ class RecordLoss(NamedTuple):
 
 
 class Ledger(ReplicaState):
-    """Takes each event after the metadata view.
+    """Tracks the committed and the lost records of every partition.
 
+    Takes each event after the metadata view.
     losses: those found since the last `drain`.
     """
 

@@ -79,7 +79,10 @@ class RemoteTier:
         return 0 if reset is None else reset.time_us
 
     def _readable_since_us(self, key: str, broker: int) -> int:
-        """A new leader of the metadata topic serves all its records only when it has enough in-sync replicas."""
+        """Return since when the broker can read the partition's remote segments and their metadata.
+
+        A new leader of the metadata topic serves all its records only when it has enough in-sync replicas.
+        """
         metadata = self._state.ledger.named.get(self.metadata_key(key))
         leader = None if metadata is None or metadata.newest is None else metadata.leaders.get(metadata.newest.node)
         if metadata is None or leader is None or not leader.running or len(leader.isr) < leader.min_isr:

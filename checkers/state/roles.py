@@ -16,7 +16,7 @@ CLAIM_EVENTS = (ev.ControllerClaimed, ev.ControllerRenounced)
 
 
 class Node(NamedTuple):
-    """A node.
+    """The state of a node's process, and its roles, at one event.
 
     start, stop: the latest of each. The other fields are about its current process.
     quorum: its state in the metadata quorum or in ZooKeeper's ensemble.
@@ -34,7 +34,7 @@ class Node(NamedTuple):
 
     @property
     def runs(self) -> bool:
-        """Whether it is neither down nor paused."""
+        """Whether the node is neither down nor paused."""
         return not self.is_down and not self.is_paused
 
     @property
@@ -176,12 +176,12 @@ class ConsumerInstance(NamedTuple):
 
     @property
     def generation(self) -> int:
-        """The generation or member epoch of its last change of partitions."""
+        """The generation or member epoch of the consumer's last change of partitions."""
         return -1 if self.rebalanced is None else self.rebalanced.generation
 
     @property
     def status(self) -> str:
-        """The state of its membership, such as `joined`; "" if it reports none."""
+        """The state of the consumer's membership, such as `joined`; "" if it reports none."""
         return "" if self.state is None else self.state.state
 
     def __str__(self) -> str:

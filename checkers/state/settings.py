@@ -54,15 +54,16 @@ _Version = Mapping[str, str]
 
 
 class _Receipt(NamedTuple):
-    """What a broker can hold of one resource from the event with this index on."""
+    """The versions of one resource's settings that a broker can hold, from the event with this index on."""
 
     event: int
     versions: tuple[_Version, ...]
 
 
 class BrokerSettings(EventRouter):
-    """Takes each event after the metadata view.
+    """Tracks which values of each setting a broker can hold.
 
+    Takes each event after the metadata view.
     In the queries, `partition` has its topic id (`orders-0/<topic id>`). With `since`, the index of an event, the
     answer covers the whole time from that event on.
 
@@ -172,7 +173,10 @@ class BrokerSettings(EventRouter):
 
     @handles()
     def _on_deletion(self, event: ev.DeletionReceived) -> None:
-        """A ZooKeeper-mode broker forgets a topic's settings with its last partition, and stops the replicas later."""
+        """Update the settings that a broker can hold when it learns that a topic is deleted.
+
+        A ZooKeeper-mode broker forgets a topic's settings with its last partition, and stops the replicas later.
+        """
         receipts = self._receipts.get(event.node, {}).get(f"topic:{event.key}")
         if receipts and self._header.zookeepers:
             receipts.append(_Receipt(event.index, (receipts[-1].versions[0], {})))

@@ -41,8 +41,9 @@ from fencepost.histories.text.durations import seconds
 
 
 class SharedState:
-    """What the history has shown so far. Read the parts through this object each time, and do not change them.
+    """The cluster's state as the history has shown it so far, shared by all checkers.
 
+    Read the parts through this object each time, and do not change them.
     timeline: the nodes, replicas, consumers and faults, now and at any earlier event.
     metadata: the committed brokers, topics and partitions.
     settings: the values of a setting that each broker can hold.

@@ -82,7 +82,7 @@ class Logs(NamedTuple):
 
 
 class LogSnapshots:
-    """Takes the events of `KINDS` of one partition."""
+    """Builds the snapshots of one partition's logs from its events of `KINDS`."""
 
     KINDS = (*_CHANGES, ev.LeaderStart, ev.FollowerStart, ev.HighWatermark)
 
@@ -136,7 +136,7 @@ class Metadata(NamedTuple):
 
 
 class MetadataSnapshots:
-    """Takes the events of `KINDS`.
+    """Builds the snapshots of the committed metadata from the events of `KINDS`.
 
     merge: turns the two metadata logs of a migration into one.
     """

@@ -40,7 +40,7 @@ def first_expected(causes: Iterable[Cause]) -> Cause:
 
 
 class Survivors:
-    """The cluster at the moment at which this is created.
+    """The nodes that have survived the faults when this object is created, and what they cannot serve.
 
     failed: the failed nodes.
     brokers: the surviving brokers.
@@ -81,7 +81,10 @@ class Survivors:
         return Cause(NODE_MISSING, f"The deletion of {topic} waits for its replicas on the failed brokers {failed}")
 
     def _is_being_deleted(self, name: str) -> bool:
-        """An indeterminate request from before the topic existed counts only if a replica of it has been deleted."""
+        """Whether a request may be deleting the partition's topic.
+
+        An indeterminate request from before the topic existed counts only if a replica of it has been deleted.
+        """
         timeline, topic_id = self._state.timeline, topic_id_of(name)
         requests = [event for event in timeline.all(ev.DeleteTopic, key=topic_of(name)) if event.type in (OK, INFO)]
         if requests and requests[-1].time_us >= self._state.metadata.created_us[name]:
@@ -98,7 +101,10 @@ class Survivors:
         return self.not_deleted(name)
 
     def _too_few(self, name: str) -> Cause:
-        """Reads need as many replicas as writes: a new leader reports its end only after its high watermark moves."""
+        """Return a cause if failed nodes leave a partition with fewer replicas than min.insync.replicas.
+
+        Reads need as many replicas as writes: a new leader reports its end only after its high watermark moves.
+        """
         replicas = list(self._state.metadata.partitions[name].replicas)
         wanted = int(self._state.metadata.setting(topic_of(name), "min.insync.replicas", "1"))
         if len(self.among(replicas)) >= wanted or self.failed.isdisjoint(replicas):

@@ -34,7 +34,10 @@ class _Write(NamedTuple):
 
 
 class Syncs(EventRouter):
-    """Takes each event after the ledger, and before the fault windows, which must still show the time before it."""
+    """Tracks up to which offset each replica must have synced its log.
+
+    Takes each event after the ledger, and before the fault windows, which must still show the time before it.
+    """
 
     def __init__(
         self, header: Header, ledger: Ledger, settings: BrokerSettings, faults: FaultWindows, clocks: WallClocks
@@ -81,7 +84,10 @@ class Syncs(EventRouter):
 
     @handles()
     def _on_cut(self, event: ev.LogTruncate | ev.LogReset | ev.ReplicaStopped) -> None:
-        """An entry that is fetched again is a new write, and a stopped replica gets no periodic sync."""
+        """Stop expecting the periodic sync of a log that was truncated, reset or stopped.
+
+        An entry that is fetched again is a new write, and a stopped replica gets no periodic sync.
+        """
         partition = self._ledger.of(event)
         self._waiting.pop((partition, partition.replica(event.node)), None)
 

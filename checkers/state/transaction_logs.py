@@ -50,7 +50,7 @@ class Written:
 
     @property
     def is_void(self) -> bool:
-        """Whether it is only in the uncommitted log of a deposed leader.
+        """Whether the record is only in the uncommitted log of a deposed leader.
 
         It then shows what that leader received and decided, but is no fact about its partition or its transaction.
         """
@@ -128,8 +128,9 @@ class State(Written):
 
 
 class TransactionLogs(EventRouter):
-    """Takes each event after the ledger, and none unless the header announces transactions.
+    """Tracks the transactional records, markers and coordinator states in the logs.
 
+    Takes each event after the ledger, and none unless the header announces transactions.
     appended: by entry.
     states: by transactional id, in the order of time.
     ids: producer id -> transactional id.

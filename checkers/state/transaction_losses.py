@@ -39,7 +39,7 @@ class Position(NamedTuple):
 
 
 class FindingBasis(NamedTuple):
-    """What a finding rests on. A place is a partition or a whole topic.
+    """The logs, transactional ids and events that a finding depends on. A place is a partition or a whole topic.
 
     places: the logs in which the records and markers of `ids` matter. Their coordinators' logs always do.
     ids: transactional id -> the index of the event from which nothing that is written for it matters.
@@ -57,7 +57,7 @@ class FindingBasis(NamedTuple):
     position: Position | None = None
 
     def partitions(self, state: SharedState) -> list[str]:
-        """Return all places that it names."""
+        """Return all partitions and topics that the finding depends on."""
         places = list(self.places)
         if self.offset is not None:
             partition, _ = self.offset
@@ -132,8 +132,9 @@ def _has_moved(state: SharedState, position: Position, loss: KnownLoss) -> bool:
 
 
 def _has_rewound(state: SharedState, position: Position, loss: KnownLoss) -> bool:
-    """A position beyond the end of the input is reset to its start, so the loss of a later input can repeat this one.
+    """Whether the group may have read this input again, because a truncation reset its offset to the start.
 
+    A position beyond the end of the input is reset to its start, so the loss of a later input can repeat this one.
     That is over when the group has committed an output for a record that was written after the loss.
     """
     if position.repeated_at is None or all(entry.offset < position.offset for entry in loss.entries):

@@ -54,7 +54,7 @@ class Transaction:
 
     @property
     def partitions(self) -> list[str]:
-        """The partitions to which it sent records."""
+        """The partitions to which the transaction sent records."""
         return list(dict.fromkeys(partition for partition, _, _ in self.completion.sends))
 
     def __str__(self) -> str:
@@ -85,13 +85,17 @@ class FinalReadCommitted(NamedTuple):
 
     @property
     def held_at(self) -> range:
-        """Where the open transaction that holds the read back may begin. It goes on doing so after it has expired."""
+        """The offsets at which the open transaction that holds the read back may begin.
+
+        The transaction still holds reads back after its first record has expired.
+        """
         return range(0 if self.stable == self.start else self.stable, self.stable + 1)
 
 
 class Transactions(EventRouter):
-    """Takes no events unless the header announces transactions.
+    """Collects the transactions and the reads that clients saw.
 
+    Takes no events unless the header announces transactions.
     all: the transactions, in the order of their completions.
     writers: record -> the transaction that sent it.
     plain: the records of plain producers -> their `produce`.

@@ -1,5 +1,6 @@
-"""Counts from the history itself, apart from the checkers: what must balance, and how hard each claim was tried.
+"""Counts acknowledged writes, elections and the like directly from the history, independently of the checkers.
 
+The counts show whether the checkers have accounted for every write, and how hard each claim was tested.
 A *challenge* is an event that could have broken a claim, such as a change of leader after a record was acknowledged.
 
 Every record and offset commit that a client had acknowledged must be accounted for by the checker that compares:
@@ -73,7 +74,10 @@ def audit(header: Header, events: ByKind, claims: Claims) -> None:
 
 
 def _audit_application(app_header: ApplicationHeader, events: ByKind, claims: Claims) -> None:
-    """Retries make the exact number a matter for the checker. It must have found some write, if there was any."""
+    """Leave the claim open if the application had writes acknowledged, but the checker counted none.
+
+    Because of retries, only the checker can know the exact number.
+    """
     has_written = any(
         event.type == OK
         and event.client_id != app_header.own_client

@@ -329,7 +329,10 @@ def _target(header: Header) -> HistorySource:
 
 
 def _has_rules_for(kind: type[BaseChecker], mode: HistoryMode) -> bool:
-    """If the mode is not known, every rule is checked."""
+    """Whether a checker applies to this mode.
+
+    If the mode is not known, every rule is checked.
+    """
     return mode not in KAFKA_MODES or not kind.rules or any(mode in rule.modes for rule in kind.rules)
 
 

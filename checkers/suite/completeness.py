@@ -55,7 +55,7 @@ def _missing_records(header: Header, events: ByKind) -> Iterator[str]:
 
 
 def _faults_without_effect(faults: list[ev.Injected], events: ByKind) -> Iterator[str]:
-    """A node that a fault has killed or paused must show that, and a paused one must go on after the heal."""
+    """Yield a phrase for each kill, pause or resumption of a node whose event is missing from the history."""
     for trait, effect in ((Trait.KILLS_PROCESS, ev.NodeStopped), (Trait.PAUSES_PROCESS, ev.NodePaused)):
         shown = {event.node for event in events.get(effect.F, ())}
         for fault in faults:

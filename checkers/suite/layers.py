@@ -8,7 +8,7 @@ from fencepost.checkers.suite.registry import CHECKERS, ZOOKEEPER_SIDE
 
 
 class Layer(IntEnum):
-    """Each layer relies on those before it."""
+    """A layer of the system under test. Each relies on those before it."""
 
     #: Raft, Zab, and what a node has promised to keep.
     CONSENSUS = auto()

@@ -67,7 +67,10 @@ def _has_other_isr(before: ev.LeaderStart | ev.HighWatermark, after: Event) -> b
 
 
 def _has_downgrade(events: ByKind) -> bool:
-    """A group that goes back to the classic protocol has a generation without a rebalance."""
+    """Whether some group was downgraded to the classic protocol.
+
+    A group that goes back to the classic protocol has a generation without a rebalance.
+    """
     return any(change.why == "downgrade" for change in all_of(events, ev.ConsumerGroupChanged))
 
 

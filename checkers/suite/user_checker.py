@@ -24,7 +24,7 @@ USER_CHECKER = "user-rule"
 
 
 class UserChecker:
-    """Gets the events of one history."""
+    """Runs one rule of the user on the events of one history."""
 
     def __init__(self, rule: UserRule) -> None:
         self.violations: list[Violation] = []
@@ -102,5 +102,5 @@ class UserChecker:
 
 
 def _copy(events: Event | list[Event]) -> Any:
-    """A rule that sorts a list in place must not change the history."""
+    """Return a deep copy of the events, so that a rule which sorts a list in place cannot change the history."""
     return pickle.loads(pickle.dumps(events))

@@ -35,7 +35,7 @@ class WatchEvent(NamedTuple):
 
 
 class Doubt(NamedTuple):
-    """The results of a function can be read in several ways.
+    """A function whose results can be read in several ways, and the way that was assumed.
 
     example: one such result with its line, as a sentence.
     assumed: the value of `--field F.result` that says how they were read.

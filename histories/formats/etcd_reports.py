@@ -36,7 +36,7 @@ def etcd_output(given: Any) -> Output | None:
 
 
 def read_watches(paths: Sequence[Path], reading: ReadContext) -> None:
-    """Add their events to `reading`. Raises HistoryError."""
+    """Add the events in etcd's watch files to `reading`. Raises HistoryError."""
     reading.note(f"the watches of {count(len(paths), 'client')} are not checked for order or completeness")
     reading.left_out[WATCH_FILES] += len(paths)
     for path in paths:
@@ -52,7 +52,10 @@ def read_watches(paths: Sequence[Path], reading: ReadContext) -> None:
 
 
 def _events(watch: dict[str, Any], client: str) -> Iterator[WatchEvent]:
-    """Until June 2023, a line was one response, and an event had its change in `Op`."""
+    """Yield the events in one line of a watch file.
+
+    Until June 2023, a line was one response, and an event had its change in `Op`.
+    """
     for response in watch.get("Responses") or [watch]:
         for event in response.get("Events") or ():
             change = event.get("Op", event)

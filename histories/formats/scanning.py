@@ -19,7 +19,7 @@ BETWEEN_FORMS = object()
 
 
 class Notation(NamedTuple):
-    """What the scanner leaves to Python.
+    """The Python functions that the C scanner calls to decode EDN or JSON values.
 
     decode_atom: returns the value of a token that is no collection, plain string or integer. It raises ValueError to
         leave the line to the Python reader.

@@ -311,7 +311,7 @@ def _cobra_logs(folder: Path) -> list[Path]:
 
 
 def watch_files(source: Source) -> list[Path]:
-    """Return those of a report of etcd's robustness tests."""
+    """Return the watch files in a report of etcd's robustness tests; none for any other source."""
     is_path = isinstance(source, (str, Path)) and str(source) != "-"
     return sorted(Path(str(source)).glob("client-*/watch.json")) if is_path else []
 
@@ -357,7 +357,7 @@ def _file(path: Path) -> Path:
 
 
 def _run_name(folder: Path) -> str:
-    """Jepsen names a run after its start time."""
+    """Return the name of a run's folder. Jepsen names a run after its start time."""
     return folder.name
 
 

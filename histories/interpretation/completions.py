@@ -104,7 +104,10 @@ def _fills(argument: Any, result: Any) -> bool:
 
 
 def _has_only_filled_reads(argument: Any, result: Any) -> bool:
-    """A fast test for the usual transaction. If it fails, `_compare_transaction` decides."""
+    """Whether a transaction's result equals its argument, with only the values of reads filled in.
+
+    This is a fast test for the usual case. If it fails, `_compare_transaction` decides.
+    """
     if type(argument) is not list or type(result) is not list or len(result) != len(argument):
         return False
     for asked, got in zip(argument, result, strict=True):

@@ -268,7 +268,10 @@ def _has_value(call: Call) -> bool:
 
 
 def _is_zero_for_not_found(call: Call) -> bool:
-    """Go returns 0 or "" beside an error."""
+    """Whether the call has an empty result together with the error "not found".
+
+    Go returns 0 or "" beside an error.
+    """
     return not call.result and call.error is not None and meaning_of(call.error) is Meaning.NOT_FOUND
 
 

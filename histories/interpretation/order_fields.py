@@ -209,7 +209,10 @@ def _check_units(lines: Sequence[HistoryOp], reading: ReadContext) -> None:
 
 
 def _check_missing_times(lines: Sequence[HistoryOp], reading: ReadContext) -> None:
-    """A line without a time is placed after the lines before it. That proves nothing if logs were joined."""
+    """Record a gap if some lines have no time, and the file seems to be several logs joined together.
+
+    A line without a time is placed after the lines before it. That proves nothing if logs were joined.
+    """
     timeless = {line.process for line in lines if line.time is None and line.type != INFO}
     if timeless:
         times: _Times = [(line, line.time) for line in lines if line.time is not None]

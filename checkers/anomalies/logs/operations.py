@@ -80,7 +80,7 @@ class LogOperation(NamedTuple):
         return f"operation {self.number} (process {self.process}, {self.type})"
 
     def content(self) -> str:
-        """Describe what it sent and polled."""
+        """Describe what the operation sent and polled."""
         return ", ".join(
             [
                 f"{did} {shown(records)} {to} log {key}"

@@ -56,7 +56,7 @@ class AnalysisState:
 
     @property
     def violated(self) -> bool:
-        """Whether an anomaly counts."""
+        """Whether an anomaly was found that counts as a violation."""
         return any(anomaly.kind in self.forbidden for anomaly in self.anomalies)
 
     @contextmanager

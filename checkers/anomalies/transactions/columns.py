@@ -59,7 +59,7 @@ if getattr(_kernel, "INTERFACE", None) != _INTERFACE:
 
 
 def is_chosen(engine: Engine) -> bool:
-    """Return whether the kernel was built, and this engine uses it."""
+    """Return whether the C extension was built, and this engine uses it."""
     return _kernel is not None and (engine == "compiled" or (engine == "auto" and compiled.is_wanted()))
 
 
@@ -68,7 +68,7 @@ class NotCoveredError(Exception):
 
 
 class Counts(NamedTuple):
-    """What a history has.
+    """The numbers of transactions and reads in a history.
 
     empty: the `ok` transactions without micro-operations.
     observing: the reads of another transaction's write.
@@ -82,7 +82,7 @@ class Counts(NamedTuple):
 
 
 class EventCounts(NamedTuple):
-    """What the events of a history have. Without times, the first and the last are equal.
+    """The number of a history's nemesis events, and its first and last time. Without times, those two are equal.
 
     has_ties: an invocation has the time of the completion before it.
     """
@@ -101,7 +101,10 @@ class _Codes(dict[Any, int]):
         return code
 
     def of(self, value: Any) -> int:
-        """True and 1.0 equal 1, but an explanation must not call them that."""
+        """Return the integer code of a key, value or process.
+
+        Raises NotCoveredError for values such as True and 1.0: they equal 1, but an explanation must not call them 1.
+        """
         is_unambiguous = type(value) is int or (type(value) is float and value % 1 > 0)
         if isinstance(value, Number) and not is_unambiguous:
             raise NotCoveredError
@@ -109,7 +112,10 @@ class _Codes(dict[Any, int]):
 
 
 class Columns:
-    """Add the transactions, `finish`, and ask for suspects. Methods raise NotCoveredError, and what `spend` raises."""
+    """A history of register transactions, stored in the C extension.
+
+    Add the transactions, `finish`, and ask for suspects. Methods raise NotCoveredError, and what `spend` raises.
+    """
 
     def __init__(self, spend: Spend) -> None:
         self._codes, self._spend = _Codes(), spend
@@ -161,7 +167,10 @@ class Columns:
         self._history.check(_KINDS.index(kind.removesuffix(PROCESS)), kind.endswith(PROCESS))
 
     def suspects(self) -> list[Transaction]:
-        """Return them in the order in which they were added. Their times only have that order."""
+        """Return the transactions that are suspected of an anomaly, in the order in which they were added.
+
+        Their times show only that order.
+        """
         if not (found := self._history.suspects()):
             return []
         assigned = list(self._codes)

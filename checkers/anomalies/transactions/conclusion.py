@@ -118,7 +118,10 @@ def conclude(findings: AnalysisState, models: Sequence[str], also: Sequence[str]
 
 
 def _allowed(anomaly: Anomaly, why: str) -> Anomaly:
-    """A cycle contradicts only a level that forbids it."""
+    """Return a copy of the anomaly that is marked as allowed.
+
+    A cycle contradicts only a level that forbids it.
+    """
     return replace(anomaly, allowed=why, message=anomaly.message.replace(CONTRADICTION, ": a cycle."))
 
 

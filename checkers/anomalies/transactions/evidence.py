@@ -54,7 +54,7 @@ def evidence_of(history: Observations, spend: Spend) -> Evidence:
 
 
 def counted(reads: int, observing: int, empty: int) -> Evidence:
-    """Return the evidence of so many reads, of those that show another's write, and of empty transactions."""
+    """Return the evidence for these counts: reads, reads of another transaction's write, and empty transactions."""
     evidence = Evidence()
     evidence.leave_out("transactions without micro-operations", empty)
     evidence.check("reads", reads)

@@ -33,11 +33,11 @@ class Node(Protocol):
 
     @property
     def number(self) -> int:
-        """The index of its invocation in the history."""
+        """The index of the transaction's invocation in the history."""
 
     @property
     def process(self) -> Any:
-        """The client process that ran it."""
+        """The client process that ran the transaction."""
 
     @property
     def type(self) -> str:
@@ -45,17 +45,17 @@ class Node(Protocol):
 
     @property
     def call(self) -> int:
-        """When it was invoked."""
+        """When the transaction was invoked."""
 
     @property
     def ret(self) -> int | None:
-        """When it completed; None if it is indeterminate."""
+        """When the transaction completed; None if it is indeterminate."""
 
     def words(self) -> str:
-        """Return its name in messages."""
+        """Return the transaction's name in messages."""
 
     def content(self) -> str:
-        """Describe its micro-operations."""
+        """Describe the transaction's micro-operations."""
 
 
 class EdgeReason(NamedTuple):

@@ -36,7 +36,10 @@ def restricted_cycles(
 
 
 def _snapshots(graph: DependencyGraph, spend: Spend) -> _States:
-    """Allow an rw edge only after a wr edge: the writes that a reader saw committed before those that it missed."""
+    """Return the graph in which to search for the cycles that `prefix` forbids.
+
+    Allow an rw edge only after a wr edge: the writes that a reader saw committed before those that it missed.
+    """
     states: _States = {}
     for before, out in paced(graph.edges.items(), spend):
         states[2 * before] = {2 * after: WW for after, has in out.items() if has & WW} | {

@@ -202,7 +202,10 @@ class KernelCheck:
         return replace(conclude(self._findings, self._levels, (), exact=True), engine="compiled")
 
     def _require_long(self, transactions: int) -> None:
-        """For a short history, Python also lists the anomalies that are allowed."""
+        """Raise NotCoveredError for a short history, unless the compiled engine was requested.
+
+        For a short history, Python also lists the anomalies that are allowed.
+        """
         if self._engine != "compiled" and transactions <= LONG_HISTORY:
             raise NotCoveredError
 

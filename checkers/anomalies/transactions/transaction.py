@@ -62,7 +62,10 @@ class Transaction(NamedTuple):
         return f"operation {self.number} (process {self.process}, {self.type})"
 
     def content(self, keys: Container[Any] | None = None) -> str:
-        """Describe its micro-operations. If there are many, describe only those on `keys`, and count the others."""
+        """Describe the transaction's micro-operations.
+
+        If there are many, describe only those on `keys`, and count the others.
+        """
         kept = self.operations
         if keys is not None and len(kept) > _MOST_DESCRIBED:
             kept = [(f, key, value) for f, key, value in kept if key in keys] or kept[:1]

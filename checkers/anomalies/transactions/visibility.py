@@ -33,7 +33,7 @@ BLOCK = 4096
 
 
 def directly_visible(seen: Observed, *, atomic: bool, sessions: bool, spend: Spend) -> Iterator[Visible]:
-    """The pairs of read atomic (`atomic`) or of monotonic atomic view.
+    """Yield (visible writer, read) pairs under read atomic (`atomic`) or monotonic atomic view.
 
     A writer is paired only with the first read of the key that it is visible to. The source of that read is in turn
     paired with the next read of the key.
@@ -94,7 +94,7 @@ class CausalPast:
                     self._writers.setdefault(key, []).append(at)
 
     def visible(self, floors: Mapping[int, int] | None = None) -> Iterator[Visible]:
-        """Yield the pairs whose writer comes after the read's source in the order.
+        """Yield the (writer, read) pairs whose writer comes after the read's source in the order.
 
         floors: source -> a position. If given, yield only pairs of these sources, with writers at or after that
         position.
@@ -123,7 +123,10 @@ class CausalPast:
                     yield _Query(read, writers[first], writers[end - 1])
 
     def _answers(self, queries: list[_Query], begin: int) -> Iterator[Visible]:
-        """Yield the pairs whose writer is in the block from `begin`, except ancestors of other such writers."""
+        """Yield the (writer, read) pairs whose writer is in the block from `begin`.
+
+        Ancestors of other such writers are left out.
+        """
         place = self._place
         past = self._past(begin, max(place[query.read.reader] for query in queries))
         masks: dict[Any, int] = {}

@@ -127,7 +127,10 @@ def _unexpected(groups: _Groups, written: dict[Hashable, tuple[Call, Hashable]],
 
 
 def _forks_across_groups(groups: _Groups, check: Check) -> Iterator[Anomaly]:
-    """A read comes after the writes that it saw and before those that it missed; a cycle of these is a fork."""
+    """Find long forks among reads of different sets of keys.
+
+    A read comes after the writes that it saw and before those that it missed; a cycle of these is a fork.
+    """
     all_keys = [key for keys in groups for key in keys]
     if len(all_keys) == len(set(all_keys)):
         return  # no two groups overlap

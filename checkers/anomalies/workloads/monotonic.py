@@ -38,7 +38,7 @@ class _Transaction(NamedTuple):
         return f"{'read' if self.call.f == 'read' else 'wrote'} {key_name(key)} = {self.values[key]}"
 
     def rank(self, key: Hashable) -> int:
-        """Its position among the transactions on this counter. The write of a value precedes its reads."""
+        """Return the transaction's position among those on this counter. The write of a value precedes its reads."""
         return 2 * self.values[key] + (1 if self.call.f == "read" else 0)
 
     def timestamp(self, name: str) -> int | None:
@@ -92,7 +92,10 @@ def _values(call: Call) -> dict[Hashable, int]:
 
 
 def _counter(key: Any) -> Hashable:
-    """JSON writes the counter 3 as "3" where it is the key of a map."""
+    """Return a counter's key, with a string of digits converted to an integer.
+
+    JSON writes the counter 3 as "3" where it is the key of a map.
+    """
     return int(key) if isinstance(key, str) and key.isdecimal() else key
 
 

@@ -34,7 +34,7 @@ _EXIT_US = 60_000_000
 
 
 class Exits(BaseChecker):
-    """Looks for the cause of each exit among the faults before it."""
+    """Checks that each exit of a real server is explained by a fault before it."""
 
     name = "exits"
     claim = ClaimKind.RECOVERY

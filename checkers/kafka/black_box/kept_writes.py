@@ -90,7 +90,7 @@ Place = _Offset | _Topic | _Setting
 
 @dataclass(slots=True)
 class _Write:
-    """The value that an operation wrote to one place.
+    """The value that an operation wrote to an offset, a topic or a setting.
 
     answer: None if the write is indeterminate.
     """
@@ -101,7 +101,7 @@ class _Write:
 
 
 class KeptWrites(BaseChecker):
-    """Collects writes and reads, and compares them at the end of the history."""
+    """Checks that the final reads return the last write of each offset, topic and setting."""
 
     name = "kept-writes"
     claim = ClaimKind.COMMITTED_OFFSETS
@@ -176,7 +176,7 @@ class KeptWrites(BaseChecker):
         return isinstance(place, _Topic) and any(write.value == _ABSENT for write in self._writes[place])
 
     def _is_unread(self, place: Place) -> bool:
-        """Whether a place has an acknowledged write, and the reads have omitted it."""
+        """Whether an offset or a setting has an acknowledged write, but the reads have omitted it."""
         if all(write.answer is None for write in self._writes[place]):
             return False
         if isinstance(place, _Setting):

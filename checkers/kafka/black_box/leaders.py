@@ -29,7 +29,7 @@ FORWARD = Rule(
 
 
 class ReportedLeaders(BaseChecker):
-    """Checks AtMostOneLeaderPerLeaderEpoch in constant time for each event."""
+    """Checks that the polled brokers report at most one leader for each leader epoch. Takes constant time per event."""
 
     name = "told-leaders"
     claim = ClaimKind.METADATA_CONSISTENCY
@@ -60,7 +60,10 @@ class ReportedLeaders(BaseChecker):
 
 
 class ReportedEpochs(BaseChecker):
-    """Checks MetadataGoesForward. It needs to know when brokers restart."""
+    """Checks that the epochs which a polled broker reports never go back (MetadataGoesForward).
+
+    It needs to know when brokers restart.
+    """
 
     name = "told-epochs"
     claim = ClaimKind.METADATA_CONSISTENCY
@@ -100,7 +103,7 @@ class ReportedEpochs(BaseChecker):
 
 
 class StaleRequests(BaseChecker):
-    """Reports every `stale-request` that was accepted."""
+    """Reports each request with stale epochs (`stale-request`) that a real node accepted."""
 
     name = "stale-requests"
     claim = ClaimKind.EPOCH_FENCING

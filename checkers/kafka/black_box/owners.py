@@ -23,7 +23,7 @@ from fencepost.histories.text.durations import seconds
 
 
 class DescribedOwners(BaseChecker):
-    """Checks each description of a group."""
+    """Checks at each description of a group that no partition has two owners."""
 
     name = "described-owners"
     claim = ClaimKind.CONSUMER_GROUPS

@@ -36,7 +36,7 @@ _MISSED_POLLS_US = 5_000_000
 
 
 class Absence(NamedTuple):
-    """A server that is not back.
+    """A server that has not rejoined the cluster after the faults.
 
     words: what it lacks, after its name.
     shown_by: the last event that shows it.
@@ -51,7 +51,10 @@ class Absence(NamedTuple):
 
 
 class Returns(BaseChecker):
-    """Compares the last polls of the brokers with the list of brokers."""
+    """Checks that every server rejoins the cluster and its ISRs after the faults.
+
+    Compares the last polls of the brokers with the list of brokers.
+    """
 
     name = "returns"
     claim = ClaimKind.RECOVERY

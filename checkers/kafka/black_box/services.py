@@ -26,7 +26,10 @@ from fencepost.histories.text.durations import seconds
 
 
 class Services(BaseChecker):
-    """Keeps the last failure of each operation after the heal, and reports at the end of the history."""
+    """Checks that a real cluster serves clients again after the faults.
+
+    Keeps the last failure of each operation after the heal, and reports at the end of the history.
+    """
 
     name = "services"
     claim = ClaimKind.RECOVERY

@@ -40,7 +40,10 @@ class _Stall(NamedTuple):
 
 
 class Stalls(BaseChecker):
-    """Follows the polls of each broker, the writes to each partition, and the polls and commits of each group."""
+    """Finds the periods in which a real cluster stalled although no fault was active.
+
+    Follows the polls of each broker, the writes to each partition, and the polls and commits of each group.
+    """
 
     name = "stalls"
     claim = ClaimKind.RECOVERY
@@ -100,7 +103,10 @@ class Stalls(BaseChecker):
         self._attempt(f"group {event.group} got none of its waiting records", event.time_us, event, is_served=is_served)
 
     def _attempt(self, what: str, began_us: int, end: Event, *, is_served: bool) -> None:
-        """The time between the last failure and the next attempt is no stall, if that attempt succeeds."""
+        """Record an attempt: a failure extends the current stall, and a success ends it.
+
+        The time between the last failure and the next attempt is no stall, if that attempt succeeds.
+        """
         own = _Stall(what, max(began_us, self._served_us.get(what, 0)), end.time_us)
         earlier = self._current.pop(what, own)
         if is_served:

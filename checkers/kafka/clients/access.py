@@ -60,7 +60,10 @@ def _is_denial(kind: str, fields: Mapping[str, Any]) -> bool:
 
 
 class DenialEnforced(BaseChecker):
-    """`header.principals` lists the principal of each client, in the order of the clients."""
+    """Checks that no request succeeds against a DENY ACL that is in force.
+
+    `header.principals` lists the principal of each client, in the order of the clients.
+    """
 
     name = "access"
     claim = ClaimKind.METADATA_CONSISTENCY
@@ -88,7 +91,7 @@ class DenialEnforced(BaseChecker):
 
     @classmethod
     def is_wanted(cls, header: Header) -> bool:
-        """Only if the header names the clients' principals, and the brokers have an authorizer."""
+        """Whether the header names the clients' principals, and the brokers have an authorizer."""
         return bool(header.principals) and header.properties.get("authorizer.class.name") != ""
 
     def is_due(self, event: Event) -> bool:
@@ -139,7 +142,10 @@ class DenialEnforced(BaseChecker):
 
     @handles()
     def _on_deletion(self, event: ev.DeleteAcl) -> None:
-        """A deletion may take effect as soon as it is requested, and at any later time if an attempt got no answer."""
+        """Stop requiring a DENY ACL to be enforced when a client asks to delete it.
+
+        A deletion may take effect as soon as it is requested, and at any later time if an attempt got no answer.
+        """
         if event.type == INVOKE:
             resource_type, _, name = event.key.partition(":")
             denial = Denial(event.principal, event.operation, resource_type, name)

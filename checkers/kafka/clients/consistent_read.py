@@ -36,7 +36,10 @@ CONSISTENT = Rule(
 
 
 class ConsistentRead(BaseChecker):
-    """Checks at every read. Records read from a replaced leader are checked again whenever a leader starts."""
+    """Checks that a record stays at its offset once a consumer has read it.
+
+    Checks at every read. Records read from a replaced leader are checked again whenever a leader starts.
+    """
 
     name = "consistent-read"
     claim = ClaimKind.ACKNOWLEDGED_RECORDS

@@ -52,7 +52,10 @@ class _Created(NamedTuple):
 
 
 class ConsultedAcls(BaseChecker):
-    """Takes constant time for each event, unless a check is missing."""
+    """Checks that a request on a resource with ACLs succeeds only after a broker has checked them.
+
+    Takes constant time for each event, unless a check is missing.
+    """
 
     name = "consulted-acls"
     claim = ClaimKind.METADATA_CONSISTENCY

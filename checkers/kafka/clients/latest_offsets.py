@@ -35,7 +35,7 @@ RULE = Rule(
 
 
 class LatestOffsets(BaseChecker):
-    """Checks the rule at each response."""
+    """Checks at each response that ListOffsets returns the end of the committed records."""
 
     name = "latest-offsets"
     claim = ClaimKind.ACKNOWLEDGED_RECORDS

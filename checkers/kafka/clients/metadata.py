@@ -52,7 +52,10 @@ _LOG = Log()
 
 @dataclass(frozen=True, slots=True)
 class TopicName(SequentialModel):
-    """The id of the topic that has a name. create(id) needs a free name; delete(id) needs that topic to have it."""
+    """A linearizability model of one topic name, whose state is the topic id.
+
+    create(id) needs a free name; delete(id) needs that topic to have the name.
+    """
 
     name: str = "topic-name"
 
@@ -107,7 +110,7 @@ class _Record(NamedTuple):
 
 
 class ClientMetadata(BaseChecker):
-    """Checks at the end of the history."""
+    """Checks, at the end of the history, that the clients' metadata writes are linearizable."""
 
     name = "client-metadata"
     claim = ClaimKind.METADATA_CONSISTENCY
@@ -226,7 +229,10 @@ class ClientMetadata(BaseChecker):
         return succeeded
 
     def _may_come_with_topic(self, record: _Record) -> bool:
-        """In ZooKeeper, a topic's creation writes its settings in a step of its own, and its deletion removes them."""
+        """Whether the record of a setting may come from the creation or the deletion of its topic.
+
+        In ZooKeeper, a topic's creation writes its settings in a step of its own, and its deletion removes them.
+        """
         if record.details[1] != str(None):
             return (record.key, *record.details) in self._initial_settings(record.key)
         changes = (write for f in ("create-topic", "delete-topic") for write in self._writes.get((f, record.key), ()))

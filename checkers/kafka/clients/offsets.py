@@ -114,7 +114,10 @@ class _Accepted:
 
 
 class ClientOffsets(BaseChecker):
-    """Checks each group, epoch and partition at the end of the history."""
+    """Checks that offset commits and fetches are linearizable within one coordinator epoch.
+
+    Checks each group, epoch and partition at the end of the history.
+    """
 
     name = "client-offsets"
     claim = ClaimKind.COMMITTED_OFFSETS

@@ -32,7 +32,10 @@ _DEFAULT = -1
 
 
 class InvalidRequestRefused(BaseChecker):
-    """Takes constant time per event."""
+    """Checks that invalid administrative requests are refused.
+
+    Takes constant time per event.
+    """
 
     name = "validation"
     claim = ClaimKind.METADATA_CONSISTENCY

@@ -1,4 +1,4 @@
-"""Compaction does not change what a reader of the whole log ends up with.
+"""Checks that compaction does not change what a reader of the whole log ends up with.
 
 The checkers' copy of a log keeps all its `entries`, and marks the compacted offsets as `absent`. So each offset that a
 compaction has `removed` can be compared with the whole log. A replay of that log gives its transactions.
@@ -39,7 +39,10 @@ REPLACED = Rule(
 
 
 class Compactions(BaseChecker):
-    """Each compaction costs one pass over the replica's log."""
+    """Checks that compaction removes only records that it may remove.
+
+    Each compaction costs one pass over the replica's log.
+    """
 
     name = "compactions"
     claim = ClaimKind.REPLICATED_LOGS

@@ -90,7 +90,10 @@ class _Replays:
 
 
 class DerivedFromLogs(RowChecker):
-    """Each report costs time in proportion to its rows, and to the records since the last one."""
+    """Checks that the state which a broker derives from a log equals a replay of that log.
+
+    Each report costs time in proportion to its rows, and to the records since the last one.
+    """
 
     name = "derived-from-logs"
     claim = ClaimKind.REPLICATED_LOGS
@@ -152,7 +155,10 @@ class DerivedFromLogs(RowChecker):
 
     @handles()
     def _on_loaded(self, event: ev.CoordinatorLoaded | ev.TxnCoordinatorLoaded) -> None:
-        """An election waits in the coordinator's queue, so one from before the deletion can take effect after it."""
+        """Stop treating a coordinator's partition as deleted when it is loaded, unless its replica is stopped.
+
+        An election waits in the coordinator's queue, so one from before the deletion can take effect after it.
+        """
         timeline = self.state.timeline
         last = timeline.last(event.index, ev.LeaderStart, ev.ReplicaStopped, node=event.node, key=event.key)
         if not isinstance(last, ev.ReplicaStopped):
@@ -176,7 +182,10 @@ class DerivedFromLogs(RowChecker):
         return self._replays.get(log) or self._replays.setdefault(log, _Replays(key, log, self._batches))
 
     def _forget_expiries(self, log: ReplicaLog) -> None:
-        """A replica that replays its log has the expired producers again."""
+        """Discard the replays of a log if producers have expired in them.
+
+        A replica that replays its log has the expired producers again.
+        """
         if log in self._replays and self._replays[log].expired:
             del self._replays[log]
 
@@ -209,7 +218,10 @@ class DerivedFromLogs(RowChecker):
         return self._replays_of(event.key, partition.replicas[event.node])
 
     def _check_transactions(self, event: ev.DerivedState) -> None:
-        """An id whose last append is pending or has failed may differ, because memory changes after the commit."""
+        """Compare a transaction coordinator's memory with the last records in its log.
+
+        An id whose last append is pending or has failed may differ, because memory changes after the commit.
+        """
         last = self._coordinator_replays(event).last_values()
         expected = {f"transaction/{name}": value for name, value in last.items() if name not in event.unsettled}
         self.compare(TRANSACTION_STATE, event, event.rows, expected, "the last records in its log")
@@ -243,7 +255,10 @@ def _expected_epochs(replays: _Replays, cached: Sequence[Sequence[int]]) -> Rows
 
 
 def _group_rows(last: Mapping[str, str]) -> Rows:
-    """A classic group's record is `group=g3[member:a-0+a-1,...]`; an offset's is `group/partition=...`."""
+    """Return the expected rows of the classic groups: their generations, members and assignments.
+
+    A classic group's record is `group=g3[member:a-0+a-1,...]`; an offset's is `group/partition=...`.
+    """
     rows: Rows = {}
     for group, value in last.items():
         if "/" not in group and "#" not in group and not group.startswith(SHARE_GROUP_PREFIX):

@@ -35,7 +35,10 @@ METADATA = Rule(
 
 
 class Images(RowChecker):
-    """Checks KRaft images. Each report costs time in proportion to its rows."""
+    """Checks that each KRaft metadata image equals a replay of the committed records.
+
+    Each report costs time in proportion to its rows.
+    """
 
     name = "derived-images"
     claim = ClaimKind.METADATA_CONSISTENCY
@@ -57,7 +60,10 @@ class Images(RowChecker):
 
     @property
     def is_applicable(self) -> bool:
-        """A migration can end before its quorum has had a controller. No node has an image then."""
+        """Whether the quorum has had a controller, and the history has the needed observations.
+
+        A migration can end before its quorum has had a controller. No node has an image then.
+        """
         return bool(self.state.timeline.all(ev.ControllerClaimed)) and super().is_applicable
 
     def finish(self) -> Result:
@@ -87,7 +93,10 @@ class Images(RowChecker):
             self._waiting.append(event)
 
     def _check_on_branch(self, event: ev.DerivedState) -> None:
-        """A report does not name its role, so that of a combined node may fit either."""
+        """Compare a node's image with a replay of the branch of the metadata log that it has applied.
+
+        A report does not name its role, so that of a combined node may fit either.
+        """
         branches = self.state.branches.of(event.node)
         if branches is None:
             self.skip(METADATA, QUORUM_WIPED)

@@ -62,7 +62,10 @@ class Notifications:
         return change if resource in self._in_doubt or is_open or has_just_ended else None
 
     def _covers(self, request: _Acknowledged, row: str, change: Event) -> bool:
-        """A notification makes brokers read the whole znode: with the request's own change, and all earlier ones."""
+        """Whether a request's notification also announces this change of a row.
+
+        A notification makes brokers read the whole znode: with the request's own change, and all earlier ones.
+        """
         asked = request.invocation
         if change.index < asked.index:
             return True

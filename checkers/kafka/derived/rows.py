@@ -80,7 +80,10 @@ INDEX = Rule(
 
 
 class Indexes(RowChecker):
-    """Each report costs time in proportion to its rows and to the number of sessions."""
+    """Checks that a node's in-memory indexes match the data that they are derived from.
+
+    Each report costs time in proportion to its rows and to the number of sessions.
+    """
 
     name = "derived-indexes"
     claim = ClaimKind.METADATA_CONSISTENCY

@@ -1,4 +1,4 @@
-"""A replica's last stable offset, open transactions and aborted index follow from its log and its high watermark.
+"""Checks a replica's last stable offset, open transactions and aborted index against its log and high watermark.
 
 The checker replays the replica's log to find its transactions, and compares them with the replica's reports of its own
 state (`DerivedState`) and with its responses at read_committed (`StableRead`). A transaction is *unstable* until its
@@ -37,7 +37,7 @@ LSO = Rule(
 
 
 class StableOffsets(BaseChecker):
-    """Checks the replicas' reports, and every response to a read_committed consumer."""
+    """Checks the last stable offsets and transactions that replicas report, or send to read_committed consumers."""
 
     name = "stable-offsets"
     claim = ClaimKind.TRANSACTIONS

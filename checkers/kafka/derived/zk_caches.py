@@ -55,7 +55,10 @@ class _Known(NamedTuple):
 
 
 class ZkCaches(RowChecker):
-    """Checks the caches of ZooKeeper mode. Each report costs time in proportion to its rows."""
+    """Checks that the caches of ZooKeeper-mode controllers and brokers match the znodes.
+
+    Each report costs time in proportion to its rows.
+    """
 
     name = "derived-caches"
     claim = ClaimKind.METADATA_CONSISTENCY
@@ -80,7 +83,10 @@ class ZkCaches(RowChecker):
 
     @handles()
     def _on_process(self, event: ev.NodeStarted | ev.BrokerState) -> None:
-        """A broker reads the znodes before it runs, from a server that has applied the creation of its session."""
+        """Note that a running broker's cache is at least as new as the start of its process.
+
+        A broker reads the znodes before it runs, from a server that has applied the creation of its session.
+        """
         if isinstance(event, ev.NodeStarted):
             self._current_us.pop(event.node, None)
         elif event.state == "RUNNING" and (
@@ -152,7 +158,10 @@ class ZkCaches(RowChecker):
     # --- the comparison -------------------------------------------------------------------------------------------
 
     def _check(self, report: ev.DerivedState, known: _Known) -> None:
-        """A report that differs only in rows with a reason counts as skipped."""
+        """Compare a reported cache with the znodes.
+
+        If each row that differs has a known reason, the check is skipped.
+        """
         being_deleted = self._rows_being_deleted()
         prefixes = known.prefixes
         if report.what == _CACHE:
@@ -205,7 +214,10 @@ class ZkCaches(RowChecker):
         return None
 
     def _rows_being_deleted(self) -> set[str]:
-        """A topic's znodes are deleted one by one, and only the last deletion has a record."""
+        """Return the rows of the topics whose deletion was requested.
+
+        A topic's znodes are deleted one by one, and only the last deletion has a record.
+        """
         names: set[str] = set()
         for topic_id, created in self.state.metadata.created.items():
             topic = self._replay.rows.get(f"topic name/{topic_id}")

@@ -50,5 +50,5 @@ def account_for_records(reader: OperationReader, lost: Mapping[str, str | None],
 
 
 def _is_held_back(read: ev.FinalRead) -> bool:
-    """Whether an open transaction has kept it from the end of the log."""
+    """Whether an open transaction has kept the final read from reaching the end of the log."""
     return read.stable_offset is not None and read.stable_offset < (read.end_offset or 0)

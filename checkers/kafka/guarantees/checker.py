@@ -39,7 +39,10 @@ from fencepost.histories.vocabulary import ACKS_ALL
 
 
 class Guarantees(BaseChecker):
-    """Checks at the end of the history. A subclass chooses the reader, and the names of the three rules."""
+    """Checks that no acknowledged record is lost, written twice or reordered.
+
+    Checks at the end of the history. A subclass chooses the reader, and the names of the three rules.
+    """
 
     lost_rule: ClassVar[Rule] = rules.ACKED
     duplicate_rule: ClassVar[Rule] = rules.DUPLICATE
@@ -100,7 +103,7 @@ class Guarantees(BaseChecker):
         return sum(len(send.records) for send in sends if send is not None and self.is_own(send))
 
     def is_own(self, send: Send) -> bool:
-        """Whether the clients under test have sent it."""
+        """Whether the send comes from the clients under test."""
         return True
 
     def counts_restarts(self, topic: str) -> bool:
@@ -115,7 +118,10 @@ class Guarantees(BaseChecker):
         )
 
     def _decisive(self, damage: Damage) -> Event | None:
-        """A broker's log is read at the end of the run. A finding in it points at the last of its own events."""
+        """Return the last event of the finding's own partition, if an unrelated event revealed the finding; else None.
+
+        This is needed because a broker's log is read only at the end of the run.
+        """
         if damage.event.key == damage.key or self.header.application is not None:
             return None
         own = self.state.timeline.earlier(damage.event.index, ev.KeyedObservation, ev.KeyedOperation, key=damage.key)
@@ -141,14 +147,17 @@ class Guarantees(BaseChecker):
 
 
 def _committed_logs(partition: Partition) -> list[Log]:
-    """Only a read at read_committed shows which records of transactions count."""
+    """Return the partition's log and its final reads at read_committed.
+
+    Only a read at read_committed shows which records of transactions count.
+    """
     if partition.log is None:
         return []
     return list(dict.fromkeys([partition.log, *(log for log in partition.finals if log.is_read_committed)]))
 
 
 class ClientGuarantees(Guarantees):
-    """For Fencepost's own clients, whose polls show the records that they got."""
+    """Checks the guarantees for Fencepost's own clients, whose polls show the records that they got."""
 
     name = "client-guarantees"
     claim = ClaimKind.ACKNOWLEDGED_RECORDS
@@ -208,7 +217,7 @@ class ClientGuarantees(Guarantees):
                 self.found(rule, damage)
 
     def _check_later_records(self, partition: Partition, losses: Losses) -> None:
-        """If one reason explains each loss, the records that it does not cover must still fit the log."""
+        """If each loss has a known reason, check that the other acknowledgements and reads still fit the log."""
         if all(self.reader.why_replaced(partition, one.send.records[one.place]).reason for one in losses.lost):
             damage = reads.find_contradiction(partition, self.reader)
             if damage is not None and damage.cause.reason is None:

@@ -1,4 +1,4 @@
-"""What the checks find, and who is at fault.
+"""Findings about lost, duplicate and reordered records, and who is at fault for each.
 
 The checks of the clients' guarantees return a `Damage` for each lost, repeated or skipped piece of work. The checker
 that called them decides whether it is a violation. A send is one batch that a producer wrote.
@@ -18,7 +18,7 @@ NAMED_RECORDS = 5
 
 
 class Party(Enum):
-    """Who can be at fault."""
+    """A party that can be at fault for a finding, such as the client library or the cluster."""
 
     APPLICATION = "The application"
     LIBRARY = "The client library"
@@ -59,7 +59,7 @@ NO_BLAME = Blame(None)
 
 
 class Damage(NamedTuple):
-    """One finding.
+    """One finding about records, such as a loss, a duplicate or a wrong order.
 
     what: what went wrong with how many records.
     event: the one that shows it.

@@ -29,7 +29,7 @@ class _Copy(NamedTuple):
 
 
 class Duplicates(NamedTuple):
-    """The records that the logs of one topic have more often than they were meant.
+    """The records that the logs of one topic have more often than the application meant to write them.
 
     damage: one finding for each cause.
     ambiguous: the number of copies that may be meant, or may be retries.
@@ -40,7 +40,7 @@ class Duplicates(NamedTuple):
 
 
 class _Surplus(NamedTuple):
-    """One content that is there `number` times too often, and two of its copies."""
+    """A record that is in the logs `number` times too often, and two of its copies."""
 
     number: int
     one: _Copy
@@ -48,7 +48,7 @@ class _Surplus(NamedTuple):
 
 
 def find_duplicates(logs: Sequence[tuple[Partition, Log]], reader: Reader, counts_restarts: bool) -> Duplicates:
-    """Check the logs of one topic.
+    """Find the duplicate records in the logs of one topic.
 
     A record is known by its content, and an application may write equal contents on purpose. So the sends are sorted
     into new writes and retries, which gives each record's *intent*: how often it was meant, and which sends repeat

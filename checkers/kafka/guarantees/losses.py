@@ -1,4 +1,4 @@
-"""Finds the promised records that a final log lacks.
+"""Finds the records that Kafka has promised to keep, and that a final log lacks.
 
 A *final log* is what a partition holds at the end of the run, as a client or a broker has read it. A send is *due* in
 such a log if it was promised before that read began.
@@ -47,7 +47,7 @@ _SETTINGS = {
 
 
 class Missing(NamedTuple):
-    """A promised record, by its send and its place in that, and the log that lacks it."""
+    """A record that Kafka has promised to keep (its send, and its position in that send), and the log that lacks it."""
 
     send: Send
     place: int
@@ -129,7 +129,7 @@ def _missing(due: Sequence[Send], log: Log) -> Iterator[Missing]:
 
 
 def _why_unchecked(missing: Missing, newest: int) -> str | None:
-    """Return None if the record is lost.
+    """Return why a missing record does not count as lost, such as retention or compaction; None if it is lost.
 
     newest: the index of the last send that the log has.
     """

@@ -108,7 +108,7 @@ class OperationReader(Reader):
         self.sends.setdefault(key, []).append(send)
 
     def _add_sends(self, invocation: Event, event: ev.Txn) -> None:
-        """`TxnAtomicity` says whether the records of a transaction must be there."""
+        """Record the sends of a transaction. `TxnAtomicity` checks whether their records must be in the log."""
         for key, record, _ in event.sends:
             send = Send(
                 invocation, (record,), producer=f"producer of {event.key}", channel=event.producer, answer=event
@@ -172,7 +172,10 @@ class OperationReader(Reader):
         return None if reason is None else Absence(Count.NOT_READ, reason)
 
     def why_misplaced(self, partition: Partition, send: Send) -> Cause:
-        """A transaction is only as durable as its logs."""
+        """Return what can explain that a transaction's record is repeated or out of order.
+
+        A transaction is only as durable as its logs.
+        """
         writer = self.state.transactions.writers.get(send.records[0])
         return NO_CAUSE if writer is None else cause_for(self.header, self.state, subject_of(self.state, writer))
 

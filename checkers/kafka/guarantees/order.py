@@ -74,7 +74,7 @@ def _sent_after(first: Send, channels: Sequence[Hashable], records: Iterable[_Pl
 
 
 def _wrongly_ahead(placed: _Placed, overtaking: Iterable[_Placed], reader: Reader, within_keys: bool) -> _Placed | None:
-    """Return the first that had to stay behind a record."""
+    """Return the first of the `overtaking` records that had to come after `placed` in the log, or None."""
     is_new = _is_made_again(placed.first, placed.stored)
     for one in overtaking:
         offset, send, place = one.stored
@@ -95,7 +95,10 @@ def _is_made_again(first: Send, stored: Stored) -> bool:
 
 
 def _is_in_sequence(one: Send, other: Send) -> bool:
-    """Whether the producer had `one` first, although its first attempt never reached the cluster."""
+    """Whether `one` has a lower sequence number than `other`, with the same producer id and epoch.
+
+    The producer then had `one` first, even if its first attempt never reached the cluster.
+    """
     first, second = one.sequenced, other.sequenced
     if first is None or second is None:
         return False

@@ -35,7 +35,7 @@ _ANOMALIES = {rule.name: rule for rule in (POLL_SKIP, POLL_ORDER)}
 
 
 class _Seen(NamedTuple):
-    """A record was at an offset by the time of the event.
+    """An event that shows a record at an offset.
 
     how: "acknowledged" or "read".
     """

@@ -29,7 +29,10 @@ from fencepost.histories.vocabulary import ACKS_ALL
 
 
 class RealReader(OperationReader):
-    """The brokers' reports of their leaders only explain a loss."""
+    """Collects the sends and reads in the history of a real cluster.
+
+    The brokers' reports of their leaders only explain a loss.
+    """
 
     def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)

@@ -1,4 +1,4 @@
-"""Tells the records that an application meant to write from its attempts to write them again.
+"""Distinguishes the records that an application meant to write from its attempts to write them again.
 
 A record counts as sent again if its instance has sent an equal one whose fate it cannot know, or, if the caller asks
 for that, one before a restart. Example: "pay 7" is sent, the connection breaks, and "pay 7" is sent. That is one
@@ -24,7 +24,7 @@ K = TypeVar("K", bound=Hashable)
 
 @dataclass(slots=True, eq=False)
 class Intent:
-    """The sends of one record.
+    """The sends of one record, divided into intended writes and retries.
 
     meant: how often the application wanted it written.
     repeats: (the earlier send, the one that sent it again).

@@ -41,8 +41,9 @@ from fencepost.histories.vocabulary import ACKS_ALL
 
 
 class SimulationReader(OperationReader):
-    """Needs the shared ledger to be settled, which the checker of committed records does at its end.
+    """Collects the sends and reads in a simulated history.
 
+    Needs the shared ledger to be settled, which the checker of committed records does at its end.
     A partition's *ledger* has what its replicas wrote, committed and lost; its `starts` are the logs of its leaders
     when they took over. A topic that is created again has the same `key`, such as orders-0, but a ledger with another
     `name`. A send is *promised* if its records must be in the final log.
@@ -136,7 +137,10 @@ class SimulationReader(OperationReader):
         return partition
 
     def _promise(self, ledger: PartitionLedger, partition: Partition, sends: dict[str, Send]) -> None:
-        """Promise what a leader has acknowledged, also to a coordinator, or to a client that never got the response."""
+        """Mark each record that a leader has acknowledged as one that must survive.
+
+        This includes acknowledgements to a coordinator, or to a client that never got the response.
+        """
         answered = {send: send.offset for send in partition.sends if send.is_acknowledged}
         for acknowledged in ledger.acknowledged.values():
             entry, send = acknowledged.entry, sends.get(acknowledged.record)
@@ -239,7 +243,10 @@ class SimulationReader(OperationReader):
         return any(ledger.is_committed(entry) and _is_intact(ledger, entry) for ledger, entry in written)
 
     def _has_expired(self, ledger: PartitionLedger, entry: LogEntry) -> bool:
-        """OnlyExpiredPrefixDeleted checks the deletion itself."""
+        """Whether the entry was deleted from the start of the log, and not lost.
+
+        OnlyExpiredPrefixDeleted checks the deletion itself.
+        """
         return ledger.expiry_of(entry.offset) is not None and ledger.loss_of(entry) is None
 
     def _start_of(self, invocation: Event) -> int:
@@ -295,8 +302,9 @@ class SimulationReader(OperationReader):
         yield read._replace(offsets=read.offsets[start:], records=read.records[start:])
 
     def _find(self, key: str, offset: int, record: str) -> PartitionLedger | None:
-        """Prefer the partition in which the record is committed, then one in which no copy of it is lost.
+        """Return the ledger of the partition that has had this record at this offset, or None.
 
+        Prefer the partition in which the record is committed, then one in which no copy of it is lost.
         A retry may have written the record at this offset in several epochs, or in a recreated topic.
         """
         places: dict[PartitionLedger, list[LogEntry]] = {}

@@ -203,7 +203,7 @@ class Partition:
 
 
 class Reader(EventRouter):
-    """Takes events, and returns the partitions at the end.
+    """The base class of the readers, which collect each partition's sends, reads and logs from a history.
 
     gaps: why the record is incomplete.
     notes: what users should know besides.

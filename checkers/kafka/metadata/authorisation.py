@@ -41,7 +41,10 @@ Acl = tuple[str, str, str, str, str]
 
 
 class AclEnforced(BaseChecker):
-    """The work for each decision is linear in the number of ACLs."""
+    """Checks each authorisation decision of a broker against the ACLs that it has applied.
+
+    The work for each decision is linear in the number of ACLs.
+    """
 
     name = "authorisation"
     claim = ClaimKind.METADATA_CONSISTENCY

@@ -77,7 +77,7 @@ class BrokerAdmission(BaseChecker):
 
     @handles()
     def _on_claimed(self, event: ev.ControllerClaimed) -> None:
-        """A controller forgets the shutdowns in progress when its epoch ends."""
+        """Forget the controlled shutdowns that a new controller had in progress in an earlier epoch."""
         self._shutdowns = {key: noted for key, noted in self._shutdowns.items() if key[0] != event.node}
 
     @handles()
@@ -109,7 +109,10 @@ class BrokerAdmission(BaseChecker):
             )
 
     def _has_applied(self, broker: int, offset: int) -> bool:
-        """Whether the broker's own events show that. One that is still in ZooKeeper mode applies no records."""
+        """Whether the broker's own events show that it has applied the metadata up to this offset.
+
+        Always true in a migration, because a broker that is still in ZooKeeper mode applies no records.
+        """
         timeline = self.state.timeline
         if self.header.is_migration or not timeline.all(ev.NodeStarted, node=broker):
             return True

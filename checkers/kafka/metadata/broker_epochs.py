@@ -44,7 +44,10 @@ class _Registration:
 
 
 class BrokerEpochs(BaseChecker):
-    """Takes constant time for each record."""
+    """Checks that broker epochs are unique, and that a restarted broker gets a new one.
+
+    Takes constant time for each record.
+    """
 
     name = "broker-epochs"
     claim = ClaimKind.EPOCH_FENCING

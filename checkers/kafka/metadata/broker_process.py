@@ -31,7 +31,10 @@ CONTROLLED = Rule("ShutdownIsControlled", "Brokers obey `controlled.shutdown.ena
 
 
 class BrokerProcess(BaseChecker):
-    """Takes constant time for each event."""
+    """Checks that a broker's process remembers the epochs that it has obeyed, and follows controlled.shutdown.enable.
+
+    Takes constant time for each event.
+    """
 
     name = "broker-process"
     claim = ClaimKind.EPOCH_FENCING

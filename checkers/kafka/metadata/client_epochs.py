@@ -29,7 +29,10 @@ _Epochs = dict[Scope, SeenEpoch]
 
 
 class ClientEpochs(BaseChecker):
-    """Compares each write with the epochs that the history shows its node to have."""
+    """Checks that no node accepts a write with a stale producer epoch or generation.
+
+    Compares each write with the epochs that the history shows its node to have.
+    """
 
     name = "client-epochs"
     claim = ClaimKind.EPOCH_FENCING
@@ -107,7 +110,10 @@ class ClientEpochs(BaseChecker):
 
     @handles()
     def _on_changed(self, event: ev.ConsumerGroupChanged) -> None:
-        """The group is not classic. If it becomes so again, its generations go on from its epoch."""
+        """Forget the generation of a group that uses the consumer protocol.
+
+        If the group becomes classic again, its generations go on from its epoch.
+        """
         self._group(event).pop((EpochKind.GENERATION, event.key), None)
 
     @handles()
@@ -117,7 +123,10 @@ class ClientEpochs(BaseChecker):
 
     @handles()
     def _on_loaded(self, event: ev.CoordinatorLoaded) -> None:
-        """A restarted coordinator can load its groups again in the same epoch."""
+        """Forget the epochs that a coordinator knew, when it loads its groups.
+
+        A restarted coordinator can load its groups again in the same epoch.
+        """
         for (_, coordinator_epoch), known in self._groups[event.node].items():
             if coordinator_epoch == event.coordinator_epoch:
                 known.clear()

@@ -34,7 +34,10 @@ LOG_MATCHING = Rule(
 
 
 class MetadataConsistency(BaseChecker):
-    """Takes constant time for each event."""
+    """Checks that all nodes apply the same committed metadata in the same order, and get the same image.
+
+    Takes constant time for each event.
+    """
 
     name = "metadata-consistency"
     claim = ClaimKind.METADATA_CONSISTENCY

@@ -26,7 +26,10 @@ STALE_BROKER_EPOCH = "STALE_BROKER_EPOCH"
 
 
 class ControllerFencing(BaseChecker):
-    """Takes constant time for each event."""
+    """Checks that the controller refuses the requests of a deposed leader, or of a broker's earlier process.
+
+    Takes constant time for each event.
+    """
 
     name = "controller-fencing"
     claim = ClaimKind.EPOCH_FENCING

@@ -75,7 +75,10 @@ class _Request:
 
 
 class MetadataEntries(BaseChecker):
-    """Checks the rules above. Reads with an offset are checked at the end, because a broker may report it first."""
+    """Checks the reads, writes and removals of settings, quotas, credentials and ACLs against the metadata log.
+
+    Reads with an offset are checked at the end, because a broker may report it first.
+    """
 
     name = "metadata-entries"
     claim = ClaimKind.METADATA_CONSISTENCY

@@ -39,7 +39,10 @@ _OfController = TypeVar("_OfController", bound=ev.ControllerEvent)
 
 
 class EpochFencing(BaseChecker):
-    """A broker records a request only if its epochs or its member differ from those that the broker has."""
+    """Checks that a broker accepts no request from a sender that has been replaced.
+
+    A broker records a request only if its epochs or its member differ from those that the broker has.
+    """
 
     name = "epoch-fencing"
     claim = ClaimKind.EPOCH_FENCING
@@ -98,7 +101,7 @@ class EpochFencing(BaseChecker):
             )
 
     def _last_of_sender(self, request: ev.RequestAccepted, kind: type[_OfController]) -> _OfController | None:
-        """Return the last such event of the controller that has sent the request."""
+        """Return the last event of this kind from the controller that has sent the request."""
         events = self.state.timeline.earlier(request.index, kind)
         return next((event for event in events if event.controller_epoch == request.controller_epoch), None)
 

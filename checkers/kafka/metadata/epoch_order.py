@@ -27,7 +27,10 @@ LEADER_EPOCH_MONOTONE = Rule(
 
 
 class EpochOrder(BaseChecker):
-    """Takes constant time for each event."""
+    """Checks that a process never goes back to an older epoch.
+
+    Takes constant time for each event.
+    """
 
     name = "epoch-order"
     claim = ClaimKind.EPOCH_FENCING

@@ -49,7 +49,10 @@ ACKNOWLEDGED = Rule(
 
 
 class MetadataReads(BaseChecker):
-    """Checks writes and the order of reads at once, and the contents of reads at the end."""
+    """Checks the clients' reads and writes of metadata against the committed records.
+
+    Checks writes and the order of reads at once, and the contents of reads at the end.
+    """
 
     name = "metadata-reads"
     claim = ClaimKind.METADATA_CONSISTENCY

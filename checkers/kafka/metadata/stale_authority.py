@@ -55,7 +55,10 @@ STALE_AUTHORITY = Rule(
 
 
 class StaleAuthority(BaseChecker):
-    """Takes constant time for each event."""
+    """Checks that a node never acts in an older epoch than one that it has seen.
+
+    Takes constant time for each event.
+    """
 
     name = "stale-authority"
     claim = ClaimKind.EPOCH_FENCING
@@ -86,7 +89,7 @@ class StaleAuthority(BaseChecker):
         )
 
     def _is_admitted(self, obeyed: ev.StaleObeyed) -> bool:
-        """Whether the node has recorded these two epochs itself, which `epoch_fencing` reports."""
+        """Whether the node has itself recorded that it accepted this stale epoch. `epoch_fencing` reports that case."""
         kinds = (ev.RequestAccepted, ev.BrokerHeartbeat, ev.AlterPartition)
         reports: Sequence[ev.Observation] = self.state.timeline.all(*kinds, node=obeyed.node)
         epochs = obeyed.message_epoch, obeyed.seen_epoch

@@ -44,7 +44,7 @@ class _News(NamedTuple):
 
 
 class SupersededRoles(BaseChecker):
-    """Compares each act of a replica with the news that its node has had since the replica took its role."""
+    """Checks that a replica stops acting in its role once its node has learned that the role is over."""
 
     name = "superseded-roles"
     claim = ClaimKind.EPOCH_FENCING

@@ -61,7 +61,10 @@ class _Epochs:
 
 
 class TopicRecords(BaseChecker):
-    """The work for each event is linear in the number of its records."""
+    """Checks that each committed record of a topic or a partition fits the records before it.
+
+    The work for each event is linear in the number of its records.
+    """
 
     name = "topic-records"
     claim = ClaimKind.METADATA_CONSISTENCY

@@ -71,7 +71,10 @@ class _Version(NamedTuple):
 
 
 class DualWrites(MigrationChecker, DeadlineChecker):
-    """Keeps every version of each entry in the quorum, and the version that ZooKeeper has reached."""
+    """Checks that ZooKeeper follows the quorum's committed metadata during dual writes.
+
+    Keeps every version of each entry in the quorum, and the version that ZooKeeper has reached.
+    """
 
     name = "migration-dual-writes"
     claim = ClaimKind.METADATA_CONSISTENCY
@@ -135,7 +138,10 @@ class DualWrites(MigrationChecker, DeadlineChecker):
         self._known_end = max(self._known_end, end_offset)
 
     def _take_unapplied(self, event: Event) -> None:
-        """Take what the writer has committed as leader. A busy controller applies that later than its driver does."""
+        """Take in the records that the dual-writing controller has committed as leader, but has not applied yet.
+
+        A busy controller applies them later than its migration driver does.
+        """
         timeline, writer = self.state.timeline, self._writer
         mark = None if writer is None else timeline.last(event.index, ev.RaftHighWatermark, node=writer)
         if mark is None:
@@ -148,7 +154,10 @@ class DualWrites(MigrationChecker, DeadlineChecker):
 
     @handles()
     def _on_driver(self, event: ev.MigrationState | ev.NodeStopped) -> None:
-        """Follow who writes. In any other state, the driver has the time limit of a new controller."""
+        """Track which controller is in DUAL_WRITE.
+
+        In any other state, the driver has the time limit of a new controller.
+        """
         state = event.state if isinstance(event, ev.MigrationState) else "INACTIVE"
         if state != "INACTIVE" or event.node == self._writer:
             self._writer = event.node if state == "DUAL_WRITE" else None

@@ -46,7 +46,7 @@ ONE_SIDE = Rule(
 
 
 class Handover(MigrationChecker):
-    """Compares the two sides once, when the quorum has taken over."""
+    """Compares the quorum's metadata with ZooKeeper's, once, when the quorum has taken over."""
 
     name = "migration-hand-over"
     claim = ClaimKind.METADATA_CONSISTENCY

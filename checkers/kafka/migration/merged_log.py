@@ -25,7 +25,7 @@ Record = tuple[int, str, ev.RecordFields]
 
 
 class _Side(MetadataTables):
-    """The metadata of one side.
+    """The metadata of one side of a migration: ZooKeeper or the quorum.
 
     end: the offset after its last record.
     last_records: entries -> the last record that set them.

@@ -73,8 +73,9 @@ def dual_write_limit_us(header: Header) -> int:
 
 
 class DuringMigration(DuringFaults):
-    """Checks the time limits on the merged metadata log. It follows the controllers of the side that decides.
+    """Checks the time limits of recovery during a migration, on the merged metadata log.
 
+    It follows the controllers of the side that decides.
     The base class demands a controller, leaders and full ISRs in time. This class overrides whom it asks that of: which
     nodes can be the controller, which majorities must be healthy, and since when each broker gets updates.
     """
@@ -133,7 +134,10 @@ class DuringMigration(DuringFaults):
         return [*self._quorums, self.header.controllers]
 
     def _is_claimed_by_quorum(self) -> bool:
-        """The quorum's /controller is persistent. No broker can be elected then, even if nothing is migrated yet."""
+        """Whether a KRaft controller may hold /controller in ZooKeeper.
+
+        The quorum's /controller is persistent. No broker can be elected then, even if nothing is migrated yet.
+        """
         states = self.state.timeline.earlier(NOW, ev.MigrationState)
         claim = next((state for state in states if state.state in ("BECOME_CONTROLLER", "ZK_MIGRATION")), None)
         return claim is not None and all(
@@ -144,13 +148,19 @@ class DuringMigration(DuringFaults):
         return self._managed_since_us.get(node, 0)
 
     def _stays_leader(self, broker: int) -> bool:
-        """A broker left in ZooKeeper mode keeps sending heartbeats until it restarts, so it stays the leader."""
+        """Return whether the controller has no reason to replace this leader.
+
+        A broker left in ZooKeeper mode keeps sending heartbeats until it restarts, so it stays the leader.
+        """
         is_left = self._is_finalised and self.state.metadata.on_zookeeper.get(broker, False)
         return is_left or super()._stays_leader(broker)
 
 
 class MigrationProgress(MigrationChecker, DeadlineChecker):
-    """Follows the states of the migration driver and the steps of the operator."""
+    """Checks that a migration or a rollback makes progress.
+
+    Follows the states of the migration driver and the steps of the operator.
+    """
 
     name = "migration-progress"
     claim = ClaimKind.RECOVERY

@@ -30,7 +30,10 @@ from fencepost.histories.header import Header
 
 
 class StrayReplicas(MigrationChecker, DeadlineChecker):
-    """A clock runs for each replica of a ZooKeeper-mode broker that is no longer assigned to that broker."""
+    """Checks that ZooKeeper-mode brokers delete their stray replicas in time.
+
+    A clock runs for each replica of a ZooKeeper-mode broker that is no longer assigned to that broker.
+    """
 
     name = "migration-strays"
     claim = ClaimKind.RECOVERY
@@ -87,7 +90,10 @@ class StrayReplicas(MigrationChecker, DeadlineChecker):
         self.run_only(self._deletion, event, filter(self._is_stray, self._held) if metadata.is_migrated else ())
 
     def _is_on_zookeeper(self, broker: int) -> bool:
-        """A KRaft broker deletes stray replicas itself. A broker that has left the migration gets no requests."""
+        """Whether the broker is in ZooKeeper mode and takes part in the migration.
+
+        A KRaft broker deletes stray replicas itself. A broker that has left the migration gets no requests.
+        """
         return self._steps.get(broker, "hybrid") == "hybrid" and (
             not self.state.metadata.is_migrated or self.state.metadata.on_zookeeper.get(broker, False)
         )

@@ -38,7 +38,7 @@ class _Commit(NamedTuple):
 
 
 class CommitBalance:
-    """The fate of each commit. The checker that compares offsets tells it what it has seen."""
+    """Accounts for each acknowledged offset commit. The checker that compares offsets reports its reads here."""
 
     def __init__(self, header: Header, state: SharedState) -> None:
         self._header, self._state = header, state
@@ -115,7 +115,10 @@ class CommitBalance:
             yield f"no final read shows the offset that the group {group} has committed for {partition}"
 
     def _count_compared(self, claim: Claim, commit: _Commit) -> None:
-        """A commit is read back unless all of its offsets are deleted. DeletionRequested checks the tombstones."""
+        """Count a compared commit as read back, as expired, or as deleted with its topic.
+
+        A commit is read back unless all of its offsets are deleted. DeletionRequested checks the tombstones.
+        """
         tombstones = [self._tombstones.get((commit.answer, partition)) for partition in commit.partitions]
         if None in tombstones:
             claim.count(Count.READ_BACK)
@@ -131,7 +134,10 @@ class CommitBalance:
         return why_offset_unread(self._header, self._state, commit.group, partition) or self._why_blocked(commit.group)
 
     def _why_blocked(self, group: str) -> Reason | None:
-        """A read waits for the open transactions in its group's partition, of which a loss by design can leave one."""
+        """Return the known reason why the group's final offset fetch timed out, or None.
+
+        A read waits for the open transactions in its group's partition, of which a loss by design can leave one.
+        """
         if group not in self._timed_out or self._header.is_real_kafka:
             return None
         home = self._state.metadata.home(OFFSETS_TOPIC, group)

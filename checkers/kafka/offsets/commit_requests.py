@@ -48,7 +48,10 @@ class _Commit(NamedTuple):
 
 
 class CommitRequests(ExchangeChecker):
-    """Takes constant time for each commit."""
+    """Checks that a coordinator stores offsets as they were sent, and keeps them for their retention.
+
+    Takes constant time for each commit.
+    """
 
     name = "commit-requests"
     claim = ClaimKind.COMMITTED_OFFSETS
@@ -116,7 +119,10 @@ class CommitRequests(ExchangeChecker):
 
     @handles()
     def _on_load(self, report: ev.DerivedState) -> None:
-        """The generation of an empty group follows the one in which its last member was removed."""
+        """Note since when each group that a coordinator has loaded is empty.
+
+        The generation of an empty group follows the one in which its last member was removed.
+        """
         for group, (generation, members) in loaded_groups(report).items():
             removals = self.state.timeline.all(ev.GroupMemberRemoved, key=group)
             last = next((removal for removal in removals if removal.generation in (generation - 1, generation)), None)

@@ -32,7 +32,7 @@ class Commit:
 
     @property
     def loss(self) -> KnownLoss | None:
-        """The loss that took its record, if any."""
+        """The loss that took the commit's record, if any."""
         return None if self.log is None or self.entry is None else self.log.loss_of(self.entry)
 
     def is_held_by(self, node: int | None) -> bool:
@@ -41,7 +41,7 @@ class Commit:
 
     @property
     def position_words(self) -> str:
-        """Where it is stored, for a message."""
+        """Where the commit is stored, for a message."""
         if isinstance(self.accepted, ev.OffsetCommitAccepted) and self.accepted.store == ZOOKEEPER:
             return f"with zxid {self.position[0]:#x}"
         return f"in coordinator epoch {self.position[0]}, with its record at offset {self.position[1]},"
@@ -51,7 +51,7 @@ class Commit:
 
 
 class Fetch(NamedTuple):
-    """What one store has returned for one partition.
+    """The committed offset that one store has returned for one partition.
 
     commits: those that the answering server can know, in the order of their records.
     server, source: that server in messages, such as "coordinator" and " from the coordinator of epoch 4".
@@ -70,7 +70,7 @@ class Fetch(NamedTuple):
     compacted: Collection[LogEntry] = ()
 
     def words(self) -> str:
-        """Return a sentence about it, without the full stop."""
+        """Return a sentence about the fetch, without the full stop."""
         got = "no offset" if self.offset == NONE_COMMITTED else f"offset {self.offset}"
         when = seconds(self.answer.time_us)
         return f"Group {self.answer.key} fetched its offset of {self.partition} and got {got} at {when}{self.source}"

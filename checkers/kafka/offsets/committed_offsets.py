@@ -48,7 +48,10 @@ READABLE = Rule(
 
 
 class CommittedOffsets(BaseChecker):
-    """Walks back from the newest commit, until it finds the fetched offset or a commit that the fetch had to show."""
+    """Checks that an offset fetch returns the last acknowledged commit, or a later one.
+
+    Walks back from the newest commit, until it finds the fetched offset or a commit that the fetch had to show.
+    """
 
     name = "committed-offsets"
     claim = ClaimKind.COMMITTED_OFFSETS
@@ -124,7 +127,7 @@ class CommittedOffsets(BaseChecker):
         self._balance.lost(commit.ok, reason)
 
     def _check_not_invented(self, fetch: Fetch) -> None:
-        """No commit has the fetched offset, and none is required. Then the answer must be "no offset"."""
+        """Check that a fetch returned "no offset", given that no commit has its offset and none is required."""
         if not self.is_applicable:
             return
         self.compared(READABLE)

@@ -57,7 +57,7 @@ OffsetOperation = ev.OffsetFetch | ev.DeleteOffsets | ev.DeleteGroup
 
 
 class _Place(NamedTuple):
-    """What a committed offset belongs to."""
+    """The group and the partition of a committed offset."""
 
     group: str
     partition: str
@@ -72,7 +72,7 @@ class _Tombstone(NamedTuple):
 
 @dataclass(slots=True)
 class _Deletion:
-    """The commits that were accepted before the event `since` are deleted, as `event` shows.
+    """A deletion, shown by `event`, of the commits that were accepted before the event with the index `since`.
 
     epoch: the coordinator's.
     topic_id: it holds only if that topic was removed.
@@ -106,7 +106,10 @@ class _Open(NamedTuple):
 
 
 class OffsetDeletions(BaseChecker):
-    """Checks the rules above. A group without deletions costs constant time per event."""
+    """Checks that committed offsets are deleted only on request, and then stay deleted.
+
+    A group without deletions costs constant time per event.
+    """
 
     name = "offset-deletions"
     claim = ClaimKind.COMMITTED_OFFSETS
@@ -200,7 +203,10 @@ class OffsetDeletions(BaseChecker):
 
     @handles()
     def _on_replica_stopped(self, event: ev.ReplicaStopped) -> None:
-        """A broker that drops a replica of a deleted topic must also delete the offsets that it accepted for it."""
+        """Expect a topic's offsets to be deleted when their coordinator deletes a replica of that topic.
+
+        A broker that drops a replica of a deleted topic must also delete the offsets that it accepted for it.
+        """
         topic, topic_id = topic_of(event.key), event.topic_id
         created = self.state.metadata.created.get(topic_id, event.index)
         requests = self.state.ledger.requests.deletions(topic)

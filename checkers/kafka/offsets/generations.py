@@ -56,7 +56,7 @@ class _Owner(NamedTuple):
 
 @dataclass(slots=True)
 class _GroupState:
-    """What one coordinator, in one coordinator epoch, has decided.
+    """A group's state at one coordinator, in one coordinator epoch.
 
     members: member id -> its instance id, if it is static.
     removed: member id -> the event that removed it.
@@ -69,7 +69,7 @@ class _GroupState:
 
 
 class Generations(BaseChecker):
-    """Tracks the members and assignments of groups."""
+    """Checks offset commits and deletions against the members and the assignment of their group."""
 
     name = "commit-generations"
     claim = ClaimKind.COMMITTED_OFFSETS
@@ -83,7 +83,10 @@ class Generations(BaseChecker):
         self._groups: dict[tuple[str, int | None, int], _GroupState] = defaultdict(_GroupState)
 
     def is_due(self, event: Event) -> bool:
-        """The deletion of a topic takes its offsets even if members use them."""
+        """Whether the event calls for a check. Failures and the tombstones of a deleted topic do not.
+
+        The deletion of a topic takes its offsets even if members use them.
+        """
         return event.error is None and not (isinstance(event, ev.OffsetDeleted) and event.why == "topic")
 
     def _group(self, event: ev.GroupEvent | ev.OffsetsAccepted) -> _GroupState:
@@ -91,7 +94,7 @@ class Generations(BaseChecker):
         return self._groups[event.key, event.node, event.coordinator_epoch]
 
     def _last(self, event: Event, *kinds: type[Event]) -> Event | None:
-        """Return this coordinator's last such decision about the group."""
+        """Return this coordinator's last event of these kinds about the group."""
         return self.state.timeline.last(event.index, *kinds, node=event.node, key=event.key)
 
     @handles()

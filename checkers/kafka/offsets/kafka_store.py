@@ -17,7 +17,7 @@ from fencepost.histories.vocabulary import KAFKA
 
 
 class KafkaStore:
-    """Orders the commits by coordinator epoch and by the offsets of their records."""
+    """The offset commits in __consumer_offsets, ordered by coordinator epoch and by the offsets of their records."""
 
     def __init__(self, state: SharedState) -> None:
         self._state = state

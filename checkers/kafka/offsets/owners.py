@@ -62,7 +62,10 @@ class _PartitionOffset:
 
 
 class OffsetOwners(BaseChecker):
-    """Takes constant time per event."""
+    """Checks the offset commits in ZooKeeper against the owners of their partitions.
+
+    Takes constant time per event.
+    """
 
     name = "offset-owners"
     claim = ClaimKind.COMMITTED_OFFSETS

@@ -15,7 +15,7 @@ from fencepost.histories.vocabulary import ZOOKEEPER
 
 
 class ZooKeeperStore:
-    """Orders the commits by their zxids."""
+    """The offset commits in ZooKeeper, ordered by their zxids."""
 
     def __init__(self) -> None:
         #: By group and partition.

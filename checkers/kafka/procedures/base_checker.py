@@ -26,7 +26,7 @@ def split_of(health: ev.ClusterHealth) -> str | None:
 
 
 class ProcedureChecker(BaseChecker):
-    """Collects the marks of a procedure. A subclass decides at the end."""
+    """The base class of the checkers of a procedure. It collects the steps, and a subclass decides at the end."""
 
     targets = (HistorySource.PROCEDURE,)
 

@@ -103,7 +103,10 @@ class ProcedureData(ProcedureChecker):
         return gone
 
     def _check_records(self, read: ev.FinalRead, writes: Sequence[ev.Produce]) -> None:
-        """Each write has one record."""
+        """Check that a partition's final read has every acknowledged record.
+
+        Each write has one record.
+        """
         claim, present = self.claim_of(KEEPS_DATA), {record for _, record in read.records}
         missing = [write for write in writes if write.records[0] not in present]
         self.compared(KEEPS_DATA, len(writes))

@@ -60,7 +60,10 @@ def _deciding(health: ev.ClusterHealth) -> Sequence[int]:
 
 
 class ProcedureOutcome(ProcedureChecker):
-    """Reads the operator's view of the cluster, and the clients' operations after the last step."""
+    """Checks that a procedure finishes its steps, and ends with one cluster that works.
+
+    Reads the operator's view of the cluster, and the clients' operations after the last step.
+    """
 
     name = "procedure"
     rules = (NO_SPLIT, STEP_ENDS, WORKS)

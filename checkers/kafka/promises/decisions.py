@@ -37,7 +37,10 @@ DECIDED = Rule(
 
 
 class Decisions(BaseChecker):
-    """Constant time for each event and record."""
+    """Checks that a node acts on a decision only after a majority has made it.
+
+    Takes constant time for each event and record.
+    """
 
     name = "decisions"
     claim = ClaimKind.REPLICATED_LOGS
@@ -47,7 +50,10 @@ class Decisions(BaseChecker):
 
     @classmethod
     def is_wanted(cls, header: Header) -> bool:
-        """Older histories have no promises of ZooKeeper servers, whose majorities would seem to be missing."""
+        """Whether the history can have `promise` events.
+
+        Older histories have no promises of ZooKeeper servers, whose majorities would seem to be missing.
+        """
         return header.offers(ev.Promise.F)
 
     def __init__(self, header: Header, state: SharedState) -> None:
@@ -99,7 +105,10 @@ class Decisions(BaseChecker):
 
     @handles()
     def _on_apply(self, event: ev.ZkApply) -> None:
-        """The transactions of earlier epochs are committed with the new leader, possibly in a snapshot."""
+        """Check that a majority of the ZooKeeper servers has logged a transaction before it is applied.
+
+        The transactions of earlier epochs are committed with the new leader, possibly in a snapshot.
+        """
         zxid = event.zxid
         if zxid <= self._applied_zxid:
             return

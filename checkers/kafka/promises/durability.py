@@ -58,7 +58,10 @@ class _Vote(NamedTuple):
 
 
 class Promises(BaseChecker):
-    """Constant time for each event, except for producer ids."""
+    """Checks that votes, epochs, acknowledgements and producer ids are durable when sent, and never withdrawn.
+
+    Takes constant time for each event, except for producer ids.
+    """
 
     name = "promises"
     claim = ClaimKind.REPLICATED_LOGS

@@ -44,7 +44,10 @@ _FETCH_TIMEOUT_US = 2_000_000
 
 
 class StaleLeader(DeadlineChecker):
-    """A clock runs for each leader. It restarts whenever a majority has fetched."""
+    """Checks that a quorum leader resigns in time when no majority fetches from it.
+
+    A clock runs for each leader. It restarts whenever a majority has fetched.
+    """
 
     name = "raft-stale-leader"
     claim = ClaimKind.RECOVERY

@@ -66,7 +66,10 @@ class _Wipe(NamedTuple):
 
 
 class RaftElections(BaseChecker):
-    """Takes constant time for each event."""
+    """Checks that each quorum epoch has at most one leader and one vote per voter, and that epochs never decrease.
+
+    Takes constant time for each event.
+    """
 
     name = "raft-elections"
     claim = ClaimKind.SINGLE_CONTROLLER

@@ -100,7 +100,10 @@ class _Committed(NamedTuple):
 
 
 class RaftLogRules(BaseChecker):
-    """The work for each event is linear in the number of its batches."""
+    """Checks that the voters' metadata logs match, and that committed batches stay on a majority.
+
+    The work for each event is linear in the number of its batches.
+    """
 
     name = "raft-log"
     claim = ClaimKind.REPLICATED_LOGS

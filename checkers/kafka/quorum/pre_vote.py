@@ -35,7 +35,10 @@ LEADER_STABILITY = Rule(
 
 
 class LeaderStability(BaseChecker):
-    """Takes constant time for each event, and looks at every voter for each new candidate."""
+    """Checks that pre-vote protects a working quorum leader from needless elections.
+
+    Takes constant time for each event, and looks at every voter for each new candidate.
+    """
 
     name = "raft-stability"
     claim = ClaimKind.RECOVERY

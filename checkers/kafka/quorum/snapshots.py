@@ -67,7 +67,10 @@ SUFFIX = ".checkpoint"
 
 
 class RaftSnapshots(BaseChecker):
-    """Takes constant time for each event, and one binary search for each snapshot."""
+    """Checks that metadata snapshots are durable, cover the deleted log, and equal a replay of it.
+
+    Takes constant time for each event, and one binary search for each snapshot.
+    """
 
     name = "raft-snapshots"
     claim = ClaimKind.REPLICATED_LOGS
@@ -245,7 +248,10 @@ class RaftSnapshots(BaseChecker):
         self._written.append(event.end_offset)
 
     def _compare_with_images(self) -> None:
-        """Each offset at which a snapshot ends is one check."""
+        """Compare each snapshot with the image that the records below its end offset give.
+
+        Each offset at which a snapshot ends is one check.
+        """
         ends = sorted(self._images)
         written = sorted(self._written)
         for end, (digest, event) in self._snapshots.items():

@@ -34,7 +34,10 @@ _TOPICS = "/brokers/topics"
 
 
 class AcceptedOperations(RecoveryChecker):
-    """Notes the accepted operations, and compares them with the committed metadata at the end."""
+    """Checks that a ZooKeeper-mode controller completes the operations that brokers have accepted.
+
+    Notes the accepted operations, and compares them with the committed metadata at the end.
+    """
 
     name = "accepted-operations"
     claim = ClaimKind.RECOVERY

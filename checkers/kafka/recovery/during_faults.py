@@ -104,7 +104,10 @@ _OF_ONE_PARTITION = ("PartitionRecord", "PartitionChangeRecord", "NoOpRecord")
 
 
 class DuringFaults(DeadlineChecker):
-    """Runs a clock for everything that the cluster still has to repair."""
+    """Checks that healthy nodes recover within a time limit, even while other nodes are failing.
+
+    Runs a clock for everything that the cluster still has to repair.
+    """
 
     name = "recovery-during-faults"
     claim = ClaimKind.RECOVERY
@@ -191,12 +194,15 @@ class DuringFaults(DeadlineChecker):
 
     @classmethod
     def is_wanted(cls, header: Header) -> bool:
-        """In a migration, `migration.progress.DuringMigration` checks these rules."""
+        """Whether the run is not a migration.
+
+        In a migration, `migration.progress.DuringMigration` checks these rules.
+        """
         return header.mode != MIGRATION
 
     @property
     def is_applicable(self) -> bool:
-        """Nothing is checked if the header has no time limits."""
+        """Whether the header has time limits for recovery, and offers the needed observations."""
         return bool(self.header.recovery_us) and super().is_applicable
 
     def handler_for(self, event: Event) -> Handler | None:
@@ -413,7 +419,10 @@ class DuringFaults(DeadlineChecker):
     # --- what each deadline needs -------------------------------------------------------------------------------------
 
     def exemption(self, clock: Clock) -> Reason | None:
-        """A ZooKeeper-mode controller repairs nothing of a topic that is marked for deletion."""
+        """Return why a missed deadline is not reported (a deleted topic or a lost majority), or None.
+
+        A ZooKeeper-mode controller repairs nothing of a topic that is marked for deletion.
+        """
         if clock.key and self.state.is_deletion_requested(clock.key):
             return DELETED_TOPIC
         return lost_majority(self.state).reason if self.state.faults.heal else None
@@ -437,7 +446,10 @@ class DuringFaults(DeadlineChecker):
         return self._with_controller(clock, [(leader,)])
 
     def _catch_up_needs(self, clock: Clock) -> Iterator[Needs]:
-        """A broker whose former process is still registered must first wait for that session to expire."""
+        """Yield the nodes that must be healthy, and the extra time, for a follower to rejoin the ISR.
+
+        A broker whose former process is still registered must first wait for that session to expire.
+        """
         process = self.state.timeline.last(NOW, ev.BrokerState, node=clock.node)
         is_stale = process is not None and process.incarnation_id != self.state.metadata.brokers[clock.node].incarnation
         for needs in self._with_leader(clock, [(clock.node,)], changes_isr=True):
@@ -458,7 +470,10 @@ class DuringFaults(DeadlineChecker):
         return self._with_leader(clock, combinations(followers, min_isr - 1), changes_isr=True)
 
     def _with_leader(self, clock: Clock, groups: Iterable[tuple[int, ...]], changes_isr: bool) -> Iterable[Needs]:
-        """The leader gets one more connection timeout if it may have sent its ISR change to a former controller."""
+        """Return the needs of a deadline that depends on the leader, the controller and one of the groups of brokers.
+
+        The leader gets one more connection timeout if it may have sent its ISR change to a former controller.
+        """
         leader = self._leaders[clock.key].node
         if any(self.state.faults.is_offline(clock.key, broker) for broker in (leader, clock.node)):
             return ()
@@ -474,7 +489,7 @@ class DuringFaults(DeadlineChecker):
     def _with_controller(
         self, clock: Clock, groups: list[tuple[int, ...]], extra_us: int = 0, traffic: Traffic = Traffic.CONTROL
     ) -> Iterator[Needs]:
-        """One of the groups of brokers must reach the active controller."""
+        """Yield the needs of a deadline for which one of the groups of brokers must reach the active controller."""
         if self._controller is None:
             return
         since_us = max(self._controller_since_us, self._failover.reunion_us() if self._is_zookeeper_mode else 0)

@@ -14,7 +14,10 @@ from fencepost.histories import vocabulary as ev
 
 
 class EnsembleFailover:
-    """The allowances of one history. limit_us: the longest time that a failover takes."""
+    """Tracks the extra time that deadlines get during a ZooKeeper failover.
+
+    limit_us: the longest time that a failover takes.
+    """
 
     def __init__(self, state: SharedState, servers: Sequence[int], limit_us: int) -> None:
         self._state, self._servers, self._limit_us = state, tuple(servers), limit_us
@@ -23,7 +26,7 @@ class EnsembleFailover:
         self._search_us: dict[int, int] = {}
 
     def allow(self, now_us: int, managed_us: Iterable[tuple[int, int]]) -> None:
-        """Begin an allowance, because a server is affected: for all if that is the leader, or else for its clients.
+        """Grant extra time after a fault on a ZooKeeper server: to all if it is the leader, or else to its clients.
 
         managed_us: each broker, and since when a controller has been able to manage it.
         """
@@ -38,7 +41,7 @@ class EnsembleFailover:
                 self._search_us[broker] = now_us + self._limit_us
 
     def until_us(self, node: int) -> int:
-        """Return the end of the node's allowance; 0 if it has had none."""
+        """Return the end of the node's extra time; 0 if it has had none."""
         longest_us = max(self._election_us, self._search_us.get(node, 0))
         return longest_us and min(longest_us, self._served_since_us(node))
 

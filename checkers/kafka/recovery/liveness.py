@@ -92,7 +92,10 @@ GRACE_US = 1_000_000
 
 
 class Liveness(RecoveryChecker):
-    """Takes constant time for each event, and goes through the final state once."""
+    """Checks that the cluster has recovered by the end of the run.
+
+    Takes constant time for each event, and goes through the final state once.
+    """
 
     name = "liveness"
     claim = ClaimKind.RECOVERY
@@ -144,7 +147,10 @@ class Liveness(RecoveryChecker):
 
     @handles()
     def _on_end(self, end: ev.QuietEnd) -> None:
-        """Each rule about the final state is one check. A rule about a service has one for each of its keys."""
+        """Check the cluster's final state, if it has had the time to recover.
+
+        Each rule about the final state is one check. A rule about a service has one for each of its keys.
+        """
         heal = self.state.faults.heal
         if heal is None or not self._has_had_time(heal, end):
             return
@@ -201,7 +207,10 @@ class Liveness(RecoveryChecker):
         return False
 
     def _skip_unfinished_migration(self, operator: Operator) -> None:
-        """Without a failed node, an unfinished step breaks a rule of the migration instead."""
+        """Count all rules as skipped if the migration is unfinished and a node has failed.
+
+        Without a failed node, an unfinished step breaks a rule of the migration instead.
+        """
         is_zookeeper = self.header.mode == ZK
         if self.state.faults.failed and operator.rolls_back == is_zookeeper:
             for rule in self.rules:

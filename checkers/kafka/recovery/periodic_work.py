@@ -1,4 +1,4 @@
-"""Work that a timer drives is done within its period.
+"""Checks that work which a timer drives is done within its period.
 
 A cluster whose timer was never set, or not set again, looks healthy: it only keeps a lagging follower, or an imbalance,
 for too long. Both rules know the configured period, so their limits are much shorter than those of `during_faults`.
@@ -55,7 +55,10 @@ class _Leader:
 
 
 class LaggingFollowers(DeadlineChecker):
-    """A follower lags if the high watermark stands still although the ISR is large enough."""
+    """Checks that a leader proposes in time to remove a lagging follower from the ISR.
+
+    A follower lags if the high watermark stands still although the ISR is large enough.
+    """
 
     name = "lagging-followers"
     claim = ClaimKind.RECOVERY
@@ -121,7 +124,10 @@ class LaggingFollowers(DeadlineChecker):
         self.stop_all(event.node)
 
     def _shrink_needs(self, clock: Clock) -> Iterator[Needs]:
-        """Demand nothing while a proposal is under way, or while too small an ISR can hold the high watermark."""
+        """Yield what must be healthy for an ISR to shrink: its leader.
+
+        Demand nothing while a proposal is under way, or while too small an ISR can hold the high watermark.
+        """
         leader = self._leaders[clock.node, clock.key]
         partition = identity(clock.key, leader.start.topic_id)
         minimums = self.state.settings.numbers(clock.node, partition, MIN_ISR, clock.start.index)
@@ -134,7 +140,10 @@ class LaggingFollowers(DeadlineChecker):
 
 
 class PreferredLeaders(DeadlineChecker):
-    """Looks at the partitions only when the metadata has changed."""
+    """Checks that the controller moves leadership back to the preferred replicas in time.
+
+    Looks at the partitions only when the metadata has changed.
+    """
 
     name = "preferred-leaders"
     claim = ClaimKind.RECOVERY

@@ -112,7 +112,7 @@ SERVICE_RULES = tuple(dict.fromkeys(service.rule for service in SERVICES.values(
 
 @dataclass(slots=True)
 class Attempts:
-    """The late operations of one kind on one key.
+    """The operations of one kind on one key that clients tried late in the recovery period.
 
     answered: one of them succeeded.
     open: process -> start time of its open operation.
@@ -158,7 +158,7 @@ class Attempts:
 
 
 class LateOperations(EventRouter):
-    """Collects the late operations.
+    """Collects the operations that clients tried late in the recovery period.
 
     clients: a process id modulo this number is its client.
     """
@@ -205,7 +205,10 @@ class LateOperations(EventRouter):
                 self._attempts.pop(("create-topic", event.key or ""), None)
 
     def _may_be_improper(self, event: ev.Operation) -> bool:
-        """Whether a working cluster may refuse the request so. Generated ones know nothing of their object's state."""
+        """Whether a working cluster may refuse the request with this error.
+
+        Generated requests know nothing of their object's state.
+        """
         if isinstance(event, ev.Subscribe):
             return event.error in _CONFLICTS and self._has_members(event.key) and self._has_rival(event)
         if isinstance(event, ev.CommitOffsets) and event.error in _NOT_A_MEMBER:

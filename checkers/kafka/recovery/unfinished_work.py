@@ -1,4 +1,4 @@
-"""Work that the cluster has accepted or begun is finished by the end of the recovery period.
+"""Checks that work which the cluster has accepted or begun is finished by the end of the recovery period.
 
 *ReassignmentTakesEffect.* Example: the controller acknowledges a reassignment and ignores it. The partition looks
 healthy, with a leader and a full ISR.
@@ -62,7 +62,10 @@ class _Reassignment(NamedTuple):
 
 
 class UnfinishedWork(RecoveryChecker):
-    """Follows the reassignments, and looks up everything else in the timeline at the end."""
+    """Checks that begun work, such as a reassignment, a rebalance or a request, is finished after the faults.
+
+    Follows the reassignments, and looks up everything else in the timeline at the end.
+    """
 
     name = "unfinished-work"
     claim = ClaimKind.RECOVERY
@@ -119,7 +122,10 @@ class UnfinishedWork(RecoveryChecker):
 
     @handles()
     def _on_transactions_loaded(self, load: ev.TxnCoordinatorLoaded) -> None:
-        """State that was not unloaded goes on sending markers and answers for its former epoch."""
+        """Check that a transaction coordinator has unloaded a partition before it loads it again.
+
+        State that was not unloaded goes on sending markers and answers for its former epoch.
+        """
         timeline, node, key = self.state.timeline, load.node, load.key
         last = timeline.last(load.index, ev.TxnCoordinatorLoaded, ev.TxnCoordinatorUnloaded, node=node, key=key)
         self.compared(RESIGNS)
@@ -130,7 +136,10 @@ class UnfinishedWork(RecoveryChecker):
             )
 
     def _check_answer(self, event: ev.RequestUnanswered, heal: ev.Heal) -> None:
-        """A request that timed out before the heal has had the whole recovery period to complete or fail."""
+        """Report a request that timed out before the heal, and that the node never answered.
+
+        A request that timed out before the heal has had the whole recovery period to complete or fail.
+        """
         if event.node in heal.outside:
             self.skip(ANSWERED, NODE_MISSING)
             return

@@ -42,7 +42,10 @@ _FACT_OF = {error: fact for fact in FACTS for error in fact.errors}
 
 
 class FalseRefusals(BaseChecker):
-    """Looks for an explanation of each operation that ends with an error."""
+    """Checks that a valid request to healthy nodes succeeds.
+
+    Looks for an explanation of each operation that ends with an error.
+    """
 
     name = "false-refusals"
     claim = ClaimKind.RECOVERY
@@ -59,7 +62,10 @@ class FalseRefusals(BaseChecker):
 
     @classmethod
     def is_wanted(cls, header: Header) -> bool:
-        """A real client's request can be malformed in ways that the history does not show."""
+        """Whether the run has scheduled operations, or its header does not list its observations.
+
+        A real client's request can be malformed in ways that the history does not show.
+        """
         return bool(header.scheduled_operations) or header.observations is None
 
     def is_due(self, event: Event) -> bool:

@@ -132,7 +132,7 @@ def may_exist(request: FailedRequest) -> bool:
 
 
 def _in_some_state(request: FailedRequest, holds: Callable[[PartitionMetadata], bool]) -> bool:
-    """Whether the request's partition has recently been in such a state."""
+    """Whether the request's partition may recently have been in a state for which `holds` is true."""
     topic = topic_of(request.key)
     if not request.has_healthy_nodes:
         return _may_have_existed(request, topic)

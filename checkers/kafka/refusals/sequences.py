@@ -53,7 +53,10 @@ class Sequences:
         earlier.append(log.entries[event.base_offset])
 
     def overtaking(self, event: ev.Produce) -> Cause:
-        """A leader without state for a producer accepts any sequence, and then refuses the batches before it."""
+        """Return a cause if a later batch has overtaken the refused one, or else `NO_CAUSE`.
+
+        A leader without state for a producer accepts any sequence, and then refuses the batches before it.
+        """
         misplaced = dict.fromkeys(event.records[1:], "first")
         writer = event.process % self._clients, event.key
         if writer in self._last_writes and writer not in self._in_doubt:

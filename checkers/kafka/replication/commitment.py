@@ -47,7 +47,10 @@ WITHIN = Rule("HighWatermarkWithinLog", "A replica's high watermark is never out
 
 
 class Commitment(BaseChecker):
-    """Takes constant time per event."""
+    """Checks that no record or offset is acknowledged or served before it is committed.
+
+    Takes constant time per event.
+    """
 
     name = "commitment"
     claim = ClaimKind.REPLICATED_LOGS
@@ -183,7 +186,7 @@ class Commitment(BaseChecker):
                 )
 
     def _last_change(self, event: Event, *kinds: type[Event]) -> Event | None:
-        """Return the last such event of the same replica."""
+        """Return the same replica's last event of these kinds."""
         return self.state.timeline.last(event.index, *kinds, node=event.node, key=event.key)
 
     def _not_committed(self, key: str) -> str:

@@ -39,7 +39,7 @@ _SETTING = "unclean.leader.election.enable"
 
 
 class Elections(BaseChecker):
-    """Checks each committed change of a partition's leader."""
+    """Checks that the controller elects a leader from outside the ISR only if that is allowed."""
 
     name = "elections"
     claim = ClaimKind.REPLICATED_LOGS
@@ -103,7 +103,10 @@ class Elections(BaseChecker):
         )
 
     def _is_last_resort(self, name: str, before: PartitionMetadata, leader: int) -> bool:
-        """Whether it was the last known leader, and no candidate is left. The same batch may remove the last one."""
+        """Whether the new leader was the last known leader, and no candidate is left.
+
+        The same batch may remove the last candidate.
+        """
         view = self.state.metadata
         assert view.changes is not None
         # The brokers that this batch of records has unregistered, or registered again after a restart.

@@ -97,7 +97,10 @@ COMPARED = Rule(
 
 
 class IsrMembership(BaseChecker):
-    """Checks at each ISR change. A broker's change rechecks only the partitions that have it in their ISR."""
+    """Checks a partition's leader and ISR members at each ISR change.
+
+    A broker's change rechecks only the partitions that have it in their ISR.
+    """
 
     name = "isr-membership"
     claim = ClaimKind.REPLICATED_LOGS

@@ -98,7 +98,10 @@ class _LastHighWatermark:
 
 
 class Replication(BaseChecker):
-    """Two logs are compared in constant time, so the cost of an event grows with the number of replicas."""
+    """Checks that the replicas' logs match, and that ISR members and electable replicas have the committed records.
+
+    Two logs are compared in constant time, so the cost of an event grows with the number of replicas.
+    """
 
     name = "replication"
     claim = ClaimKind.REPLICATED_LOGS

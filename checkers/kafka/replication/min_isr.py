@@ -44,7 +44,10 @@ _OFFSETS_PREFIX = f"{OFFSETS_TOPIC}-"
 
 
 class MinIsr(BaseChecker):
-    """Takes constant time per event. Reports a leader once for each ISR that was too small."""
+    """Checks that a leader stops committing when its ISR is below min.insync.replicas.
+
+    Takes constant time per event. Reports a leader once for each ISR that was too small.
+    """
 
     name = "min-isr"
     claim = ClaimKind.REPLICATED_LOGS

@@ -56,7 +56,10 @@ class _Version(NamedTuple):
 
 
 class NamedState(BaseChecker):
-    """Checks at the end, because a broker can act on metadata before a controller has reported it."""
+    """Checks that each replica, leader and coordinator in the committed metadata exists on its broker.
+
+    Checks at the end, because a broker can act on metadata before a controller has reported it.
+    """
 
     name = "named-state"
     claim = ClaimKind.METADATA_CONSISTENCY
@@ -189,7 +192,10 @@ class NamedState(BaseChecker):
 
 
 def _is_leaving(state: PartitionMetadata, broker: int) -> bool:
-    """In ZooKeeper mode, a reassignment deletes an old replica after it has left the ISR, and before it is unlisted."""
+    """Whether the broker is no replica of the partition, or is being removed and has left the ISR.
+
+    In ZooKeeper mode, a reassignment deletes an old replica after it has left the ISR, and before it is unlisted.
+    """
     return broker not in state.replicas or (broker in state.removing and broker not in state.isr)
 
 

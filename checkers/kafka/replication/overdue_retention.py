@@ -24,7 +24,10 @@ EXPIRED_DELETED = timed_rule(
 
 
 class OverdueRetention(RecoveryChecker):
-    """Looks at the first record of each leader's log."""
+    """Checks that retention by time goes on deleting records after the faults.
+
+    Looks at the first record of each leader's log.
+    """
 
     name = "overdue-retention"
     claim = ClaimKind.RECOVERY
@@ -32,7 +35,10 @@ class OverdueRetention(RecoveryChecker):
 
     @classmethod
     def is_wanted(cls, header: Header) -> bool:
-        """Real clients choose the timestamps of their records."""
+        """Whether logs roll and expire by time, and the clients are simulated.
+
+        Real clients choose the timestamps of their records.
+        """
         limits_us = header.timing.get("log_retention_us") or 0, header.timing.get("log_roll_us") or 0
         return min(limits_us) > 0 and bool(header.scheduled_operations) and header.application is None
 

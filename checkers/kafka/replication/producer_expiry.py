@@ -21,7 +21,10 @@ PRODUCER_KEPT = Rule(
 
 
 class ProducerExpiry(BaseChecker):
-    """Compares each expiry with the producer's last batch or marker in that replica's log."""
+    """Checks that a replica forgets a producer only after `producer.id.expiration.ms`.
+
+    Compares each expiry with the producer's last batch or marker in that replica's log.
+    """
 
     name = "producer-expiry"
     claim = ClaimKind.REPLICATED_LOGS

@@ -23,7 +23,7 @@ KEEPS_COPIES = Rule(
 
 
 class Reassignments(BaseChecker):
-    """Checks each committed change of a partition's replicas."""
+    """Checks that a reassignment adds the new replicas before it removes the old ones."""
 
     name = "reassignments"
     claim = ClaimKind.REPLICATED_LOGS

@@ -67,7 +67,7 @@ RETURNS = Rule(
 
 
 class Retention(BaseChecker):
-    """Compares each deletion with the reason that the broker gives for it."""
+    """Checks each deletion from the start of a log against the reason that the broker gives for it."""
 
     name = "retention"
     claim = ClaimKind.REPLICATED_LOGS
@@ -128,7 +128,10 @@ class Retention(BaseChecker):
             self._report(ONLY_EXPIRED, event, "only a share coordinator prunes its log, below what it still needs")
 
     def _is_pruned(self, event: ev.LogStart) -> bool:
-        """ShareStatePruned checks what the coordinator says that it needs."""
+        """Whether the share coordinator has announced that it no longer needs the deleted records.
+
+        ShareStatePruned checks what the coordinator says that it needs.
+        """
         plans = self.state.timeline.all(ev.ShareStatesPruning, node=event.node, key=event.key)
         return any(plan.needed_offset >= event.log_start_offset for plan in plans)
 
@@ -224,7 +227,10 @@ class Retention(BaseChecker):
 
     @handles()
     def _on_cut(self, event: ev.LogTruncate | ev.ReplicaStopped | ev.DiskLost) -> None:
-        """After a loss of records, their offsets are used again. The rules about committed records check that."""
+        """Forget the last deletion of each log whose start offset has gone back.
+
+        After a loss of records, their offsets are used again. The rules about committed records check that.
+        """
         self._last = {log: last for log, last in self._last.items() if log.start >= last.log_start_offset}
 
     @handles()
@@ -246,7 +252,10 @@ class Retention(BaseChecker):
             )
 
     def _was_added_again(self, event: ev.LogOpened) -> bool:
-        """A starting broker deletes a log that is no longer its own, without an event. It may get a new one later."""
+        """Whether a reassignment has added this replica since the broker last opened its log.
+
+        A starting broker deletes a log that is no longer its own, without an event. It may get a new one later.
+        """
         timeline, partition = self.state.timeline, (event.topic_id, index_of(event.key))
         opened = timeline.last(event.index, ev.LogOpened, node=event.node, key=event.key)
         return any(
@@ -324,7 +333,7 @@ class Retention(BaseChecker):
 
 
 def _lower_figure(deletion: ev.LogStart, measured: int | None) -> int:
-    """Return the size or the age that the history shows, or the broker's own figure if that speaks against it."""
+    """Return the size or the age that the history shows, or the broker's own figure if that is lower."""
     reported = deletion.kept_bytes if deletion.why == "size" else deletion.age_us or 0
     return reported if measured is None else min(reported, measured)
 

@@ -28,7 +28,10 @@ SURVIVE = Rule(
 
 
 class SyncedRecords(BaseChecker):
-    """Compares each loss of unsynced data with what `state.syncs` has derived for that log."""
+    """Checks that a power loss takes only records that Kafka need not have synced yet.
+
+    Compares each loss of unsynced data with what `state.syncs` has derived for that log.
+    """
 
     name = "synced-records"
     claim = ClaimKind.REPLICATED_LOGS

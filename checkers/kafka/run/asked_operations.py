@@ -32,7 +32,10 @@ _NOTES = {
 
 
 class AskedOperations:
-    """Give it every event of a client, and set `is_healed` at the heal."""
+    """Finds the operations in the user's workload that tested nothing.
+
+    Give it every event of a client, and set `is_healed` at the heal.
+    """
 
     def __init__(self, header: Header) -> None:
         self.asked = header.asked_operations

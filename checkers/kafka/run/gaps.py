@@ -20,7 +20,7 @@ from fencepost.histories.text.plurals import count
 
 
 class RunGaps(BaseChecker):
-    """Reports the header's gaps, also when a stored run is checked again."""
+    """Reports the reasons for UNKNOWN that the header lists, also when a stored run is checked again."""
 
     name = "run"
     targets = (HistorySource.REAL_KAFKA, HistorySource.REAL_ZOOKEEPER)
@@ -57,7 +57,7 @@ _CONSEQUENCES = {
 
 
 class CatastrophicFaults(BaseChecker):
-    """Adds one note for each destroyed assumption."""
+    """Adds a note for each assumption of the rules that a catastrophic fault has destroyed."""
 
     name = "beyond-promises"
     views = (View.WHOLE,)

@@ -1,5 +1,6 @@
-"""A history that lacks an invocation or a completion hides that operation from the rules, so the verdict is UNKNOWN.
+"""Checks that the invocations and the completions of a history form pairs.
 
+A history that lacks an invocation or a completion hides that operation from the rules, so the verdict is UNKNOWN.
 Example: a simulated client records that its unsubscribe has succeeded, but not that it has begun.
 """
 
@@ -14,14 +15,20 @@ from fencepost.histories.text.durations import seconds
 
 
 class PairedOperations(BaseChecker):
-    """Each process alternates between an invocation and its completion. Its last operation may stay open."""
+    """Checks that each process alternates between an invocation and its completion.
+
+    Its last operation may stay open.
+    """
 
     name = "paired-operations"
     views = (View.WHOLE,)
 
     @classmethod
     def is_wanted(cls, header: Header) -> bool:
-        """Only in a simulation without processing times. The histories of earlier releases keep their verdicts."""
+        """Whether the run is a simulation without processing times.
+
+        The histories of earlier releases keep their verdicts.
+        """
         return has_known_timing(header)
 
     def __init__(self, header: Header, state: SharedState) -> None:

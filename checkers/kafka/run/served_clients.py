@@ -28,7 +28,10 @@ _FEW_ATTEMPTS, _SMALL_SHARE = 20, 0.03
 
 
 class ServedClients(BaseChecker):
-    """Counts the attempts and the successes of each kind of operation."""
+    """Checks that at least one client request succeeded.
+
+    Counts the attempts and the successes of each kind of operation.
+    """
 
     name = "evidence"
     targets = (HistorySource.SIMULATION, HistorySource.REAL_KAFKA, HistorySource.REAL_ZOOKEEPER)
@@ -89,7 +92,10 @@ class ServedClients(BaseChecker):
         return super().finish()
 
     def _is_incidental(self, f: str) -> bool:
-        """Bursts ignore the state of their object, so the cluster must refuse many of their operations."""
+        """Whether a kind of generated operation was tried too rarely for its failures to matter.
+
+        Bursts ignore the state of their object, so the cluster must refuse many of their operations.
+        """
         is_rare = self._tried[f] < min(_FEW_ATTEMPTS, _SMALL_SHARE * sum(self._tried.values()))
         return is_rare and not self._asked.asked and bool(self._done) and f not in ("final-read", "final-offsets")
 

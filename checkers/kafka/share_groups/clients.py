@@ -40,7 +40,7 @@ _AFTERMATH_US = 10_000_000
 
 @dataclass(slots=True)
 class _SharePartition:
-    """What consumers saw of it, by offset."""
+    """What consumers saw of one share-partition, by offset."""
 
     #: The poll with the highest delivery count, that count and the record.
     delivered: dict[int, tuple[ev.SharePoll, int, str]] = field(default_factory=dict)
@@ -67,7 +67,7 @@ class _Group:
 
 
 class ShareClients(BaseChecker):
-    """Checks each delivery, and at the end each record of the final reads."""
+    """Checks each delivery to a share consumer, and at the end each record of the final reads."""
 
     name = "share-clients"
     claim = ClaimKind.SHARE_GROUPS

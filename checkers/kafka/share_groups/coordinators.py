@@ -64,7 +64,10 @@ class _Table(NamedTuple):
 
 
 class ShareCoordinators(BaseChecker):
-    """Keeps what the coordinator knew at each record of __share_group_state."""
+    """Checks the share coordinators' state, the assignments of share groups, and their service after the faults.
+
+    Keeps what the coordinator knew at each record of __share_group_state.
+    """
 
     name = "share-coordinators"
     claim = ClaimKind.SHARE_GROUPS
@@ -161,7 +164,10 @@ class ShareCoordinators(BaseChecker):
 
     @handles()
     def _on_acknowledging(self, event: ev.ShareAcknowledging) -> None:
-        """A fetch that carries the last acknowledgements of a partition also reads it."""
+        """Note a member's first acknowledgement for a partition since its subscription changed.
+
+        A fetch that carries the last acknowledgements of a partition also reads it.
+        """
         if subscription := self._subscriptions.get((event.group, event.member)):
             subscription.acknowledged_us.setdefault(event.key, event.time_us)
 

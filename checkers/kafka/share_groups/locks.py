@@ -1,4 +1,4 @@
-"""Follows the locks of each loading of a share-partition. A new loading knows nothing of the locks before it.
+"""Checks the record locks of share-partitions. A leader that loads one knows nothing of the earlier locks.
 
 *ShareOneHolder.* Example: a leader gives offset 7 to member B while A still holds it, or while A's acknowledgement is
 being written. Each delivery must also have the next count.
@@ -48,7 +48,11 @@ _ISOLATION, _UNCOMMITTED = "share.isolation.level", "read_uncommitted"
 
 @dataclass(slots=True)
 class _Loading:
-    """By offset. locks: the acquisition or last renewal. frozen: whether the acknowledgement under way finishes it."""
+    """The state of each offset of a share-partition, since its leader loaded it.
+
+    locks: the acquisition or last renewal.
+    frozen: whether the acknowledgement under way finishes the record.
+    """
 
     deliveries: dict[int, int] = field(default_factory=dict)
     finished: set[int] = field(default_factory=set)
@@ -57,7 +61,7 @@ class _Loading:
 
 
 class ShareLocks(BaseChecker):
-    """Compares each step of a leader with the locks that follow from its earlier steps."""
+    """Checks each step of a share-partition's leader against the locks that follow from its earlier steps."""
 
     name = "share-locks"
     claim = ClaimKind.SHARE_GROUPS
@@ -220,7 +224,10 @@ class ShareLocks(BaseChecker):
                 self._report_kept(loading, offset, f"although a lock lasts {seconds(lock.lock_us)}", now)
 
     def _report_kept(self, loading: _Loading, offset: int, when: str, now: Event) -> None:
-        """A lock waits for the write of its acknowledgement, and ends unseen if retention takes the record."""
+        """Report a record that is still locked when its lock should have ended.
+
+        A lock waits for the write of its acknowledgement, and ends unseen if retention takes the record.
+        """
         lock = loading.locks[offset]
         if offset not in loading.frozen and not self.state.expiry_of(lock.key, offset) and self.is_new(lock.index):
             kept = f"It was still locked at {seconds(now.time_us)}, {when}"

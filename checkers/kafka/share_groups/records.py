@@ -66,7 +66,7 @@ class _DeliveryState:
 
 
 class ShareRecords(BaseChecker):
-    """Compares each loading and each start offset with what all leaders have done before."""
+    """Checks each load and each start offset of a share-partition against what its leaders have done before."""
 
     name = "share-records"
     claim = ClaimKind.SHARE_GROUPS
@@ -110,7 +110,10 @@ class ShareRecords(BaseChecker):
 
     @handles()
     def _on_deleted(self, event: ev.ShareStateChanged) -> None:
-        """A late initialisation can bring the state back empty, in an old epoch."""
+        """Forget the progress of a share-partition whose state is deleted.
+
+        A late initialisation can bring the state back empty, in an old epoch.
+        """
         if event.state is None:
             self._loaded.pop(event.share_partition, None)
             for (name, _), progress in self._progress.items():
@@ -142,7 +145,7 @@ class ShareRecords(BaseChecker):
         self._check_start(event, asked, sorted(finished))
 
     def _check_start(self, loaded: ev.ShareLoaded, asked: Event, finished: list[int]) -> None:
-        """Check that a loading passes only what the group has finished, or what it was never owed."""
+        """Check that a loaded start offset skips only records that the group has finished, or never had to get."""
         progress, name = self._of(loaded), _share_partition(loaded)
         if not loaded.reset:
             highest = highest_stored_offset(self.state, loaded, name) if progress.owed_from is None else 0
@@ -159,7 +162,10 @@ class ShareRecords(BaseChecker):
         self._check_passed(loaded, finished)
 
     def _read_by_deposed_pair(self, loaded: ev.ShareLoaded, asked: Event, done: ev.ShareAcknowledged) -> Cause | None:
-        """Return a cause if successors of both the leader and a running coordinator have made the confirmation."""
+        """Return a cause if a deposed leader may have loaded the state from a deposed share coordinator.
+
+        Their successors must have confirmed the acknowledgement `done`.
+        """
         if loaded.leader_epoch >= done.leader_epoch:
             return None
         timeline = self.state.timeline
@@ -261,7 +267,10 @@ class ShareRecords(BaseChecker):
         return super().finish()
 
     def _is_gap(self, read: ev.ShareAcquired, offset: int) -> bool:
-        """A leader also locks an offset whose record compaction has removed. The consumer gets nothing for it."""
+        """Whether compaction had removed the record at this offset before the read.
+
+        A leader also locks an offset whose record compaction has removed. The consumer gets nothing for it.
+        """
         compactions = self.state.timeline.earlier(read.index, ev.LogCompacted, key=read.key)
         return any(event.topic_id == read.topic_id and offset in event.removed for event in compactions)
 

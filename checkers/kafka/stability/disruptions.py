@@ -44,8 +44,9 @@ _MARGIN_US = 50_000
 
 
 class Disruptions(BaseChecker):
-    """Each disruption is one check, and so is each change of state in the quorum or the ensemble.
+    """Checks that no healthy member is expelled, fenced or deposed.
 
+    Each disruption is one check, and so is each change of state in the quorum or the ensemble.
     A check costs one look at the nodes that it involves, and at their links.
     """
 
@@ -211,7 +212,10 @@ class Disruptions(BaseChecker):
 
     @handles()
     def _on_stopped(self, event: ev.NodeStopped) -> None:
-        """The members of a dead process send nothing. Their sessions can outlast its recovery, during a rebalance."""
+        """Forget the group members of a process that has stopped.
+
+        The members of a dead process send nothing. Their sessions can outlast its recovery, during a rebalance.
+        """
         self._members = {member: sending for member, sending in self._members.items() if sending.node != event.node}
 
     @handles()

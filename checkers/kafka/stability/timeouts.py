@@ -22,7 +22,10 @@ EARLY = timed_rule("NoEarlyTimeout", "A member is expelled only after a whole ti
 
 
 class Timeouts(BaseChecker):
-    """Looks up when the node took its role, for each expulsion."""
+    """Checks that a member is expelled for silence only after a whole timeout.
+
+    Looks up when the node took its role, for each expulsion.
+    """
 
     name = "timeouts"
     claim = ClaimKind.RECOVERY
@@ -34,7 +37,10 @@ class Timeouts(BaseChecker):
 
     @classmethod
     def is_wanted(cls, header: Header) -> bool:
-        """Older histories keep their verdicts."""
+        """Whether the history can show that a member's timer expired.
+
+        Older histories keep their verdicts.
+        """
         return header.offers(ev.GroupMemberExpired.F)
 
     def is_due(self, event: Event) -> bool:
@@ -65,7 +71,10 @@ class Timeouts(BaseChecker):
 
     @handles()
     def _on_isr_proposed(self, event: ev.IsrProposed) -> None:
-        """Only members since the epoch began count. The lag of followers is measured with the wall clock."""
+        """Check that a new leader waits for replica.lag.time.max.ms before it removes a follower from the ISR.
+
+        Only members since the epoch began count. The lag of followers is measured with the wall clock.
+        """
         timeline, node, key = self.state.timeline, event.node, event.key
         start = timeline.last(event.index, ev.LeaderStart, node=node, key=key)
         if start is None:

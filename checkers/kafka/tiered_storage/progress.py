@@ -42,7 +42,7 @@ NO_ORPHAN = tiering_rule("NoOrphanedSegment", "The metadata topic lists each seg
 
 
 class _Offsets(NamedTuple):
-    """A log when the cluster had recovered."""
+    """The start, stable and end offsets of a log at the time when the cluster had recovered."""
 
     start: int = 0
     stable: int = 0
@@ -50,7 +50,10 @@ class _Offsets(NamedTuple):
 
 
 class TieringProgress(RecoveryChecker):
-    """Compares each leader's segments at the end with its log at the recovery."""
+    """Checks that tiered storage goes on with its work after the faults.
+
+    Compares each leader's segments at the end with its log at the recovery.
+    """
 
     name = "tiering-progress"
     claim = ClaimKind.RECOVERY
@@ -143,7 +146,10 @@ class TieringProgress(RecoveryChecker):
             self.report_unrecovered(CATCHES_UP, what, local.index, node=local.node, key=local.key, cause=cause)
 
     def _limit(self, local: ev.LocalSegments, recovery: Event, *settings: TopicSetting) -> int | None:
-        """Return the highest value since the recovery, or None for no limit. The second setting replaces a -2."""
+        """Return a setting's highest value since the recovery, or None for no limit.
+
+        The second setting replaces a -2.
+        """
         values = self.state.settings.numbers(local.node, self.state.ledger.of(local).name, settings[0], recovery.index)
         if settings[1:] and values[-1] <= AS_WHOLE_LOG * (1000 if settings[0].timing else 1):
             return self._limit(local, recovery, *settings[1:])

@@ -53,7 +53,7 @@ REBUILT = tiering_rule("RebuiltFollowerMatchesLeader", "A follower is rebuilt on
 
 
 class RemoteSegments(BaseChecker):
-    """Checks each copy, deletion and read."""
+    """Checks each copy, deletion and read of a remote segment against the replicas' logs."""
 
     name = "remote-segments"
     claim = ClaimKind.REPLICATED_LOGS
@@ -83,7 +83,10 @@ class RemoteSegments(BaseChecker):
         return partition, partition.replica(event.node)
 
     def _is_deleted(self, rule: Rule, event: ev.ReplicaEvent | ev.SegmentDeleted) -> bool:
-        """The leader of a deleted topic deletes all its segments, perhaps before the other replicas know."""
+        """Whether the event's topic may be in deletion. If so, the check counts as skipped.
+
+        The leader of a deleted topic deletes all its segments, perhaps before the other replicas know.
+        """
         is_deleted = self.state.is_deletion_requested(self.state.ledger.of(event).name)
         if is_deleted:
             self.withdraw(rule, DELETED_TOPIC)
@@ -201,7 +204,10 @@ def _highest_start(partition: PartitionLedger, event: Event) -> int:
 
 
 def _are_named(records: list[str], read: ev.RemoteRead) -> bool:
-    """A real client's batch has one name, and its records are `<name>#0`, `<name>#1` and so on."""
+    """Whether a remote read names exactly these records, or their batches.
+
+    A real client's batch has one name, and its records are `<name>#0`, `<name>#1` and so on.
+    """
     batches = [record.removesuffix("#0") for record in records if "#" not in record or record.endswith("#0")]
     return list(read.records) in (records, batches)
 

@@ -126,15 +126,19 @@ def subject_of(state: SharedState, *transactions: Transaction) -> FindingBasis:
 
 
 def cause_for(header: Header, state: SharedState, subject: FindingBasis) -> Cause:
-    """A transaction is only as durable as each log that it is written to, including its coordinator's."""
+    """Return the loss or the known flaw that can explain a finding about transactions, or `NO_CAUSE`.
+
+    A transaction is only as durable as each log that it is written to, including its coordinator's.
+    """
     is_real = header.is_real_kafka
     loss = _real_loss(header, state, subject) if is_real else loss_behind(state, subject)
     return loss or known_flaw(state, subject, is_real) or NO_CAUSE
 
 
 def _real_loss(header: Header, state: SharedState, subject: FindingBasis) -> Cause | None:
-    """A real cluster does not show which records an unclean election took.
+    """Return the unclean election or the weak setting that can explain a finding on a real cluster.
 
+    A real cluster does not show which records an unclean election took.
     So any requested unclean election in an involved partition counts. Failing that, name a weak setting with which a
     failover may have lost records; the finding then stays a violation.
     """

@@ -187,7 +187,10 @@ def _unwritten(transaction: Transaction) -> list[str]:
 
 
 def _was_refused_by(transaction: Transaction, key: str) -> bool:
-    """A batch without its verification is refused. That is abortable for a send, and fatal for offsets."""
+    """Whether this partition may have refused a batch of the transaction.
+
+    A batch without its verification is refused. That is abortable for a send, and fatal for offsets.
+    """
     if transaction.completion.fatal:
         return bool(transaction.completion.offsets) and topic_of(key) == OFFSETS_TOPIC
     return key in _unwritten(transaction)
@@ -247,8 +250,9 @@ def _repeated_marker(shared: SharedState, transaction: Transaction) -> Cause | N
 
 
 def _forgotten_sequence(shared: SharedState, transaction: Transaction, key: str, expiration_us: int) -> Event | None:
-    """A marker makes an expired producer known again, without a sequence. The leader then accepts only sequence 0.
+    """Find a producer expiry that has made the leader forget the producer's sequence number.
 
+    A marker makes an expired producer known again, without a sequence. The leader then accepts only sequence 0.
     This takes protocol version 1, in which the sequence continues from one transaction to the next.
     """
     timeline = shared.timeline

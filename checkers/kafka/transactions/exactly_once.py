@@ -56,7 +56,7 @@ _Outputs = dict[tuple[str, int], list[_Output]]
 
 
 class ExactlyOnce(TransactionChecker):
-    """Checks each group of workers at the end of the history."""
+    """Checks at the end of the history that each group of workers has transformed each input exactly once."""
 
     name = "exactly-once"
     claim = ClaimKind.TRANSACTIONS
@@ -85,7 +85,10 @@ class ExactlyOnce(TransactionChecker):
         return self.not_applicable()
 
     def _untested(self, reason: str) -> None:
-        """A real run is UNKNOWN. A simulated run gets a note and a count, because it has tested the other rules."""
+        """Record why exactly-once processing was not tested.
+
+        A real run is UNKNOWN. A simulated run gets a note and a count, because it has tested the other rules.
+        """
         if self.is_real:
             self.gap(reason)
         else:

@@ -17,7 +17,7 @@ from fencepost.histories.text.durations import seconds
 
 
 class ReplacedProducers(TransactionChecker):
-    """Checks at the end of the history."""
+    """Checks, at the end of the history, that a producer commits nothing once its successor is initialised."""
 
     name = "replaced-producers"
     claim = ClaimKind.TRANSACTIONS

@@ -69,7 +69,10 @@ OWN = Rule("MarkerEndsItsOwnTxn", "A marker ends no records of another transacti
 
 
 class Markers(TransactionChecker):
-    """Checks each append and each read when it happens, and each transaction at the end of the history."""
+    """Checks the transaction markers against the coordinators' decisions and the clients' transactions.
+
+    Checks each append and each read when it happens, and each transaction at the end of the history.
+    """
 
     name = "transaction-markers"
     claim = ClaimKind.TRANSACTIONS
@@ -84,7 +87,10 @@ class Markers(TransactionChecker):
         self._offsets: dict[tuple[str, str], list[Appended]] = {}
 
     def _cause(self, appended: Appended) -> Cause:
-        """A finding about an append rests on the producer's open records before it, or else on its last marker."""
+        """Return the cause of a finding about a transactional record or a marker.
+
+        A finding about an append rests on the producer's open records before it, or else on its last marker.
+        """
         first = next(iter(appended.open_records()), appended.previous or appended)
         key = self.state.transaction_logs.ids.get(appended.producer_id, "")
         return self.cause_in([appended.partition.key], [key], first.event)
@@ -233,11 +239,17 @@ class Markers(TransactionChecker):
                 )
 
     def _has_log(self, partition: str) -> bool:
-        """AddOffsetsToTxn can add a partition before __consumer_offsets exists. Without a log, it needs no marker."""
+        """Whether the partition has a log to write a marker to.
+
+        AddOffsetsToTxn can add a partition before __consumer_offsets exists. Without a log, it needs no marker.
+        """
         return topic_of(partition) != OFFSETS_TOPIC or partition in self.state.ledger.named
 
     def _may_have_seen_deleted(self, coordinator: int, partition: str, decision: State) -> bool:
-        """A coordinator may learn during a transaction of a deletion from before it, if its metadata was behind."""
+        """Whether the coordinator may have seen the partition's topic as deleted during the transaction.
+
+        A coordinator may learn during a transaction of a deletion from before it, if its metadata was behind.
+        """
         began, timeline = decision.first_ongoing().event.index, self.state.timeline
         if (known := timeline.last(began, ev.MetadataApplied, node=coordinator)) is not None:
             unknown = (event.index for event in timeline.all(ev.MetadataApplied) if event.end_offset > known.end_offset)
@@ -317,7 +329,10 @@ class Markers(TransactionChecker):
             )
 
     def _check_gaps(self, transaction: Transaction, records: list[Appended]) -> None:
-        """Each partition must have the first records that were sent to it, unless a send failed in the client."""
+        """Check that no partition has a record of the transaction without the earlier ones that were sent to it.
+
+        A send that failed in the client does not count.
+        """
         written = {record.entry.record: record for record in records}
         lacking: dict[str, str] = {}
         for partition, record, _ in transaction.completion.sends:
@@ -398,7 +413,10 @@ def _is_acknowledged(partition: PartitionLedger, entry: LogEntry) -> bool:
 
 
 def _first_copy(decision: State) -> State:
-    """A coordinator writes a decision again if its first append timed out."""
+    """Return the first record of a commit or abort decision.
+
+    A coordinator writes a decision again if its first append timed out.
+    """
     while decision.previous is not None and decision.previous.name == decision.name:
         decision = decision.previous
     return decision

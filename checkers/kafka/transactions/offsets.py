@@ -60,7 +60,7 @@ class _Commit(NamedTuple):
 
 
 class TransactionalOffsets(TransactionChecker):
-    """Checks at each response."""
+    """Checks the fetches and the expiries of offsets that transactions commit (KIP-447)."""
 
     name = "transactional-offsets"
     claim = ClaimKind.TRANSACTIONS

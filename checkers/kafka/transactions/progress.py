@@ -80,14 +80,14 @@ _KAFKAS_CLEANUP_INTERVAL_US = 10_000_000
 
 
 class _FailedTransaction(NamedTuple):
-    """A late operation that has not succeeded."""
+    """A transactional operation, late in the recovery period, that has not succeeded."""
 
     invocation: Event
     completion: ev.TransactionalOperation
 
 
 class AfterFaults(TransactionChecker):
-    """Knows whether the cluster could recover."""
+    """The base class of the checkers of transactions after the faults. It knows whether the cluster could recover."""
 
     @property
     def late_us(self) -> int | None:
@@ -155,7 +155,7 @@ class AfterFaults(TransactionChecker):
 
 
 class TransactionProgress(AfterFaults):
-    """Checks at the end of the history."""
+    """Checks, at the end of the history, that transactions work again after the faults and that none hangs."""
 
     name = "transaction-progress"
     claim = ClaimKind.TRANSACTIONS
@@ -273,7 +273,10 @@ class TransactionProgress(AfterFaults):
         self.report_stuck(HANGING, message, read.completion, shown, partition, cause)
 
     def _may_be_open(self, transaction: Transaction, final: FinalReadCommitted) -> bool:
-        """A transaction may stay open until its timeout, unless a successor was initialised before the read."""
+        """Whether the transaction may still have been open at the final read.
+
+        A transaction may stay open until its timeout, unless a successor was initialised before the read.
+        """
         read, end = final.call, transaction.completion
         if end.index > read.invocation.index:
             return True

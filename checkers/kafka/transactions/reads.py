@@ -55,7 +55,7 @@ SKIPPED = Rule(
 
 
 class TransactionReads(TransactionChecker):
-    """Checks at the end of the history."""
+    """Checks at the end of the history that read_committed shows committed transactions whole, and no others."""
 
     name = "transaction-reads"
     claim = ClaimKind.TRANSACTIONS
@@ -92,7 +92,10 @@ class TransactionReads(TransactionChecker):
         return self._with_evidence(bool(visible))
 
     def _with_evidence(self, was_read: bool) -> Result:
-        """A workload that set out to test transactions and could not is UNKNOWN. Any other is not applicable."""
+        """Return the checker's result, which depends on whether records were committed and read.
+
+        If not, a workload that set out to test transactions is UNKNOWN. Any other is not applicable.
+        """
         history = self.state.transactions
         has_committed = any(each.completion.type == OK and each.completion.sends for each in history.all)
         if has_committed and was_read:

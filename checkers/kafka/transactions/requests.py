@@ -71,8 +71,9 @@ def _sender(request: ev.TxnRequest) -> _Producer:
 
 
 class TransactionRequests(ExchangeChecker):
-    """Each request costs a look at the last states of its id.
+    """Checks a transaction coordinator's state changes and responses against the requests that it got.
 
+    Each request costs a look at the last states of its id.
     A `State` is one record of the transaction log: its `name`, such as Ongoing, and `why` it was written. A request's
     `api` is "init", "add", "verify", "commit" or "abort", and its `version` that of the transaction protocol.
     """
@@ -124,7 +125,10 @@ class TransactionRequests(ExchangeChecker):
         self._seen_by[request.index] = self._possible(request.key, request.node, may_lag=request.api == "verify")
 
     def _partitions_of(self, request: ev.TxnRequest) -> set[str]:
-        """A group's partition may be added before __consumer_offsets exists."""
+        """Return the partitions that a request names, or its group's partition of __consumer_offsets.
+
+        A group's partition may be added before __consumer_offsets exists.
+        """
         if request.group is None:
             return {*request.partitions}
         home, count = self.state.metadata.home(OFFSETS_TOPIC, request.group), self._offsets_partitions
@@ -266,12 +270,18 @@ class TransactionRequests(ExchangeChecker):
 
 
 def _needs_no_transaction(request: ev.TxnRequest) -> bool:
-    """In protocol version 2, a producer may abort although it has no open transaction."""
+    """Whether the request is valid without an open transaction.
+
+    In protocol version 2, a producer may abort although it has no open transaction.
+    """
     return request.api == "abort" and request.version >= 2
 
 
 def _may_be_raised(state: State) -> bool:
-    """In protocol version 1, a coordinator keeps the epoch that it raised for an abort whose append has failed."""
+    """Whether the coordinator may have a higher producer epoch in memory than this state has.
+
+    In protocol version 1, a coordinator keeps the epoch that it raised for an abort whose append has failed.
+    """
     return state.name == ONGOING and state.event.transaction_version < 2
 
 
@@ -301,7 +311,10 @@ def _decides(state: State, request: ev.TxnRequest) -> bool:
 
 
 def _is_initialised(new: State, old: State | None, request: ev.TxnRequest) -> bool:
-    """A producer gets a new epoch. Only the retry of a producer that had the epoch before gets the same (KIP-360)."""
+    """Whether the new state is a correct result of this InitProducerId.
+
+    A producer gets a new epoch. Only the retry of a producer that had the epoch before gets the same (KIP-360).
+    """
     if new.name != EMPTY or new.partitions or new.event.timeout_us != request.timeout_us:
         return False
     if old is None:

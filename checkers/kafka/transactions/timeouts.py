@@ -57,7 +57,10 @@ _ID_ERRORS = ("PRODUCER_FENCED", "INVALID_PRODUCER_EPOCH", "INVALID_PRODUCER_ID_
 
 
 class TransactionTimeouts(AfterFaults):
-    """Checks each state and each error when it happens, and the deadlines at the end of the history."""
+    """Checks that coordinators end transactions in time, and fail none without a reason.
+
+    Checks each state and each error when it happens, and the deadlines at the end of the history.
+    """
 
     name = "transaction-timeouts"
     claim = ClaimKind.TRANSACTIONS

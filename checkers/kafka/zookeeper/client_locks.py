@@ -47,7 +47,10 @@ class _Hold(NamedTuple):
 
 
 class ClientLocks(BaseChecker):
-    """Keeps every period in which a lock was held, and the expired sessions."""
+    """Checks that a lock (an ephemeral znode) has one holder at a time, until its release or its session's end.
+
+    Keeps every period in which a lock was held, and the expired sessions.
+    """
 
     name = "znode-locks"
     claim = ClaimKind.CONSISTENCY

@@ -29,7 +29,10 @@ LOST = Rule(
 
 
 class ClientLosses(BaseChecker):
-    """Keeps the newest acknowledged version and the newest version read of each znode."""
+    """Checks that a real ensemble loses no acknowledged update.
+
+    Keeps the newest acknowledged version and the newest version read of each znode.
+    """
 
     name = "znode-losses"
     claim = ClaimKind.CONSISTENCY

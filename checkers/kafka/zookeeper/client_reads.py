@@ -38,7 +38,10 @@ WRITTEN = Rule(
 
 
 class ClientReads(BaseChecker):
-    """Keeps all successful responses, and every version that a client saw."""
+    """Checks that reads of znodes return written values, and that no session goes back in time.
+
+    Keeps all successful responses, and every version that a client saw.
+    """
 
     name = "session-order"
     claim = ClaimKind.CONSISTENCY

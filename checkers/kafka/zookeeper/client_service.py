@@ -24,7 +24,7 @@ SERVES = Rule(
 
 
 class ClientService(BaseChecker):
-    """Keeps the clients that have had a write acknowledged since the faults ended."""
+    """Checks that every client has a write acknowledged after the faults have ended."""
 
     name = "service-after-heal"
     claim = ClaimKind.RECOVERY

@@ -42,7 +42,10 @@ _MAX_CONFIGURATIONS = 50_000_000
 
 
 class ClientWrites(BaseChecker):
-    """Keeps all updates, and searches for a linearization at the end."""
+    """Checks that the updates of znodes are linearizable, and that their zxids agree with real time.
+
+    Keeps all updates, and searches for a linearization at the end.
+    """
 
     name = "znode-writes"
     claim = ClaimKind.CONSISTENCY

@@ -31,7 +31,10 @@ REMOVES_DEAD = Rule(
 
 
 class Failover(BaseChecker):
-    """Each failover costs time in proportion to the ISRs with a dead broker."""
+    """Checks that a new ZooKeeper-mode controller removes dead brokers from the ISRs.
+
+    Each failover costs time in proportion to the ISRs with a dead broker.
+    """
 
     name = "zk-failover"
     claim = ClaimKind.METADATA_CONSISTENCY

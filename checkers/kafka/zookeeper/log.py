@@ -109,7 +109,10 @@ class _Log:
 
 
 class ZooKeeperLog(BaseChecker):
-    """Memory grows with the number of transactions."""
+    """Checks that ZooKeeper has one leader per epoch, and that its servers keep and apply the same transactions.
+
+    Memory grows with the number of transactions.
+    """
 
     name = "zookeeper-log"
     claim = ClaimKind.REPLICATED_LOGS
@@ -329,7 +332,10 @@ class ZooKeeperLog(BaseChecker):
         self._committed[zxid] = (event.index, f"server {node} had applied it")
 
     def _check_late_commit(self, event: Event, node: int, zxid: int) -> None:
-        """The newest leader's whole log counts as committed. So it lacked this zxid, unless its snapshot covers it."""
+        """Report a zxid that is committed late, although the newest leader was elected without it.
+
+        The newest leader's whole log counts as committed. So it lacked this zxid, unless its snapshot covers it.
+        """
         leader, index = self._leaders[self._newest_epoch]
         if zxid > self._log(leader).base_zxid:
             message = (
@@ -362,7 +368,10 @@ class ZooKeeperLog(BaseChecker):
         self._newest_epoch = max(self._newest_epoch, epoch)
 
     def _cause(self, epoch: int) -> Cause:
-        """A wipe that left too few copies explains findings about the epochs that existed then, and no later ones."""
+        """Return the disk wipes that explain a finding about this epoch, or `NO_CAUSE`.
+
+        A wipe that left too few copies explains findings about the epochs that existed then, and no later ones.
+        """
         wipes = tuple(index for index, newest in self._wiped if epoch <= newest)
         return Cause(causes.WIPED_DISK, events=wipes) if wipes else NO_CAUSE
 
@@ -371,5 +380,8 @@ class ZooKeeperLog(BaseChecker):
 
 
 def _epoch_of(zxid: int) -> int:
-    """The upper half of a zxid is its epoch, and the lower half a counter."""
+    """Return the epoch of a zxid.
+
+    The upper half of a zxid is its epoch, and the lower half a counter.
+    """
     return zxid >> 32

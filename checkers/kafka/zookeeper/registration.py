@@ -31,7 +31,10 @@ OWNED_BY_SESSION = Rule(
 
 
 class ZkRegistration(BaseChecker):
-    """Takes constant time for each event."""
+    """Checks that a broker's registration znode belongs to the broker's own session.
+
+    Takes constant time for each event.
+    """
 
     name = "zk-registration"
     claim = ClaimKind.METADATA_CONSISTENCY

@@ -32,7 +32,10 @@ _OF_CLUSTER, _OF_PARTITION = 50, 5
 
 
 class ZooKeeperSnapshots(DeadlineChecker):
-    """Counts each server's transactions since its last snapshot."""
+    """Checks that each ZooKeeper server goes on taking snapshots.
+
+    Counts each server's transactions since its last snapshot.
+    """
 
     name = "zookeeper-snapshots"
     claim = ClaimKind.RECOVERY
@@ -44,7 +47,10 @@ class ZooKeeperSnapshots(DeadlineChecker):
 
     @classmethod
     def is_wanted(cls, header: Header) -> bool:
-        """Real clients of ZooKeeper can create any number of znodes in one transaction."""
+        """Whether the run has ZooKeeper servers with known timing, and no real application.
+
+        Real clients of ZooKeeper can create any number of znodes in one transaction.
+        """
         return bool(header.zookeepers) and has_known_timing(header) and header.application is None
 
     def __init__(self, header: Header, state: SharedState) -> None:

@@ -27,7 +27,10 @@ _WRITES = frozenset({"Create", "SetData", "Delete"})
 
 
 class ZooKeeperStats(BaseChecker):
-    """Knows the changes that have a path in the history: single writes, and the ends of sessions."""
+    """Checks that a znode's stat shows every change up to the zxid of the response.
+
+    Knows the changes that have a path in the history: single writes, and the ends of sessions.
+    """
 
     name = "zookeeper-stats"
     claim = ClaimKind.METADATA_CONSISTENCY

@@ -36,7 +36,10 @@ WRITE_FENCING = Rule(
 
 
 class ZkWriteFencing(BaseChecker):
-    """The work for each event is linear in the number of controller epochs."""
+    """Checks that ZooKeeper rejects the writes of a deposed controller.
+
+    The work for each event is linear in the number of controller epochs.
+    """
 
     name = "zk-write-fencing"
     claim = ClaimKind.EPOCH_FENCING

@@ -41,7 +41,10 @@ class SequentialModel:
         return False
 
     def overwrites(self, operation: Operation) -> bool:
-        """Return whether it is always legal, and the next state does not depend on the state. The default is False."""
+        """Return whether the operation is always legal, and the next state does not depend on the state.
+
+        The default is False.
+        """
         return False
 
     def tells(self, operation: Operation) -> bool:

@@ -59,7 +59,10 @@ class ConsumerOffset(SequentialModel):
         return unknown_function(operation, self.name)
 
     def _commit(self, state: Any, operation: Operation) -> Step:
-        """A commit must be accepted if its generation is current, and otherwise refused (the result False)."""
+        """Apply a commit.
+
+        It must be accepted if its generation is current, and otherwise refused (the result False).
+        """
         generation, replaced, _ = state
         own, offset = operation.argument
         if own in _OUTSIDE:

@@ -63,7 +63,7 @@ class Counter(EffectModel):
         return f"{operation.f} returned {literal(operation.result)} but should have returned {right}"
 
     def tells(self, operation: Operation) -> bool:
-        """Whether its result could contradict the model, so that it counts as a test."""
+        """Whether the operation's result could contradict the model, so that it counts as a test."""
         return operation.f != "add" and not operation.crashed
 
 
@@ -88,7 +88,7 @@ def _added_with_result(call: Call) -> Operation | None:
 
 
 def _read(call: Call) -> Operation | None:
-    """A counter that does not exist yet reads as nil."""
+    """Convert a read. A counter that does not exist yet reads as nil, which counts as 0."""
     return query(call._replace(result=0) if call.type == OK and call.result is None else call)
 
 

@@ -68,7 +68,7 @@ class ElementSet(SequentialModel):
         return elements.decide(operations, self.initial, spend) if type(self) is ElementSet else None
 
     def tells(self, operation: Operation) -> bool:
-        """Whether its result could contradict the model, so that it counts as a test."""
+        """Whether the operation's result could contradict the model, so that it counts as a test."""
         return not operation.crashed and (operation.f in ("contains", "read") or operation.result is not None)
 
     def readonly(self, operation: Operation) -> bool:

@@ -92,7 +92,7 @@ class KeyValue(EffectModel):
         return appends.decide(operations, self.init_part(self.partition(operations[0])), spend)
 
     def tells(self, operation: Operation) -> bool:
-        """Whether its result could contradict the model, so that it counts as a test."""
+        """Whether the operation's result could contradict the model, so that it counts as a test."""
         return operation.f in _WITH_RESULT and not operation.crashed
 
     def partition(self, operation: Operation) -> Hashable:

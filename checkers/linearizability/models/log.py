@@ -55,7 +55,7 @@ class Log(SequentialModel):
         return offsets.decide(operations, self.initial, spend) if type(self) is Log else None
 
     def tells(self, operation: Operation) -> bool:
-        """Whether its result could contradict the model, so that it counts as a test."""
+        """Whether the operation's result could contradict the model, so that it counts as a test."""
         return not operation.crashed and (operation.f == "read" or operation.result is not None)
 
     def readonly(self, operation: Operation) -> bool:

@@ -47,7 +47,7 @@ class MultiRegister(SequentialModel):
         return tuple(sorted(content.items(), key=rank))
 
     def tells(self, operation: Operation) -> bool:
-        """Whether its result could contradict the model, so that it counts as a test."""
+        """Whether the operation's result could contradict the model, so that it counts as a test."""
         return not operation.crashed and any(kind in _READS for kind, _, _ in operation.argument)
 
     def readonly(self, operation: Operation) -> bool:

@@ -95,7 +95,7 @@ class AtLeastOnceLog:
         return after if isinstance(after, Inconsistent) else [after]
 
     def tells(self, operation: Operation) -> bool:
-        """Whether its result could contradict the model, so that it counts as a test."""
+        """Whether the operation's result could contradict the model, so that it counts as a test."""
         return operation.f == "read" and not operation.crashed
 
 

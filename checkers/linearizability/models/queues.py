@@ -33,7 +33,7 @@ class _OrderedContainer(SequentialModel):
         return self.initial
 
     def tells(self, operation: Operation) -> bool:
-        """Whether its result could contradict the model, so that it counts as a test."""
+        """Whether the operation's result could contradict the model, so that it counts as a test."""
         return operation.f in ("dequeue", "pop") and not operation.crashed
 
     def readonly(self, operation: Operation) -> bool:

@@ -92,7 +92,7 @@ class Register(EffectModel):
         return zones.decide(operations, self.initial, spend)
 
     def tells(self, operation: Operation) -> bool:
-        """Whether its result could contradict the model, so that it counts as a test."""
+        """Whether the operation's result could contradict the model, so that it counts as a test."""
         return operation.f != "write" and operation.ret is not None
 
 

@@ -64,7 +64,7 @@ class S2Stream(SequentialModel):
         return state if seen_hash == stream_hash else Inconsistent("read other records than the stream holds")
 
     def tells(self, operation: Operation) -> bool:
-        """Whether its result could contradict the model, so that it counts as a test."""
+        """Whether the operation's result could contradict the model, so that it counts as a test."""
         return not operation.crashed
 
     def readonly(self, operation: Operation) -> bool:

@@ -47,7 +47,7 @@ class AnyOrder:
         return Inconsistent(f"dequeue gave {literal(operation.result)} but it is not there")
 
     def tells(self, operation: Operation) -> bool:
-        """Whether its result could contradict the model, so that it counts as a test."""
+        """Whether the operation's result could contradict the model, so that it counts as a test."""
         return operation.f == "dequeue" and not operation.crashed
 
 

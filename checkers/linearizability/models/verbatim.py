@@ -22,7 +22,7 @@ from fencepost.histories.pairing import FAIL, OK, Call
 
 @dataclass(frozen=True, slots=True)
 class VerbatimReader:
-    """Takes the place of a `Reader`.
+    """Converts calls to operations without knowing their functions, in place of a `Reader`.
 
     fields: the extra fields that the model reads. With these, each argument and result is a map of `value` and them.
     """
@@ -52,7 +52,10 @@ class VerbatimReader:
 
 
 def _add_gap_of_answers(calls: Sequence[Call], reading: ReadContext) -> None:
-    """A failure such as "not found" may be the violation, and the model never sees it."""
+    """Record a gap if the error of a call may be an answer of the system.
+
+    A failure such as "not found" may be the violation, and the model never sees it.
+    """
     answers = (call for call in calls if call.type != OK and error_meaning(call) is not Meaning.OTHER)
     if (call := next(answers, None)) is not None:
         reading.gap(

@@ -101,7 +101,7 @@ class VersionedRegister(SequentialModel):
         return versions.decide(operations, self.version, self.value, spend) if type(self) is VersionedRegister else None
 
     def tells(self, operation: Operation) -> bool:
-        """Whether its result could contradict the model, so that it counts as a test."""
+        """Whether the operation's result could contradict the model, so that it counts as a test."""
         return not operation.crashed and (operation.f == "cas" or operation.result is not None)
 
     def readonly(self, operation: Operation) -> bool:

@@ -20,7 +20,10 @@ Choice = Callable[[int], int]
 
 
 class Contradiction(NamedTuple):
-    """`reached` saw level `high`, and returned before `below` was called. But `below` saw a level < `low` <= `high`."""
+    """Two operations whose levels contradict real time.
+
+    `reached` saw level `high`, and returned before `below` was called. But `below` saw a level < `low` <= `high`.
+    """
 
     reached: Operation
     high: int

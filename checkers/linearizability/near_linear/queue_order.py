@@ -38,7 +38,7 @@ class _Element(NamedTuple):
 
     @property
     def taken(self) -> float:
-        """The earliest time at which it can have been dequeued."""
+        """The earliest time at which the element can have been dequeued."""
         return inf if self.dequeued is None else self.dequeued.call
 
 

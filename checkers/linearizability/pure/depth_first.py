@@ -22,8 +22,9 @@ _CONFIGURATION_BYTES = 400
 
 
 class DepthFirst(SteppedSearch):
-    """The search is a generator, which pauses when the work `_spent` reaches the work `_allowed`.
+    """A depth-first search for a linearization.
 
+    The search is a generator, which pauses when the work `_spent` reaches the work `_allowed`.
     placed: the furthest return reached. `_furthest` has the configurations that arrived there.
     """
 

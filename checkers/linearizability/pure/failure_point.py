@@ -55,7 +55,10 @@ def failure_point_at(part: Part, window: Window, frontier: Sequence[Configuratio
 
 
 def _crashed_used(part: Part, configuration: Configuration) -> list[int]:
-    """Return the crashed operations that it has linearized. Each group of equal ones has adjacent bits in its mask."""
+    """Return the crashed operations that the configuration has linearized.
+
+    Each group of equal ones has adjacent bits in its mask.
+    """
     return [
         member
         for first_bit, members, _ in part.crashed

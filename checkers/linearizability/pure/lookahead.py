@@ -50,7 +50,7 @@ class Timeline(NamedTuple):
 
 
 class Lookahead:
-    """The tests for "lost" and "stuck" states. Run `learn` to its end first."""
+    """Detects configurations that must fail, because a state is "lost" or "stuck". Run `learn` to its end first."""
 
     def __init__(self, part: Part, window: Window) -> None:
         self._part = part

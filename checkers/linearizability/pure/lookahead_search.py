@@ -33,8 +33,9 @@ _MODEL_CALLS_PER_WORK = 16
 
 
 class LookaheadSearch(DepthFirst):
-    """`DepthFirst` runs the loop, and calls `_remember` at each visit, `_moves` to expand and `_next` to go on.
+    """A depth-first search with lookahead and restarts.
 
+    `DepthFirst` runs the loop, and calls `_remember` at each visit, `_moves` to expand and `_next` to go on.
     `_steps` is a generator that pauses when the work `_spent` reaches the work `_allowed`.
     """
 

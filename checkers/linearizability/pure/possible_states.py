@@ -24,7 +24,7 @@ _LOOKS = 64
 
 
 class PossibleStates(SteppedSearch):
-    """Ends with REFUTED or GAVE_UP."""
+    """A search that over-approximates the possible states. It ends with REFUTED or GAVE_UP."""
 
     def __init__(self, part: Part) -> None:
         super().__init__()

@@ -32,7 +32,7 @@ def choices_on(cycle: list[Edge]) -> list[WriteOrder]:
 
 
 class ChoiceSearch:
-    """One search. `events` is a topological order of the pruned graph."""
+    """One search for an order of the writes. `events` is a topological order of the pruned graph."""
 
     def __init__(self, graph: Precedence, events: list[int]) -> None:
         self._graph = graph

@@ -64,7 +64,10 @@ class EventOrder:
         return found
 
     def _path_with_fewest_choices(self, source: int, target: int) -> list[Edge]:
-        """Avoid chosen edges: the fewer choices a cycle has, the more combinations of choices it rules out."""
+        """Return the path between two events that has the fewest chosen edges.
+
+        The fewer choices a cycle has, the more combinations of choices it rules out.
+        """
 
         def cost(head: int, reason: Reason) -> float:
             if self.position[head] > self.position[target]:

@@ -46,7 +46,10 @@ def explain_proof(proof: Proof, *, lists: bool) -> Anomaly:
 
 
 class _Explanation:
-    """Transactions are named T1, T2, ... in the order of their invocations."""
+    """Builds the text of one proof.
+
+    Transactions are named T1, T2, ... in the order of their invocations.
+    """
 
     def __init__(self, proof: Proof, lists: bool) -> None:
         self._proof, self._lists = proof, lists

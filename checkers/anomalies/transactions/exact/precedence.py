@@ -56,7 +56,7 @@ class Edge(NamedTuple):
 
 
 class Precedence:
-    """The graph. It starts with the edges that need no inference.
+    """The happens-before graph of the transactions' events. It starts with the edges that need no inference.
 
     width: the number of events per transaction. Transaction t has those from `width * t`; junctions come last.
     after, before: event -> the events that directly follow (with the reason) or precede it.
@@ -84,11 +84,11 @@ class Precedence:
         return self.width * transaction
 
     def commit(self, transaction: int) -> int:
-        """Return the event at which its writes become visible."""
+        """Return the event at which the transaction's writes become visible."""
         return self.width * transaction + self.width - 1
 
     def first_write(self, transaction: int) -> int:
-        """Return the event before which all earlier writers of its keys must have committed."""
+        """Return the event before which all earlier writers of the transaction's keys must have committed."""
         return self.commit(transaction) if self.level.base == NO_PREFIX_ORDER else self.start(transaction)
 
     def link(self, tail: int, head: int, reason: Reason) -> bool:

@@ -20,7 +20,7 @@ KnownOrders = Mapping[Any, Mapping[int, Sequence[int]]]
 
 
 class Level(NamedTuple):
-    """A level, named by the anomaly that it forbids.
+    """An isolation level, named by the anomaly that it forbids.
 
     base: `NO_PREFIX_ORDER`, `NO_SNAPSHOT_ORDER` or `NO_SERIAL_ORDER`.
     variant: "", `PROCESS` (with session order) or `REALTIME` (with real time too).

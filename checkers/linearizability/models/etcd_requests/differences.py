@@ -15,7 +15,10 @@ from fencepost.histories.text.notation import literal
 
 
 def difference(got: Answer, due: Answer) -> str | None:
-    """Return how they differ, or None. A field that one of them lacks is not compared."""
+    """Return how the response differs from the expected one, or None.
+
+    A field that one of them lacks is not compared.
+    """
     return None if got == due else next(_differences(got, due), None)
 
 

@@ -38,7 +38,7 @@ _KIND_WORDS = {int: "a whole number", str: "a text", bool: "true or false", dict
 
 
 class _Malformed(Exception):
-    """Its text says which field is wrong."""
+    """A request or a response is malformed. The message says which field is wrong."""
 
 
 def read_request(call: Call) -> Operation | None:
@@ -88,7 +88,10 @@ def _optional(struct: _Struct, kind: type[T], name: str) -> T | None:
 
 
 def _structs(struct: _Struct, *names: str) -> list[_Struct]:
-    """Go writes an empty list as null."""
+    """Return the structs in a list field.
+
+    Go writes an empty list as null.
+    """
     listed = _present(struct, *names) or []
     if not isinstance(listed, list):
         raise _Malformed(f"{names[0]} is not a list")

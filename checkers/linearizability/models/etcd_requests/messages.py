@@ -37,7 +37,10 @@ class Range(NamedTuple):
 
 
 class Condition(NamedTuple):
-    """It compares the value if it has one, or else the version if that is above 0, or else the revision."""
+    """The condition of an etcd transaction on one key.
+
+    It compares the value if it has one, or else the version if that is above 0, or else the revision.
+    """
 
     key: str
     mod_revision: int

@@ -56,7 +56,7 @@ class _Times:
         self.last = max([1, *self._revisions, *asked])
 
     def made_by(self, revision: int) -> int:
-        """Return the time by which it was made."""
+        """Return the time by which the revision was made."""
         return self._returns[bisect_left(self._revisions, revision)]
 
     def seen(self, f: str, argument: Change | Range, result: object, process: object) -> Operation:
@@ -171,7 +171,7 @@ def _asked_revision(operation: Operation) -> int:
 
 
 def _changes(operation: Operation) -> Iterator[Change]:
-    """Yield what it has certainly changed. A put with a lease does nothing if the lease has gone."""
+    """Yield what the operation has certainly changed. A put with a lease does nothing if the lease has gone."""
     revision, body = operation.result
     if isinstance(body, TxnResult):
         steps = operation.argument.on_failure if body.failure else operation.argument.on_success

@@ -112,7 +112,7 @@ class EtcdRequests(SequentialModel):
         return all(kind == "range" for kind, *_ in steps)
 
     def tells(self, operation: Operation) -> bool:
-        """Whether its result could contradict the model, so that it counts as a test."""
+        """Whether the operation's result could contradict the model, so that it counts as a test."""
         return not operation.crashed and operation.result != Answer(None)
 
     def partition(self, operation: Operation) -> Hashable:
@@ -121,7 +121,7 @@ class EtcdRequests(SequentialModel):
 
 
 def _why_not_seen(state: Store, operation: Operation) -> str | None:
-    """What was seen of a revision holds while the store is at that revision."""
+    """Return why the store contradicts what a watch or a read saw of a revision, or None."""
     seen: Change | Range = operation.argument
     if seen.revision != state.revision:
         return f"the store is at revision {state.revision}"
